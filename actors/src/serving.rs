@@ -18,6 +18,7 @@ pub mod shard;
 pub mod history;
 pub(crate) mod shared;
 mod refused_values;
+pub mod future_dates;
 pub(crate) mod in_flight;
 pub(crate) mod bulk_turns;
 pub mod timers;

@@ -53,6 +53,7 @@ pub(crate) fn node_metrics(core: &Core) -> String {
         metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
     }
     metrics::set_playbook_failing(node.playbook_failure().is_some());
+    crate::future_dates::update_metrics(core);
     Gateway::update_metrics(core);
     node_analytics::metrics::update_model_age(core);
     core.jobs.update_metrics();

@@ -34,6 +34,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let mut warnings = Vec::from_iter(endpoint_mismatch(core));
     warnings.extend((!ClusterVersion::supported().is_active()).then(|| NOT_FINALIZED.to_owned()));
+    warnings.extend(crate::future_dates::warning(core));
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
         REQUIRED_KINDS.map(|kind| has_subscriber(&active.playbook.feeds, kind));

@@ -9,6 +9,7 @@ mod test_clock;
 mod admin;
 mod bundle;
 mod configuration;
+mod future_dates;
 mod health_check;
 mod journal_check;
 mod playbook_failure;

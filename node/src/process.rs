@@ -328,6 +328,7 @@ fn node_state(
 /// Starts the jobs that belong to no feature.
 fn start_core_jobs(core: &Arc<Core>) {
     configuration::start_job(core);
+    crate::future_dates::start_job(core);
     journal_check::start_job(core);
     core.on_every_node(Job::periodic("metrics_upkeep", UPKEEP_INTERVAL), async |core, _| {
         core.state::<PrometheusHandle>().run_upkeep();

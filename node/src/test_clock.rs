@@ -21,6 +21,11 @@ impl TestClock {
         self.0.fetch_add(i64::try_from(time.as_millis()).unwrap_or(i64::MAX), Ordering::AcqRel);
     }
 
+    /// Sets the clock, also to an earlier time.
+    pub fn set(&self, now: Timestamp) {
+        self.0.store(now.ms(), Ordering::Release);
+    }
+
     /// The clock as nodes read it.
     pub fn clock(&self) -> Clock {
         let now_ms = Arc::clone(&self.0);

@@ -10,6 +10,7 @@ use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::bulk_turns::BulkTurnLimiter;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::{TurnError, overloaded};
+use crate::serving::future_dates::FutureDates;
 pub(crate) use crate::serving::in_flight::CallPermit;
 use crate::serving::leases::Leases;
 use crate::serving::load::{LoadCounter, NodeLoad};
@@ -108,6 +109,7 @@ impl Region {
             load,
             slow_calls: SlowCalls::default(),
             refused_values: RefusedValues::default(),
+            future_dates: FutureDates::default(),
             bulk_turns,
             timers,
             send_slots: Arc::default(),
@@ -273,6 +275,10 @@ impl Region {
     /// Counts of tag values rejected since startup.
     pub fn refused_values(&self) -> &RefusedValues {
         &self.shared.refused_values
+    }
+
+    pub fn future_dates(&self) -> &FutureDates {
+        &self.shared.future_dates
     }
 
     /// Stops accepting calls, waits up to `timeout_ms` for those in flight, and stops the region's threads. Returns the number

@@ -3,6 +3,7 @@
 use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::bulk_turns::{BulkTurnLimiter, BulkTurnPermit};
 use crate::serving::call::CallPriority;
+use crate::serving::future_dates::FutureDates;
 use crate::serving::leases::Leases;
 use crate::serving::load::LoadCounter;
 use crate::serving::options::{Clock, RegionOptions};
@@ -31,6 +32,7 @@ pub(crate) struct SharedState {
     pub load: LoadCounter,
     pub slow_calls: SlowCalls,
     pub refused_values: RefusedValues,
+    pub future_dates: FutureDates,
     pub bulk_turns: Arc<BulkTurnLimiter>,
     pub timers: Timers,
     pub send_slots: Arc<SendSlots>,

@@ -47,6 +47,7 @@ mod first_places;
 mod golden_sample;
 mod footers;
 mod formats;
+mod future_dated;
 mod aged;
 mod handoff;
 mod billing;

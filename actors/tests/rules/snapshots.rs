@@ -111,8 +111,9 @@ fn check_newer_sections(snapshot: &[u8]) {
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.
 fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     let sections = Snapshot::check(snapshot.into()).expect("readable").sections();
-    // `purchases.rs` and `first_places.rs` pin the bytes of all but the first.
-    let exempt = ["retirements", "purchases", "past_responses", "ownership_times", "first_places"];
+    // `purchases.rs`, `first_places.rs` and `future_dated.rs` pin the bytes of all but the first.
+    let exempt =
+        ["retirements", "purchases", "past_responses", "ownership_times", "first_places", "future_contacts"];
     let missing: Vec<_> =
         SECTIONS.iter().filter(|name| !sections.contains(name) && !exempt.contains(name)).collect();
     assert!(

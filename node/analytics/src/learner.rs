@@ -288,6 +288,7 @@ impl<'a> TrainingSession<'a> {
                 self.histories.clear();
             }
             let now = (self.learner.clock)();
+            self.stats.follow_clock(now);
             is_stale |= self.has_unread_entries(now);
             let mut stats_changed = self.stats.retain_learnable(&active.playbook);
             stats_changed |= self.stats.follow_history(&active);
@@ -473,8 +474,10 @@ impl<'a> TrainingSession<'a> {
         let before = active.interactions.clone();
         let size =
             self.entries.iter().filter(|entry| entry.pointer.stratum == Stratum::Decisions).count() as u64;
-        let recent =
-            before.as_ref().filter(|table| now.since_ms(table.body.learned_at) < LARGER_TABLE_GRACE_MS);
+        let recent = before.as_ref().filter(|table| {
+            let learned_at = table.body.learned_at;
+            now.since_ms(learned_at) < LARGER_TABLE_GRACE_MS && !learned_at.is_future_dated(now)
+        });
         let stats = self.stats.propensity.clone();
         if stats.is_none()
             && recent.is_some_and(|table| size < table.body.training_size.min(MANY_EXAMPLES) / 4)

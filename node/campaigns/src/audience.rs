@@ -69,7 +69,7 @@ impl Selector {
             customer.recent.decision_for(IdHash::request(&run.request_id(id.as_str()))).is_some()
         };
         let was_evaluated = was_evaluated_as(&ids[0])
-            || run.journey_entry().is_some_and(|entry| customer.has_entered_since(&entry));
+            || run.journey_entry().is_some_and(|entry| customer.has_entered_since(&entry, now));
         // The evaluation may have changed what the rule reads.
         let rule = self.rule.as_deref().filter(|_| !was_evaluated);
         let segment = CampaignSegment { rule, channel: &run.spec.channel, is_notice: run.spec.is_notice };

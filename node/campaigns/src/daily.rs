@@ -23,6 +23,7 @@ use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Since `ClusterVersion::V2`, like the key that starts it.
@@ -54,8 +55,10 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 async fn start_rounds(core: &Core, job: &JobContext) -> JobResult {
     let record = || Document::<Vec<DailyRound>>::new(&*core.store, ROUNDS_KEY);
     let mut rounds = record().get_or_default().await?;
+    let mut checked_at = (core.clock)();
     loop {
         if let Some(active) = core.node.playbook() {
+            let now = (core.clock)();
             let mut latest = Vec::new();
             for minute in active.playbook.journeys.daily_minutes() {
                 let previous = rounds.iter().copied().find(|round| round.minute == minute);
@@ -63,12 +66,14 @@ async fn start_rounds(core: &Core, job: &JobContext) -> JobResult {
                     Some(round) => round,
                     None => DailyRound { minute, since: published_at(core, &active.playbook.id).await? },
                 };
-                latest.push(start_if_due(core, previous, &active.playbook.tenant.zone).await?);
+                latest
+                    .push(start_if_due(core, previous, checked_at..now, &active.playbook.tenant.zone).await?);
             }
             if latest != rounds {
                 record().update(|stored| stored.clone_from(&latest)).await?;
                 rounds = latest;
             }
+            checked_at = now;
         }
         job.idle().await;
     }
@@ -82,10 +87,20 @@ async fn published_at(core: &Core, playbook_id: &str) -> JobResult<Timestamp> {
 }
 
 /// Returns the latest round that has started. Of several missed rounds, only the last is made up. Repeating the call starts no second scan.
-async fn start_if_due(core: &Core, previous: DailyRound, zone: &TimeZone) -> JobResult<DailyRound> {
-    let now = (core.clock)();
+///
+/// If a wrong clock has dated the previous round in the future, a round starts if its time has come within `elapsed`, since the last check.
+async fn start_if_due(
+    core: &Core,
+    previous: DailyRound,
+    elapsed: Range<Timestamp>,
+    zone: &TimeZone,
+) -> JobResult<DailyRound> {
+    let now = elapsed.end;
+    core.node.observe_stored_time(previous.since, now);
+    let last_at = if previous.since.is_future_dated(now) { elapsed.start } else { previous.since };
+
     let next = |after: &Timestamp| Some(next_start(previous.minute, *after, zone));
-    let starts = std::iter::successors(next(&previous.since.max(now.plus_ms(-2 * DAY_MS))), next);
+    let starts = std::iter::successors(next(&last_at.max(now.plus_ms(-2 * DAY_MS))), next);
     let Some(since) = starts.take(3).take_while(|start| *start <= now).last() else { return Ok(previous) };
     let previous_id = previous.scan_id(zone);
     if scan::running(core).await?.iter().any(|scan| scan.id == previous_id) {

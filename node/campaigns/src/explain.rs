@@ -64,18 +64,19 @@ pub async fn explain(
     let since_start = run.journey_entry().map(|entry| RunEntry { since: run.created_at, ..entry });
     let journey = run.spec.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
-    let explanation = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
-        without_decision("entered", None)
-    } else if served_by.revision() == 0 {
-        without_decision("no_decision", Some("unknown_customer".to_owned()))
-    } else if rules.any(|rule| mask.check_rule(rule).is_err()) {
-        without_decision("no_decision", None)
-    } else {
-        without_decision(
-            "no_decision",
-            Some(current_exclusion_reason(customer, &run, rule.as_ref(), &active, now)),
-        )
-    };
+    let explanation =
+        if since_start.is_some_and(|entry| customer.has_entered_since(&entry, playbook::Timestamp::MAX)) {
+            without_decision("entered", None)
+        } else if served_by.revision() == 0 {
+            without_decision("no_decision", Some("unknown_customer".to_owned()))
+        } else if rules.any(|rule| mask.check_rule(rule).is_err()) {
+            without_decision("no_decision", None)
+        } else {
+            without_decision(
+                "no_decision",
+                Some(current_exclusion_reason(customer, &run, rule.as_ref(), &active, now)),
+            )
+        };
     Ok(reply::customer_json(served_by, &explanation))
 }
 

@@ -10,6 +10,7 @@ use node_delivery::gateway::holds::{HoldRegistry, run_key};
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_web::Core;
 use node_web::scan::{self, NewScan, Scan};
+use playbook::Timestamp;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,6 +102,7 @@ pub fn run_of(scan: &Scan) -> &str {
 
 async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
     let mut monitor = RunMonitor::new(core, name);
+    let mut checked_at = (core.clock)();
     loop {
         let _consumed_notification = job.record_may_have_changed();
         let run = registry(core).get(name).await?;
@@ -122,9 +124,14 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
         } else if run_is_due(core, &run) {
             begin_round(core, name).await?;
             continue;
+        } else if correct_schedule(core, &run, &mut checked_at).await? {
+            continue;
         }
         job.idle().await;
         while !job.record_may_have_changed() && !run_is_due(core, &run) {
+            if correct_schedule(core, &run, &mut checked_at).await? {
+                break;
+            }
             monitor.update(&run).await;
             job.idle().await;
         }
@@ -134,6 +141,30 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
 /// Whether a round should start or the run should end. During a pass, the scan's parts end the run.
 fn run_is_due(core: &Core, run: &CampaignRun) -> bool {
     run.pass.is_none() && matches!(step(core, run), RunStep::Evaluate | RunStep::End(_))
+}
+
+/// Brings forward a round that a wrong clock has planned too late, once it is due. Returns whether it did.
+async fn correct_schedule(core: &Core, run: &CampaignRun, checked_at: &mut Timestamp) -> JobResult<bool> {
+    let Some(active) = core.node.playbook() else { return Ok(false) };
+    let zone = &active.playbook.tenant.zone;
+    let now = (core.clock)();
+    let since = std::mem::replace(checked_at, now);
+    if run.corrected_start(now, zone).is_some() {
+        core.node.observe_stored_time(run.round_at, now);
+    }
+    if run.due_correction(since, now, zone).is_none() {
+        return Ok(false);
+    }
+
+    let correct = |run: &mut CampaignRun| {
+        if let Some(start) = run.due_correction(since, now, zone) {
+            run.reschedule(start);
+        }
+        Ok(())
+    };
+    registry(core).update(&run.run, correct).await?;
+    info!(run = run.run, planned_at = %run.round_at, "brought forward a round that a wrong clock had planned");
+    Ok(true)
 }
 
 async fn begin_round(core: &Core, name: &str) -> JobResult {

@@ -452,13 +452,62 @@ impl CampaignRun {
         if self.settings.budget.is_some_and(|budget| self.counts.parts >= budget) {
             return RunStep::End(RunEnd::Budget);
         }
-        if now < self.round_at {
+        if now < self.round_at && !self.was_due_by_wrong_clock(now) {
             return RunStep::Wait(self.round_at);
         }
         match self.next_opening(now, zone) {
             Some(at) if at <= now => RunStep::Evaluate,
             later => RunStep::Wait(later.unwrap_or(Timestamp::MAX)),
         }
+    }
+
+    /// Whether the round is future-dated although it has begun, or was to begin at once.
+    fn was_due_by_wrong_clock(&self, now: Timestamp) -> bool {
+        let is_immediate = self.round == 1 && self.settings.starts_at.is_none_or(|at| at <= now);
+        self.round_at.is_future_dated(now) && (self.has_begun() || is_immediate)
+    }
+
+    /// The start that the next round should have, if a wrong clock has planned it for later. A round that was sent early is skipped.
+    pub fn corrected_start(&self, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+        let interval = self.settings.interval()?;
+        if self.round == 1 || self.has_begun() || !self.round_at.is_future_dated(now) {
+            return None;
+        }
+
+        let mut anchor = Anchor { at: self.planned_at?, local: self.settings.starts_local };
+        if self.settings.starts_at.is_none() && anchor.at.is_future_dated(now) {
+            // The run was created by the wrong clock.
+            anchor.at = interval.rewind(anchor.at, now);
+        }
+
+        let next = |after| interval.next_start(anchor, after, zone);
+        let mut start = next(now);
+        if start == self.progressed_at {
+            start = next(start);
+        }
+        // A change of the tenant's zone moves the start too, but by less than a round.
+        (next(start) <= self.round_at).then_some(start)
+    }
+
+    /// Moves the next round to its [corrected start](Self::corrected_start).
+    pub fn reschedule(&mut self, start: Timestamp) {
+        self.round_at = start;
+        self.progressed_at = start;
+        self.planned_at = self.planned_at.min(Some(start));
+    }
+
+    /// The corrected start, if it has come since `checked_at` and no later one has.
+    ///
+    /// The run stays unchanged until then, because it may be the present clock that is wrong. Its correction must not make a round due.
+    pub fn due_correction(
+        &self,
+        checked_at: Timestamp,
+        now: Timestamp,
+        zone: &TimeZone,
+    ) -> Option<Timestamp> {
+        let start = self.corrected_start(checked_at, zone)?;
+        let following = self.settings.interval()?.next_start(Anchor { at: start, local: None }, start, zone);
+        (start..following).contains(&now).then_some(start)
     }
 
     /// The times at which the current and remaining rounds start sending, assuming that rounds finish instantly.
@@ -506,7 +555,11 @@ impl CampaignRun {
 
     /// The planned start of the next round that has not begun.
     pub fn next_start(&self, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-        let next = if self.has_begun() { self.planned_after(now, zone)? } else { self.round_at };
+        let next = if self.has_begun() {
+            self.planned_after(now, zone)?
+        } else {
+            self.corrected_start(now, zone).unwrap_or(self.round_at)
+        };
         Some(next).filter(|next| {
             self.state != RunState::Ended && self.settings.ends_at.is_none_or(|end| *next < end)
         })

@@ -65,16 +65,24 @@ impl Interval {
                 Some(Timestamp::from(later.timestamp()).same_clock_time_in(zone))
             }
         };
-        let longest_ms = match self {
-            Interval::Fixed(ms) => ms.max(1),
-            Interval::Months(months) => i64::from(months) * 31 * DAY_MS,
-        };
-        let elapsed_rounds = (after.since_ms(anchor.at) / longest_ms - 1).max(0);
+        let elapsed_rounds = (after.since_ms(anchor.at) / self.longest_ms() - 1).max(0);
         // `elapsed_rounds` underestimates by far fewer than 3,650 rounds, which bounds the search.
         (elapsed_rounds..elapsed_rounds + 3_650)
             .map_while(start)
             .find(|start| *start > after)
             .unwrap_or(Timestamp::MAX)
+    }
+
+    /// Moves a time back by whole intervals, to before `limit`. A month has 31 days here.
+    pub fn rewind(self, at: Timestamp, limit: Timestamp) -> Timestamp {
+        limit.plus_ms(at.since_ms(limit).rem_euclid(self.longest_ms()) - self.longest_ms())
+    }
+
+    fn longest_ms(self) -> i64 {
+        match self {
+            Interval::Fixed(ms) => ms.max(1),
+            Interval::Months(months) => i64::from(months) * 31 * DAY_MS,
+        }
     }
 }
 

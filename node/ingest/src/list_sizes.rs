@@ -95,7 +95,8 @@ async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError
 
 fn is_valid(scan: &Scan, now: Timestamp) -> bool {
     let valid_ms = (scan.scanned as i64).clamp(VALID_MS.0, VALID_MS.1);
-    scan.state == ScanState::Complete && scan.ended_at_ms.is_some_and(|end_ms| now.ms() - end_ms <= valid_ms)
+    scan.state == ScanState::Complete
+        && scan.ended_at_ms.is_some_and(|end_ms| (now.ms() - end_ms).abs() <= valid_ms)
 }
 
 async fn count(core: &Core, part: &mut ScanPart) -> JobResult {

@@ -25,6 +25,8 @@ storage::declare_metrics! {
     gauge CALLS = "node_calls_in_hand", "calls in flight";
     gauge READY = "node_ready", "1 while the node serves customers";
     gauge PLAYBOOK_FAILING = "node_playbook_failing", "1 while the node can't compile the active playbook";
+    gauge DATA_AHEAD = "node_stored_data_ahead_seconds" in Seconds,
+        "how far stored data was found to be dated after the node's clock";
     gauge MEMBERS = "node_cluster_members", "members, running or not";
     gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes, "free disk space for a member's Raft log";
     gauge CERTIFICATE = "node_certificate_days_left",
@@ -100,6 +102,10 @@ pub fn set_node_gauges(residency: ResidentCounts, in_flight: usize, ready: bool)
     gauge!(VERSION_SUPPORTED).set(f64::from(ClusterVersion::supported().0));
     gauge!(CALLS).set(in_flight as f64);
     gauge!(READY).set(f64::from(u8::from(ready)));
+}
+
+pub fn set_stored_data_ahead(ahead_ms: i64) {
+    gauge!(DATA_AHEAD).set(ahead_ms as f64 / 1_000.0);
 }
 
 pub fn set_playbook_failing(is_failing: bool) {

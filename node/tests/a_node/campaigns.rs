@@ -19,6 +19,7 @@ mod listing;
 mod attention;
 mod notices;
 mod daily_entry;
+mod future_dated;
 mod result_pages;
 
 use crate::opt_outs::site::{ok, until};

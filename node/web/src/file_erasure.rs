@@ -129,10 +129,11 @@ async fn rewrite_files(
         return Ok(());
     }
     let _guard = FILE_WRITE_LOCK.lock().await;
+    let now = (core.clock)();
     let errors = web::block(move || {
         // One file's failure must not spare the others.
         Vec::from_iter(files.iter().filter_map(|file| {
-            rewrite_file(file, &erased_until).err().map(|error| format!("{}: {error}", file.display()))
+            rewrite_file(file, &erased_until, now).err().map(|error| format!("{}: {error}", file.display()))
         }))
     });
     let errors = errors.await.map_err(|error| error.to_string())?;
@@ -142,11 +143,16 @@ async fn rewrite_files(
     Err(format!("the customer's messages can't be erased from {}", errors.join("; ")))
 }
 
-fn rewrite_file(file: &Path, erased_until: &dyn Fn(&str) -> Option<Timestamp>) -> io::Result<()> {
+fn rewrite_file(
+    file: &Path,
+    erased_until: &dyn Fn(&str) -> Option<Timestamp>,
+    now: Timestamp,
+) -> io::Result<()> {
     let is_csv = erase_rows(file, &|cell| erased_until(cell).is_some())?;
     if !is_csv {
         erase_lines(file, &|id, line| {
-            erased_until(id).is_some_and(|until| written_at(line).is_none_or(|at| at <= until))
+            erased_until(id)
+                .is_some_and(|until| written_at(line).is_none_or(|at| at <= until || at.is_future_dated(now)))
         })?;
     }
     Ok(())

@@ -10,6 +10,7 @@ use crate::error::Problem;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::Document;
 use parking_lot::Mutex;
+use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::DAY_MS;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -214,7 +215,8 @@ impl TaskState {
 
 impl Status {
     fn fail_if_timed_out(&mut self, now_ms: i64) {
-        if self.state == TaskState::Running && now_ms - self.heartbeat_at_ms > HEARTBEAT_TIMEOUT_MS {
+        let is_alive = (-FUTURE_MAX_MS..=HEARTBEAT_TIMEOUT_MS).contains(&(now_ms - self.heartbeat_at_ms));
+        if self.state == TaskState::Running && !is_alive {
             self.state = interrupted();
         }
     }

@@ -14,7 +14,7 @@ impl Customer {
         let journeys = turn.active.playbook.journeys.iter();
         for journey in journeys.filter(|journey| journey.entry.daily_minute == Some(minute)) {
             let entry = RunEntry { journey: Name::clone(&journey.id), since, run: None, control_buckets: 0 };
-            if self.entry_refusal_code(&entry, turn).is_some() || self.has_entered_since(&entry) {
+            if self.entry_refusal_code(&entry, turn).is_some() || self.has_entered_since(&entry, turn.now) {
                 continue;
             }
             let inputs = JourneyInputs::new(self, journey, None, turn);

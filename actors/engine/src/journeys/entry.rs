@@ -2,7 +2,7 @@
 //!
 //! Only journeys subscribed to the event or tag are evaluated. Within a group, the customer enters the journey with the highest
 //! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
-//! describe the present.
+//! describe the present. An entry that a wrong clock has dated in the future delays no other, unless the journey allows only one.
 
 use crate::decision::reasons::main_reason::PROFILING;
 use crate::effects::{Effects, facts};
@@ -66,7 +66,7 @@ impl JourneysMut<'_> {
             // Erased since the run read it: an entry would store it again.
             return Ok(Some("unknown_customer"));
         }
-        if self.has_entered_since(entry) {
+        if self.has_entered_since(entry, turn.now) {
             return Ok(None);
         }
         let checked = self.check_run_entry(entry, journey, turn);
@@ -153,7 +153,7 @@ impl JourneysMut<'_> {
             }
 
             let is_overtaken = |key: Option<&Name>| {
-                event.is_some_and(|event| self.journeys.has_exit_after(&journey.id, key, event.at))
+                event.is_some_and(|event| self.journeys.has_exit_after(&journey.id, key, event.at, turn.now))
             };
             let checked = match instance_key(journey, &inputs) {
                 _ if event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now)) => {
@@ -187,7 +187,7 @@ impl JourneysMut<'_> {
             }
         }
         for (journey, key, _) in candidates {
-            if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref()) {
+            if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref(), turn.now) {
                 record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, effects);
                 let journey = Name::clone(&journey.id);
                 self.journeys_mut().missed = Some(MissedJourney { journey, at: turn.now });
@@ -227,7 +227,7 @@ impl Customer {
             |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
         if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
             Err(NOT_ROLLED_OUT)
-        } else if self.is_running(journey, key.as_ref()) {
+        } else if self.is_running(journey, key.as_ref(), turn.now) {
             // A run never restarts an instance.
             Err(ENTERED_BEFORE)
         } else if let Err(reason) = self.check_entry(journey, key.as_ref(), turn) {
@@ -241,11 +241,14 @@ impl Customer {
         }
     }
 
-    /// Whether the customer has entered the journey in this round.
-    pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
+    /// Whether the customer has entered the journey in this round. A future-dated entry counts only for a round that is, too.
+    pub fn has_entered_since(&self, entry: &RunEntry, now: Timestamp) -> bool {
+        let is_in_round = |at: Timestamp| {
+            at >= entry.since && (!at.is_future_dated(now) || entry.since.is_future_dated(now))
+        };
         let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
         let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
-        running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
+        running.chain(past).any(|(journey, at)| *journey == entry.journey && is_in_round(at))
     }
 
     /// Whether the customer consents to the journey's purpose in some channel. Consent to profiling would not help the others.
@@ -255,8 +258,10 @@ impl Customer {
         channels.any(|channel| self.consents.permits(&journey.purpose, channel, playbook, turn.now))
     }
 
-    fn is_running(&self, journey: &Journey, key: Option<&Name>) -> bool {
-        self.journeys.running().any(|instance| instance.journey == journey.id && instance.key.as_ref() == key)
+    fn is_running(&self, journey: &Journey, key: Option<&Name>, now: Timestamp) -> bool {
+        let mut running =
+            self.journeys.running().filter(|instance| !instance.entered_at.is_future_dated(now));
+        running.any(|instance| instance.journey == journey.id && instance.key.as_ref() == key)
     }
 
     /// Checks re-entry, the group and the exit conditions. The error is a reason code.
@@ -264,11 +269,14 @@ impl Customer {
         let is_same =
             |instance: &JourneyInstance| instance.journey == journey.id && instance.key.as_ref() == key;
         let is_rival = |instance: &JourneyInstance| {
-            journey.group.is_some() && instance.group == journey.group && !is_same(instance)
+            journey.group.is_some()
+                && instance.group == journey.group
+                && !is_same(instance)
+                && !instance.entered_at.is_future_dated(turn.now)
         };
         let running = self.journeys.running().find(|instance| is_same(instance));
         let last = running.map(|instance| instance.entered_at).or(self.journeys.last_entry(&journey.id, key));
-        if running.is_some() && !journey.entry.restarts {
+        if self.is_running(journey, key, turn.now) && !journey.entry.restarts {
             Err(ALREADY_RUNNING)
         } else if last.is_some_and(|last| !self.may_reenter(journey, last, turn)) {
             Err(ENTERED_BEFORE)
@@ -284,6 +292,7 @@ impl Customer {
     fn may_reenter(&self, journey: &Journey, last: Timestamp, turn: Turn<'_>) -> bool {
         match journey.entry.reentry {
             Reentry::Never => journey.entry.restarts,
+            _ if last.is_future_dated(turn.now) => true,
             Reentry::After { ms } => {
                 journey.entry.has_waited(ms, last, turn.now, &turn.active.playbook.tenant.zone)
             }

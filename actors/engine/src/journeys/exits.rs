@@ -125,10 +125,7 @@ impl JourneysMut<'_> {
         if let Some(ix) =
             self.journeys.running.iter().position(|instance| instance.is_same_instance(successor))
         {
-            let instance = self.remove_instance(ix, effects);
-            let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-            self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, effects);
-            self.end_journey(instance, "restarted".into(), turn, effects);
+            self.end_as_restarted(ix, turn, effects);
         }
         let Some(last_entry) = self.journeys.last_entry(&successor.journey, successor.key.as_ref()) else {
             return;
@@ -143,6 +140,36 @@ impl JourneysMut<'_> {
         for key in keys {
             self.as_orders().assign_to_journey(&key, JourneyRef::from(&*successor));
         }
+    }
+
+    /// Ends the future-dated instances that would have kept a new one out, and forgets the future-dated entry with its key.
+    pub(super) fn drop_future_dated(
+        &mut self,
+        successor: &JourneyInstance,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let is_replaced = |instance: &JourneyInstance| {
+            let is_in_group = successor.group.is_some() && instance.group == successor.group;
+            instance.entered_at.is_future_dated(turn.now)
+                && (instance.is_same_instance(successor) || is_in_group)
+        };
+        while let Some(ix) = self.journeys.running.iter().position(is_replaced) {
+            self.end_as_restarted(ix, turn, effects);
+        }
+
+        self.journeys_mut().past.retain(|past| {
+            past.journey != successor.journey
+                || past.key != successor.key
+                || !past.entered_at.is_future_dated(turn.now)
+        });
+    }
+
+    fn end_as_restarted(&mut self, ix: usize, turn: Turn<'_>, effects: &mut Effects) {
+        let instance = self.remove_instance(ix, effects);
+        let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
+        self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, effects);
+        self.end_journey(instance, "restarted".into(), turn, effects);
     }
 }
 

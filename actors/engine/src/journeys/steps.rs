@@ -53,6 +53,7 @@ impl JourneysMut<'_> {
         effects.changed = true;
         instance.step_count = 0;
         instance.record_order_texts(journey, &turn.active.playbook);
+        self.drop_future_dated(&instance, turn, effects);
         if journey.entry.restarts {
             self.replace_instance(&mut instance, turn, effects);
         }

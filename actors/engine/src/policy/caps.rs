@@ -6,7 +6,7 @@
 use crate::effects::CapUse;
 use crate::policy::windows::{calendar_window, next_calendar_windows};
 use crate::profile::context::ContactInputs;
-use crate::state::{Contact, ContactEntry, ContactHistory};
+use crate::state::{Contact, ContactEntry, Customer};
 use jiff::tz::TimeZone;
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
@@ -47,10 +47,11 @@ struct TakenSlot<'a> {
 /// unsent contacts that were reserved after it.
 pub fn cap_use(
     cap: &Cap,
-    history: &ContactHistory,
+    customer: &Customer,
     slot: RequestedSlot<'_>,
     claimant: Option<&Contact>,
 ) -> CapUse {
+    let history = &customer.contacts;
     let id = Name::clone(&cap.id);
     if let Some(summary) = history.findings() {
         let usage = summary.caps.iter().find(|usage| usage.cap == cap.id);
@@ -60,11 +61,11 @@ pub fn cap_use(
 
     let taken_slots = match claimant {
         Some(claimant) if history.get(&claimant.id).is_some() => {
-            collect_taken_slots(cap, history, slot.vocabulary, |other| {
+            collect_taken_slots(cap, customer, slot, |other| {
                 !other.has_id(&claimant.id) && (other.progress.sent_at.is_some() || other.is_before(claimant))
             })
         }
-        _ => collect_taken_slots(cap, history, slot.vocabulary, |_| true),
+        _ => collect_taken_slots(cap, customer, slot, |_| true),
     };
     let used = peak_usage(cap, &taken_slots, slot);
     let next_free_at = if used >= cap.limit { next_free(cap, &taken_slots, slot) } else { None };
@@ -74,13 +75,19 @@ pub fn cap_use(
 /// The slots of the contacts that count against a cap and satisfy `include`.
 fn collect_taken_slots<'a>(
     cap: &'a Cap,
-    history: &'a ContactHistory,
-    vocabulary: &'a Vocabulary,
+    customer: &'a Customer,
+    slot: RequestedSlot<'a>,
     include: impl Fn(&ContactEntry<'a>) -> bool,
 ) -> Vec<TakenSlot<'a>> {
+    let history = &customer.contacts;
+    let vocabulary = slot.vocabulary;
+    let span = |entry: &ContactEntry<'a>| {
+        let counted_at = customer.future_contacts.counted_at(entry.progress.reserved_at, slot.sending.from);
+        counted_at.map_or_else(|| entry.progress.span(), |at| (at, at))
+    };
     let to_slot = |entry: ContactEntry<'a>| {
         let occupies_slot = entry.progress.holds_slot() && include(&entry);
-        occupies_slot.then(|| TakenSlot { span: entry.progress.span(), line: entry.subject.line.as_ref() })
+        occupies_slot.then(|| TakenSlot { span: span(&entry), line: entry.subject.line.as_ref() })
     };
     if cap.matches.reads_clock() {
         history.entries().filter(|entry| counts_against(cap, entry, vocabulary)).filter_map(to_slot).collect()

@@ -72,7 +72,7 @@ impl<'a> ContactPolicy<'a> {
                 caps.push((cap, total_use(cap, &required, units_left)));
                 units.push((caps.len() - 1, required));
             } else if applies {
-                caps.push((cap, cap_use(cap, &customer.contacts, slot, contact)));
+                caps.push((cap, cap_use(cap, customer, slot, contact)));
             }
         }
 

@@ -82,6 +82,7 @@ impl ProfileMut<'_> {
     }
 
     /// Returns whether the record is new. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
+    /// Any opt-out ends future-dated grants, which would otherwise undo it when their time comes.
     fn record_opt_out(
         &mut self,
         mut record: ConsentRecord,
@@ -93,12 +94,14 @@ impl ProfileMut<'_> {
         record.at = opt_out_time(record.at, now);
 
         let is_recent = now.since_ms(record.at) <= FUTURE_MAX_MS;
-        if !is_dated || is_recent && self.consents.is_new(&record) {
+        let since = if !is_dated || is_recent && self.consents.is_new(&record) {
             // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
-            let since = if turn.version >= ClusterVersion::V3 { now.max(record.at) } else { record.at };
-            record.at =
-                self.consents.latest_grant_after(&record, since, &turn.active.playbook).unwrap_or(record.at);
-        }
+            if turn.version >= ClusterVersion::V3 { now.max(record.at) } else { record.at }
+        } else {
+            now.plus_ms(FUTURE_MAX_MS)
+        };
+        record.at =
+            self.consents.latest_grant_after(&record, since, &turn.active.playbook).unwrap_or(record.at);
         self.record_consent(record, new_facts)
     }
 

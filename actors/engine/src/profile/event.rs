@@ -140,6 +140,7 @@ impl ProfileMut<'_> {
                     _ => event.at,
                 };
                 if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
+                    self.forget_future_ownership(&product, event.local_now.now);
                     self.record_ownership(&product, owned, at, version);
                 }
                 if owned {
@@ -204,6 +205,7 @@ impl ProfileMut<'_> {
             self.record_tag_input(number, TagInput::LedgerEntry(step), event);
             return;
         }
+        self.backdate_tag(tag, event.at, event.local_now.now);
         if self.derivations.tombstones.supersedes(number, event.at) {
             return;
         }
@@ -241,6 +243,7 @@ impl ProfileMut<'_> {
         local_now: &LocalNow,
     ) -> bool {
         let Some(derived) = &tag.derived else { return false };
+        self.backdate_tag(tag, at, local_now.now);
         let existing = self.tags.get(tag.number);
         let current = existing.and_then(|entry| Some((affinity::tag_as_f64(&entry.value)?, entry.as_of)));
         self.derivations_mut().record(tag.number, derived, input, at, || current, local_now)

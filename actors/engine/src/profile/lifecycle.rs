@@ -3,7 +3,7 @@
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::{Customer, TagWrite};
-use playbook::{LifeCycle, Playbook, StageTransition, TagValue};
+use playbook::{LifeCycle, Playbook, StageTransition, TagValue, Timestamp};
 
 impl ProfileMut<'_> {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
@@ -11,6 +11,7 @@ impl ProfileMut<'_> {
         // Transitions may depend on model scores, and models on the stage.
         self.rescore(applied_event.playbook, applied_event.local_now.now);
         let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
+        self.backdate_lifecycle(applied_event.at, applied_event.local_now.now);
         let before = self.lifecycle.stage();
         if before.is_none() {
             self.lifecycle_mut().begin(lifecycle, applied_event.at);
@@ -57,6 +58,7 @@ impl ProfileMut<'_> {
         let lifecycle = applied_event.playbook.life_cycle.as_ref()?;
         let TagValue::Enum(value) = value else { return None };
         let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
+        self.backdate_lifecycle(applied_event.at, applied_event.local_now.now);
         let before = self.lifecycle.stage();
         if !self.lifecycle_mut().set(&stage.name, applied_event.at) {
             return Some(TagWrite::Ignored);
@@ -64,6 +66,13 @@ impl ProfileMut<'_> {
         self.write_stage_tag(lifecycle, applied_event.playbook);
         let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);
         Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
+    }
+
+    /// Lets a transition at `at` count as newer than the future-dated ones.
+    fn backdate_lifecycle(&mut self, at: Timestamp, now: Timestamp) {
+        if self.lifecycle.newest_at().is_some_and(|newest| newest.is_future_dated(now)) {
+            self.lifecycle_mut().backdate(at.plus_ms(-1));
+        }
     }
 
     /// Writes the stage into its tag.

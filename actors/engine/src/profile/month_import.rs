@@ -18,6 +18,7 @@ impl ProfileMut<'_> {
         let Some(Derived::Months(selector)) = tag.derived else { return None };
         let AppliedEvent { playbook, local_now, .. } = patch;
         let import = MonthImport { selector, amount: tag_as_f64(value)?, at: patch.at };
+        self.backdate_tag(tag, patch.at, local_now.now);
         if !self.derivations_mut().import_month(tag, import, local_now) {
             return Some(TagWrite::Ignored);
         }

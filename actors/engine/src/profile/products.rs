@@ -63,6 +63,7 @@ impl ProfileMut<'_> {
 
         let product = &purchase.product;
         let (owned, time) = purchase.ownership(turn.now);
+        self.forget_future_ownership(product, turn.now);
         let is_latest = self.ownership_times.is_new(product, time) && self.record_change_time(product, time);
         if is_latest {
             self.set_owned(product, owned);
@@ -87,6 +88,16 @@ impl ProfileMut<'_> {
         };
         if is_latest && self.set_owned(product, owned) {
             self.pending_changes_mut().products = true;
+        }
+    }
+
+    /// Lets the next change of the product's ownership count as newer than a future-dated one.
+    pub(super) fn forget_future_ownership(&mut self, product: &Name, now: Timestamp) {
+        if self.ownership_times.products.get(product).is_some_and(|time| time.at.is_future_dated(now)) {
+            self.ownership_times_mut().products.remove(product);
+        }
+        if self.derivations.tombstones.products().get(product).is_some_and(|at| at.is_future_dated(now)) {
+            self.derivations_mut().tombstones.remove_product(product);
         }
     }
 

@@ -72,7 +72,7 @@ impl ProfileMut<'_> {
         }
 
         let source: Name = source.into();
-        let mut writes = self.tags_mut().merge(plain, as_of, &source);
+        let mut writes = self.tags_mut().merge(plain, as_of, &source, turn.now);
 
         // The plain tags may include the billing day and the zone.
         let local_now = self.local_now(playbook, turn.now);
@@ -130,6 +130,7 @@ impl ProfileMut<'_> {
         source: &Name,
         local_now: &LocalNow,
     ) -> TagWrite {
+        self.backdate_tag(tag, as_of, local_now.now);
         if self.derivations.tombstones.supersedes(tag.number, as_of) {
             return TagWrite::Ignored;
         }
@@ -167,7 +168,8 @@ impl ProfileMut<'_> {
                 TagWrite::Ignored
             };
         }
-        if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
+        let newest = self.derivations.newest(tag.number);
+        if newest.is_some_and(|newest| newest >= as_of && !newest.is_future_dated(local_now.now)) {
             return TagWrite::Ignored;
         }
         self.derivations_mut().restart(tag.number, derived, amount, as_of, local_now);
@@ -175,9 +177,31 @@ impl ProfileMut<'_> {
         TagWrite::Changed
     }
 
+    /// Lets a change at `at` count as newer than one that a wrong clock has dated in the future. The real time of that one is unknown,
+    /// but it is past. Other tags stay as they are, because it may be the present clock that is wrong.
+    pub(super) fn backdate_tag(&mut self, tag: &Tag, at: Timestamp, now: Timestamp) {
+        let number = tag.number;
+        let is_future_dated = |stored_at: Timestamp| stored_at.is_future_dated(now);
+
+        if self.derivations.tombstones.reset_at(number).is_some_and(is_future_dated) {
+            self.derivations_mut().tombstones.remove(number);
+        }
+
+        if tag.derived.is_some() {
+            if self.derivations.newest(number).is_some_and(is_future_dated) {
+                self.derivations_mut().backdate(number, at.plus_ms(-1));
+            }
+        } else if let Some(entry) = self.tags.get(number).filter(|entry| is_future_dated(entry.as_of)) {
+            let value = entry.value.clone();
+            let source = Name::clone(self.tags.source(entry));
+            self.tags_mut().put(number, value, at.plus_ms(-1), &source);
+        }
+    }
+
     /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
     pub(crate) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
         self.remove_int_value(tag);
+        self.backdate_tag(tag, at, local_now.now);
         let is_recorded = match &tag.derived {
             Some(Derived::Ledger) => {
                 let before = self.derivations.newest(tag.number);

@@ -413,10 +413,16 @@ impl Journeys {
         self.recent_exits.truncate(RECENT_EXITS_MAX);
     }
 
-    /// Whether an exit event for the instance with this key happened after `at`.
-    pub(crate) fn has_exit_after(&self, journey: &Name, key: Option<&Name>, at: Timestamp) -> bool {
+    /// Whether an exit event for the instance with this key happened after `at`, and is not future-dated.
+    pub(crate) fn has_exit_after(
+        &self,
+        journey: &Name,
+        key: Option<&Name>,
+        at: Timestamp,
+        now: Timestamp,
+    ) -> bool {
         let mut later = self.recent_exits.iter().filter(|exit| exit.journey == *journey && exit.at > at);
-        later.any(|exit| exit.key.is_none() || exit.key.as_ref() == key)
+        later.any(|exit| !exit.at.is_future_dated(now) && (exit.key.is_none() || exit.key.as_ref() == key))
     }
 
     pub(crate) fn has_expired_exits(&self, now: Timestamp) -> bool {

@@ -32,6 +32,7 @@ pub mod policy {
     pub mod overrides;
     pub mod past_responses;
     pub mod first_places;
+    pub mod future_contacts;
 }
 
 /// The sections that [`crate::offers`] changes.
@@ -111,6 +112,7 @@ use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
 use crate::state::policy::first_places::FirstPlaces;
+use crate::state::policy::future_contacts::FutureContacts;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::consent::Consents;
@@ -193,6 +195,8 @@ pub struct Customer {
     pub ownership_times: Section<OwnershipTimes>,
     /// Since `ClusterVersion::V3`.
     pub first_places: Section<FirstPlaces>,
+    /// Since `ClusterVersion::V3`.
+    pub future_contacts: Section<FutureContacts>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.

@@ -108,6 +108,8 @@ sections! {
     48 => ownership_times,
     // Since `ClusterVersion::V3`.
     49 => first_places,
+    // Since `ClusterVersion::V3`.
+    50 => future_contacts,
 }
 
 /// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.

@@ -134,8 +134,8 @@ pub struct UndeclaredTag {
 
 impl Customer {
     pub(crate) fn export(&self, playbook: &Playbook, now: Timestamp) -> Export {
-        // The view already has all contacts, products, purchases and agent feedback. `swept_on` is not customer data, and `log_chain` adds nothing to
-        // the logged decisions.
+        // The view already has all contacts, products, purchases and agent feedback. `swept_on` and `future_contacts` are not customer
+        // data, and `log_chain` adds nothing to the logged decisions.
         let Customer {
             id: _,
             tags,
@@ -166,6 +166,7 @@ impl Customer {
             past_responses,
             ownership_times,
             first_places,
+            future_contacts: _,
             log_chain: _,
             pending_changes: _,
             arithmetic: _,

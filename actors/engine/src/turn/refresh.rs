@@ -21,6 +21,7 @@ impl Customer {
         if revision >= Revision::R2 {
             self.as_profile().widen_tags(playbook);
         }
+        self.notice_future_contacts(revision, now);
         self.sweep_once_a_day(playbook, now);
         self.as_profile().refresh_consents_and_tags(playbook, now);
     }
@@ -42,6 +43,18 @@ impl Customer {
             self.as_profile().purge_location_data(playbook, now);
             self.as_profile().purge_tags_without_basis(playbook, now);
             *self.swept_on = today;
+        }
+    }
+
+    /// Call it before the sweep, which is due after a step of the clock too.
+    fn notice_future_contacts(&mut self, revision: Revision, now: Timestamp) {
+        if revision < Revision::R3 || self.swept_on == i64::from(now.utc_day()) {
+            return;
+        }
+
+        let updated = self.future_contacts.updated(&self.contacts, now);
+        if updated != *self.future_contacts {
+            *self.future_contacts = updated;
         }
     }
 
@@ -100,6 +113,7 @@ impl Customer {
         }
 
         self.as_profile().widen_tags(playbook);
+        self.notice_future_contacts(revision, turn.now);
         self.sweep_once_a_day(playbook, turn.now);
         if self.may_have_location_data(playbook) {
             self.as_profile().purge_location_data(playbook, turn.now);

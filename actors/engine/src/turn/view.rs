@@ -235,7 +235,7 @@ impl Customer {
                 .caps
                 .iter()
                 .filter(|cap| !is_quota(cap))
-                .map(|cap| cap_use(cap, &self.contacts, slot, None))
+                .map(|cap| cap_use(cap, self, slot, None))
                 .collect(),
             refusals: self
                 .refusals

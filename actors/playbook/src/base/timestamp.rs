@@ -1,5 +1,6 @@
 //! UTC timestamps with millisecond precision. This module never reads the clock.
 
+use crate::base::limits::FUTURE_MAX_MS;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -93,6 +94,12 @@ impl Timestamp {
     #[inline]
     pub fn since_ms(self, earlier: Timestamp) -> i64 {
         self.0.saturating_sub(earlier.0)
+    }
+
+    /// Whether this time is further after `now` than clock skew explains. If it was stored as a past time, a clock was wrong.
+    #[inline]
+    pub fn is_future_dated(self, now: Timestamp) -> bool {
+        self.since_ms(now) > FUTURE_MAX_MS
     }
 
     /// The same moment for calendar arithmetic.

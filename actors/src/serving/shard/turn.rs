@@ -24,6 +24,7 @@ use engine::turn::{Command, Reply};
 use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::version::ClusterVersion;
 use std::borrow::Cow;
 use std::future::Future;
@@ -271,7 +272,11 @@ impl Shard {
             let id = &call.customer;
             let entry = StoredEntry::open(id, before);
             let customer_playbook = match &entry {
-                StoredEntry::Customer(customer) => active_for(customer, &playbook),
+                StoredEntry::Customer(customer) => {
+                    let saved_on = Timestamp::from_ms(customer.swept_on.saturating_mul(DAY_MS));
+                    self.shared.future_dates.observe(saved_on, now);
+                    active_for(customer, &playbook)
+                }
                 StoredEntry::Alias(_) => Cow::Borrowed(&playbook),
             };
             let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);

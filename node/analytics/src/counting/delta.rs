@@ -57,7 +57,7 @@ pub struct Delta {
 }
 
 impl Delta {
-    pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone) {
+    pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone, now: Timestamp) {
         let decoded = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
         let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match decoded {
             Ok(decoded) => decoded,
@@ -66,7 +66,7 @@ impl Delta {
         };
         changes.iter().for_each(|change| self.outcomes.add(change));
         // One request may withdraw several purposes and channels.
-        let received_at = Timestamp::from_ms(turn.offset.at_us / 1_000);
+        let received_at = sample::logged_at(turn.offset, now);
         let mut withdrawals = facts.iter().filter(|fact| fact.body.is_withdrawal(&fact.kind));
         if withdrawals.any(|fact| received_at.since_ms(fact.at) <= OPT_OUT_DELAY_MS_MAX) {
             self.days.entry(Day::from_timestamp(received_at, zone).to_string()).or_default().all.opt_outs +=
@@ -206,7 +206,7 @@ impl Submission {
         let mut count = 0;
         let is_full = loop {
             let turns = consumer.poll(store, TURNS_PER_READ).await?;
-            turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone));
+            turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone, now));
             let (page_candidates, responses) = candidates(store, &turns, playbook).await?;
             sampled.extend(page_candidates);
             predictions::count(store, &responses, &mut delta.predictions).await?;

@@ -135,7 +135,7 @@ async fn catch_up(
                     .is_some_and(|until| until.covers(turn.offset))
             };
             let mut delta = Delta::default();
-            delta.add_turn(turn, zone);
+            delta.add_turn(turn, zone, Timestamp::MAX);
             delta.days.retain(|day, _| is_uncounted(&activity_partition(day), ACTIVITY_KEY));
             delta
                 .groups

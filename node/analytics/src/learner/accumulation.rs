@@ -149,6 +149,16 @@ impl ModelStats {
         true
     }
 
+    /// Continues with the present hour if a wrong clock has let the sums advance beyond it.
+    pub fn follow_clock(&mut self, now: Timestamp) {
+        for hour in self.next_hours.iter_mut().chain([&mut self.checked_hour]) {
+            if Timestamp::from_ms(hour.saturating_mul(HOUR_MS)).is_future_dated(now) {
+                *hour = first_open_hour(now.ms());
+            }
+        }
+        self.savepoints.retain(|savepoint| savepoint.next_hour <= self.next_hours[0]);
+    }
+
     /// Whether an hour may be waiting to be added.
     pub fn is_behind(&self, now: Timestamp) -> bool {
         self.checked_hour < first_open_hour(now.ms())

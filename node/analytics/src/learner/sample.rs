@@ -198,7 +198,7 @@ pub async fn store_rows(
             increment.maturing.insert(candidate.matures_at.ms().div_euclid(HOUR_MS), 1);
         }
         if matches!(candidate.pointer.stratum, Stratum::Decisions | Stratum::Accepted) {
-            let lateness_ms = candidate.pointer.position.at_us / 1_000 - candidate.matures_at.ms();
+            let lateness_ms = logged_at(candidate.pointer.position, now).since_ms(candidate.matures_at);
             increment.late.record(candidate.matures_at, lateness_ms);
         }
         added.entry(hour_of(candidate)).or_default().add_all(&increment);
@@ -403,6 +403,12 @@ impl Backlog {
         }
         Ok(entries)
     }
+}
+
+/// The time of an offset. Offsets never go back, so they stay in the future after a wrong clock.
+pub fn logged_at(offset: FactOffset, now: Timestamp) -> Timestamp {
+    let at = Timestamp::from_ms(offset.at_us / 1_000);
+    if at.is_future_dated(now) { now } else { at }
 }
 
 fn late_arrivals(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> LateArrivals {

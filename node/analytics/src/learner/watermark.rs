@@ -44,7 +44,7 @@ pub fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// It never moves back.
+/// It moves back only with the clock.
 pub struct Watermark {
     at: Timestamp,
     /// When the timers were observed, and how far they had fired. Their facts may not be counted yet. Oldest first.
@@ -74,6 +74,11 @@ impl Watermark {
         playbook: &Playbook,
         now: Timestamp,
     ) -> Result<Timestamp, StoreError> {
+        if self.at.is_future_dated(now) {
+            *self = Watermark::new(Timestamp::from_ms(0));
+        }
+        self.observations.retain(|(observed_at, _)| !observed_at.is_future_dated(now));
+
         let mut fired_until = now;
         if learns_from_timers(playbook) {
             let slowest = timer_progress::slowest_node(store, node, now).await?;

@@ -120,7 +120,8 @@ impl FeedRun<'_> {
             let facts = self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await?;
             self.is_at_end = self.reader.is_at_end();
             if let Some(since) = facts.first().map(recorded_at) {
-                break (facts, since);
+                // Offsets stay in the future after a wrong clock.
+                break (facts, since.min((self.sender.clock)()));
             }
             self.update_waiting_since();
             self.idle().await?;

@@ -242,6 +242,18 @@ impl NodeState {
         }
     }
 
+    /// Checks the stored time of something that has happened against the clock. Has no effect before the first playbook.
+    pub fn observe_stored_time(&self, stored_at: Timestamp, now: Timestamp) {
+        if let Some(local) = self.region() {
+            local.region.future_dates().observe(stored_at, now);
+        }
+    }
+
+    /// The latest future date that this node has recently found in stored data.
+    pub fn future_date(&self, now: Timestamp) -> Option<Timestamp> {
+        self.region()?.region.future_dates().latest(now)
+    }
+
     /// Statistics on the customers in memory.
     pub fn residency(&self) -> ResidentCounts {
         self.region().map(|local| local.region.residency()).unwrap_or_default()

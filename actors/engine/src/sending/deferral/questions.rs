@@ -106,7 +106,7 @@ impl Customer {
         if is_in_flight && contact.sent_at.is_none() {
             return Some(now);
         }
-        self.presented_at(contact).map(|at| at.min(now))
+        self.presented_at(contact).filter(|at| !at.is_future_dated(now)).map(|at| at.min(now))
     }
 
     fn is_marketing_question(&self, contact: &Contact, turn: Turn<'_>) -> bool {

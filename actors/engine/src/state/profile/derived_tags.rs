@@ -199,12 +199,23 @@ impl Derivations {
         local_now: &LocalNow,
     ) -> bool {
         let newest = self.states.get(tag).and_then(DerivationState::newest);
-        if newest.is_some_and(|newest| newest <= at) {
+        if newest.is_some_and(|newest| newest <= at || newest.is_future_dated(local_now.now)) {
             self.states.remove(tag);
         } else if let Some(state) = self.states.get_mut(tag) {
             state.discard_before(derived, at, local_now);
         }
         self.tombstones.record_reset(tag, at)
+    }
+
+    /// Makes inputs after `at` count as the newest. The other aggregations do not depend on the order of their inputs.
+    pub(crate) fn backdate(&mut self, tag: TagNumber, at: Timestamp) {
+        match self.states.get_mut(tag) {
+            Some(DerivationState::Ledger(state)) => state.backdate(at),
+            Some(DerivationState::Decaying(state)) => state.backdate(at),
+            Some(DerivationState::Months(state)) => state.backdate(at),
+            Some(DerivationState::Dwell(state)) => *state = Dwell::new(),
+            _ => {}
+        }
     }
 
     /// The tag's value now and the time of the newest event in it; `None` while there is no value.

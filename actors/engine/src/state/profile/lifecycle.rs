@@ -104,6 +104,20 @@ impl StageHistory {
         !is_duplicate && self.record(step.1, at)
     }
 
+    /// The time of the latest transition.
+    pub fn newest_at(&self) -> Option<Timestamp> {
+        self.0.as_ref()?.newest_at()
+    }
+
+    /// Dates all transitions so far at `at` or before.
+    pub fn backdate(&mut self, at: Timestamp) {
+        let Some(buffer) = &mut self.0 else { return };
+        buffer.settle_at(at);
+        if let Some(stage) = buffer.settled_mut() {
+            stage.since = stage.since.min(at);
+        }
+    }
+
     /// Merges both in time order. If both have settled transitions, the one with the newest wins.
     pub fn merged(&self, other: &StageHistory) -> StageHistory {
         let (Some(ours), Some(theirs)) = (&self.0, &other.0) else {

@@ -140,12 +140,13 @@ impl TagVector {
         result
     }
 
-    /// Like [`TagVector::write`] for each value, in one pass over the vector.
+    /// Like [`TagVector::write`] for each value, in one pass over the vector. It also replaces future-dated values.
     pub fn merge(
         &mut self,
         mut values: Vec<(TagNumber, TagValue)>,
         as_of: Timestamp,
         source: &Name,
+        now: Timestamp,
     ) -> Vec<(TagNumber, TagWrite)> {
         values.sort_by_key(|(number, _)| *number);
         let mut results = Vec::with_capacity(values.len());
@@ -160,7 +161,11 @@ impl TagVector {
                 ix += 1;
             }
             let existing = entries.get(ix).filter(|entry| entry.number == number);
-            let result = TagWrite::classify(existing, &value, as_of);
+            let result = match existing.filter(|entry| entry.as_of.is_future_dated(now)) {
+                Some(entry) if entry.value == value => TagWrite::Refreshed,
+                Some(_) => TagWrite::Changed,
+                None => TagWrite::classify(existing, &value, as_of),
+            };
             match existing.map(|existing| delta::is_identical(&existing.value, &value)) {
                 _ if result == TagWrite::Ignored => {}
                 None => self.put(number, value, as_of, source),

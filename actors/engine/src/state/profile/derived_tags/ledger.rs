@@ -77,6 +77,11 @@ impl Ledger {
         self.0.merged_with(&other.0, ENTRIES_MAX).map_or_else(|| newer.clone(), Ledger)
     }
 
+    /// Dates all changes so far at `at`.
+    pub fn backdate(&mut self, at: Timestamp) {
+        self.0.settle_at(at);
+    }
+
     /// The number, unless it was removed.
     pub fn value(&self) -> Option<f64> {
         self.0.state()

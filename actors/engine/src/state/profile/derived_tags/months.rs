@@ -87,6 +87,12 @@ impl Months {
         self.add(month, amount);
     }
 
+    /// Lets events and imports after `at` count, whatever was dated later.
+    pub fn backdate(&mut self, at: Timestamp) {
+        self.newest = at;
+        self.imported.retain(|_, imported_at| *imported_at <= at);
+    }
+
     /// Adds the other's sums by month number, even if the billing days differ.
     pub fn merge(&mut self, other: &Months) {
         self.first = self.first.min(other.first);

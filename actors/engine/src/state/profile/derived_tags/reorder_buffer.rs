@@ -71,6 +71,11 @@ impl<S: Clone, T: OrderedStep<S>> ReorderBuffer<S, T> {
         state
     }
 
+    /// Settles all steps as of `at`, whatever their times.
+    pub fn settle_at(&mut self, at: Timestamp) {
+        *self = ReorderBuffer::new(self.state(), Some(at));
+    }
+
     /// The settled state, for changes whose order does not matter.
     pub fn settled_mut(&mut self) -> &mut S {
         &mut self.settled

@@ -266,6 +266,11 @@ impl DecayingSum {
         }
     }
 
+    /// Lets the sum decay from `at` on.
+    pub fn backdate(&mut self, at: Timestamp) {
+        self.at = at;
+    }
+
     pub fn merge(&mut self, other: &DecayingSum, half_life_ms: i64) {
         self.record(other.sum, other.at, half_life_ms);
     }

@@ -307,7 +307,7 @@ fn merge_equals_sequential_writes() {
             .map(|(number, value)| (*number, written.write(*number, value.clone(), as_of, &source)))
             .collect();
         assert_eq!(
-            merged.merge(values.into_iter().rev().collect(), as_of, &source),
+            merged.merge(values.into_iter().rev().collect(), as_of, &source, Timestamp::MAX),
             expected,
             "round {round}"
         );
