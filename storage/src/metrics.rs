@@ -26,6 +26,8 @@ declare_metrics! {
     counter CQL_REQUESTS = "storage_cql_requests_total",
         "requests to the CQL servers; the kinds `lwt` and `serial_read` take a round of Paxos, `read` and \
          `write` do not";
+    counter CQL_HEDGES = "storage_cql_hedged_requests_total",
+        "requests also sent to a second CQL server, because the first was slow";
     counter CQL_ROWS = "storage_cql_rows_read_total", "rows read from the CQL servers";
     counter CQL_BYTES = "storage_cql_read_bytes_total" in Bytes, "the size of those rows";
     counter COMMITS = "storage_commits_total", "commits of the embedded store, each one flush to disk";
@@ -44,6 +46,10 @@ declare_metrics! {
 
 pub(crate) fn count_cql_request(table: &str, kind: &'static str) {
     counter!(CQL_REQUESTS, "kind" => kind, "table" => table.to_owned()).increment(1);
+}
+
+pub(crate) fn count_cql_hedge() {
+    counter!(CQL_HEDGES).increment(1);
 }
 
 pub(crate) fn count_cql_rows(table: &str, rows: usize, bytes: usize) {

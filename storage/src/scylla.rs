@@ -7,8 +7,8 @@
 //!
 //! Materialized views and features that only one of the two servers has are not used.
 //!
-//! Reading order: encoding (`write_timestamp`, `dead_spans`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `statements`,
-//! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
+//! Reading order: encoding (`write_timestamp`, `dead_spans`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `hedging`,
+//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
 //! `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
@@ -21,7 +21,9 @@ mod replication;
 mod tls;
 mod client;
 mod request_limit;
+mod hedging;
 mod driver;
+mod rows;
 mod statements;
 mod customer_store;
 mod decision_log;
@@ -139,6 +141,12 @@ impl Scylla {
     pub fn retry_for(&self, limit: Duration) {
         let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
         self.client.retry_for_ms.store(limit_ms, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// Whether any server of the local data centre responds within `limit`. Unlike a heartbeat, this needs no quorum, and does not
+    /// queue behind other requests.
+    pub async fn reaches_a_server(&self, limit: Duration) -> bool {
+        self.client.reaches_a_server(limit).await
     }
 
     /// One server's wall clock, in milliseconds since 1970 in UTC, for detecting clock skew. Only TTL expiry depends on it.

@@ -2,10 +2,13 @@
 //!
 //! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
+use super::hedging::{self, Hedging};
 use super::replication::DatacenterCounts;
 use super::request_limit::{RequestLimit, RequestPermit};
+use super::rows::Rows;
 use super::{datacenter, driver, outcome, tls};
 use crate::{ScyllaOptions, StoreError, metrics};
+use futures_util::future::{BoxFuture, select_ok};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -26,7 +29,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// I/O threads. Socket work is light, and a second thread would only add context switches.
 const THREADS: usize = 1;
@@ -45,6 +48,7 @@ pub(super) struct CqlClient {
     /// The local data centre, or `None` if the servers report none.
     pub datacenter: Option<String>,
     limit: RequestLimit,
+    hedging: Arc<Hedging>,
     /// How long a failed read or plain write is retried.
     pub retry_for_ms: Arc<AtomicU64>,
     _threads: Arc<DriverThreads>,
@@ -86,18 +90,21 @@ impl CqlClient {
         let configured = options.datacenter.as_deref();
         let datacenter =
             datacenter::resolve(configured, &options.hosts[0], &session.get_cluster_state()).await?;
-        if let Some(datacenter) = &datacenter {
-            let local_policy = DefaultPolicy::builder().prefer_datacenter(datacenter.clone()).build();
-            profile.map_to_another_profile(
-                profile.pointee_to_builder().load_balancing_policy(local_policy).build(),
-            );
-        }
+        let policy = match &datacenter {
+            Some(datacenter) => DefaultPolicy::builder().prefer_datacenter(datacenter.clone()).build(),
+            None => DefaultPolicy::builder().build(),
+        };
+        profile.map_to_another_profile(
+            profile.pointee_to_builder().load_balancing_policy(Arc::clone(&policy)).build(),
+        );
+
         Ok(CqlClient {
             session: Arc::new(session),
             keyspace: options.keyspace.clone(),
             hosts,
             datacenter,
             limit: RequestLimit::new(options),
+            hedging: Hedging::new(policy, options),
             retry_for_ms: Arc::default(),
             _threads: Arc::new(threads),
         })
@@ -111,6 +118,24 @@ impl CqlClient {
     /// All servers of the cluster.
     pub fn nodes(&self) -> Vec<Arc<Node>> {
         self.session.get_cluster_state().get_nodes_info().to_vec()
+    }
+
+    /// The servers of the local data centre to which a connection is open.
+    fn connected_servers(&self) -> Vec<Arc<Node>> {
+        let mut servers = self.nodes();
+        servers.retain(|server| server.is_connected() && server.datacenter == self.datacenter);
+        servers
+    }
+
+    /// Whether any local server responds in time. This needs neither a quorum nor a permit.
+    pub async fn reaches_a_server(&self, limit: Duration) -> bool {
+        let servers = self.connected_servers();
+        let mut probes = Vec::new();
+        for server in &servers {
+            let text = "SELECT key FROM system.local WHERE key = 'local'";
+            probes.push(Box::pin(self.select::<(String,)>(text, Some(server))));
+        }
+        !probes.is_empty() && matches!(timeout(limit, select_ok(probes)).await, Ok(Ok(_)))
     }
 
     /// How many servers each data centre has.
@@ -141,14 +166,17 @@ impl CqlClient {
         refreshed.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))
     }
 
-    /// Prepares a statement; `ks.` in it stands for the keyspace.
+    /// Prepares a statement; `ks.` in it stands for the keyspace. A write with its own timestamp is marked idempotent: a second copy
+    /// changes nothing, however late it arrives.
     pub async fn prepare(&self, text: &str) -> Result<PreparedStatement, StoreError> {
-        let text = text.replace("ks.", &format!("{}.", self.keyspace));
-        let prepared = driver::prepare(&self.session, text).await;
-        prepared.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))
+        let prepared =
+            driver::prepare(&self.session, text.replace("ks.", &format!("{}.", self.keyspace))).await;
+        let mut prepared = prepared.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))?;
+        prepared.set_is_idempotent(text.contains("USING TIMESTAMP"));
+        Ok(prepared)
     }
 
-    /// Prepares a read, marked idempotent so that the driver may retry it.
+    /// Prepares a read, marked idempotent so that the driver may retry it after an error.
     pub async fn prepare_read(&self, text: &str) -> Result<PreparedStatement, StoreError> {
         let mut prepared = self.prepare(text).await?;
         prepared.set_is_idempotent(true);
@@ -182,64 +210,73 @@ impl CqlClient {
         typed.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))
     }
 
+    /// Reads all pages of a result. ScyllaDB also ends a page after a megabyte or many tombstones, so a short or empty page need not be
+    /// the last.
     pub async fn read(
         &self,
         statement: &PreparedStatement,
         values: impl SerializeRow + Sync,
-    ) -> Result<QueryRowsResult, StoreError> {
-        let _permit = self.permit().await?;
-        let is_serial = statement.get_consistency() == Some(Consistency::LocalSerial);
-        let mut failing_since = None;
-        let result = loop {
-            count_request(statement, if is_serial { "serial_read" } else { "read" });
-            match driver::execute(&self.session, statement, &values).await {
-                Ok(result) => break result,
-                Err(error) => self.pause_or_fail(outcome::read_error(&error), &mut failing_since).await?,
-            }
-        };
-        let rows = result.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
-        metrics::count_cql_rows(table(statement), rows.rows_num(), rows.rows_bytes_size());
+    ) -> Result<Rows, StoreError> {
+        let (page, mut paging) = self.read_page(statement, &values, PagingState::start()).await?;
+        let mut rows = Rows::new(page);
+        while let PagingStateResponse::HasMorePages { state } = paging {
+            let (page, next) = self.read_page(statement, &values, state).await?;
+            rows.push(page);
+            paging = next;
+        }
         Ok(rows)
     }
 
-    /// Reads a whole small table at quorum, page by page.
+    /// Reads a whole small table at quorum.
     pub async fn read_all<R: for<'a> DeserializeRow<'a, 'a>>(
         &self,
         text: &str,
     ) -> Result<Vec<R>, StoreError> {
         let mut statement = self.prepare_read(text).await?;
         statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
-        let mut all = Vec::new();
-        let mut paging = PagingState::start();
-        loop {
-            let (response, paging_response) = self.read_page(&statement, (), paging).await?;
-            for row in response.rows::<R>().map_err(|error| outcome::decode_error(&error))? {
-                all.push(row.map_err(|error| outcome::decode_error(&error))?);
-            }
-            let PagingStateResponse::HasMorePages { state } = paging_response else { return Ok(all) };
-            paging = state;
-        }
+        let response = self.read(&statement, ()).await?;
+        let rows = response.rows::<R>().map_err(|error| outcome::decode_error(&error))?;
+        rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))
     }
 
     /// Reads one response of a paged result.
     pub async fn read_page(
         &self,
         statement: &PreparedStatement,
-        values: impl SerializeRow + Sync,
+        values: driver::Values<'_>,
         paging: PagingState,
     ) -> Result<(QueryRowsResult, PagingStateResponse), StoreError> {
         let _permit = self.permit().await?;
+        let is_serial = statement.get_consistency() == Some(Consistency::LocalSerial);
         let mut failing_since = None;
         let (result, paging_response) = loop {
-            count_request(statement, "read");
-            match driver::execute_page(&self.session, statement, &values, paging.clone()).await {
+            count_request(statement, if is_serial { "serial_read" } else { "read" });
+            match self.send_read(statement, values, &paging).await {
                 Ok(page) => break page,
-                Err(error) => self.pause_or_fail(outcome::read_error(&error), &mut failing_since).await?,
+                Err(error) => self.pause_or_fail(error, &mut failing_since).await?,
             }
         };
         let rows = result.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
         metrics::count_cql_rows(table(statement), rows.rows_num(), rows.rows_bytes_size());
         Ok((rows, paging_response))
+    }
+
+    /// Boxed for the same reasons as the [driver's requests](driver).
+    fn send_read<'a>(
+        &'a self,
+        statement: &'a PreparedStatement,
+        values: driver::Values<'a>,
+        paging: &'a PagingState,
+    ) -> BoxFuture<'a, Result<(QueryResult, PagingStateResponse), StoreError>> {
+        Box::pin(async move {
+            let attempts = self.hedging.begin_request();
+            let mut routed = statement.clone();
+            routed.set_load_balancing_policy(Some(attempts.clone()));
+
+            let attempt = || driver::execute_page(&self.session, &routed, values, paging.clone());
+            let result = attempts.run(attempt, || self.can_hedge(&[statement])).await;
+            result.map_err(|error| outcome::read_error(&error))
+        })
     }
 
     /// Executes a single write. It does no fencing itself, which content-addressed bodies do not need.
@@ -252,30 +289,53 @@ impl CqlClient {
         self.write_all(&[statement], &[values]).await
     }
 
-    /// Executes statements as a batch, which is atomic within one partition. A single statement is sent unbatched, which is cheaper for the
-    /// server.
+    /// Executes statements as a batch, which is atomic within one partition.
     pub async fn write_all<R: SerializeRow + Sync>(
         &self,
         statements: &[&PreparedStatement],
         values: &[R],
     ) -> Result<(), StoreError> {
+        let values: Vec<_> = values.iter().map(|row| row as driver::Values<'_>).collect();
         let mut failing_since = None;
         loop {
             statements.iter().take(1).for_each(|first| count_request(first, "write"));
-            let result = match (statements, values) {
-                ([statement], [values]) => driver::execute(&self.session, statement, values).await,
-                _ => {
-                    let mut batch = Batch::new(BatchType::Unlogged);
-                    for statement in statements {
-                        batch.append_statement((*statement).clone());
-                    }
-                    let values = values.iter().map(|row| row as driver::Values<'_>).collect();
-                    driver::batch(&self.session, &batch, values).await
+            let error = match self.send_write(statements, &values).await {
+                Ok(_) => return Ok(()),
+                // An earlier attempt may have been applied.
+                Err(StoreError::Unavailable(detail)) if failing_since.is_some() => {
+                    StoreError::MaybeApplied(detail)
                 }
+                Err(error) => error,
             };
-            let Err(error) = result else { return Ok(()) };
-            self.pause_or_fail(outcome::write_error(&error), &mut failing_since).await?;
+            self.pause_or_fail(error, &mut failing_since).await?;
         }
+    }
+
+    /// Sends a single statement unbatched, which is cheaper for the server. Boxed like [`Self::send_read`].
+    fn send_write<'a>(
+        &'a self,
+        statements: &'a [&'a PreparedStatement],
+        values: &'a [driver::Values<'a>],
+    ) -> BoxFuture<'a, Result<QueryResult, StoreError>> {
+        Box::pin(async move {
+            let attempts = self.hedging.begin_request();
+            let can_hedge = || self.can_hedge(statements);
+
+            let result = if let ([statement], [values]) = (statements, values) {
+                let mut routed = (*statement).clone();
+                routed.set_load_balancing_policy(Some(attempts.clone()));
+                attempts.run(|| driver::execute(&self.session, &routed, *values), can_hedge).await
+            } else {
+                let mut batch = unlogged_batch(statements);
+                batch.set_load_balancing_policy(Some(attempts.clone()));
+                attempts.run(|| driver::batch(&self.session, &batch, values.to_vec()), can_hedge).await
+            };
+            result.map_err(|error| attempts.write_error(&error))
+        })
+    }
+
+    fn can_hedge(&self, statements: &[&PreparedStatement]) -> bool {
+        statements.iter().copied().all(hedging::may_hedge) && self.connected_servers().len() > 1
     }
 
     /// Sleeps before a retry if the error is transient and [`CqlClient::retry_for_ms`] allows it. Otherwise returns the error.
@@ -305,8 +365,8 @@ impl CqlClient {
     ) -> Result<bool, StoreError> {
         let _permit = self.permit().await?;
         count_request(statement, "lwt");
-        let result = driver::execute(&self.session, statement, &values).await;
-        let rows = result.map_err(|error| outcome::write_error(&error))?.into_rows_result();
+        let values: driver::Values<'_> = &values;
+        let rows = self.send_write(&[statement], &[values]).await?.into_rows_result();
         let rows = rows.map_err(|error| outcome::decode_error(&error))?;
         let row = rows.first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         match row.columns.first() {
@@ -319,6 +379,15 @@ impl CqlClient {
     pub async fn permit(&self) -> Result<RequestPermit<'_>, StoreError> {
         self.limit.acquire().await
     }
+}
+
+fn unlogged_batch(statements: &[&PreparedStatement]) -> Batch {
+    let mut batch = Batch::new(BatchType::Unlogged);
+    batch.set_is_idempotent(statements.iter().all(|statement| statement.get_is_idempotent()));
+    for statement in statements {
+        batch.append_statement((*statement).clone());
+    }
+    batch
 }
 
 fn table(statement: &PreparedStatement) -> &str {

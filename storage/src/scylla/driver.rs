@@ -16,7 +16,7 @@ use scylla::statement::prepared::PreparedStatement;
 
 /// The bound values of one statement.
 pub(super) type Values<'a> = &'a (dyn SerializeRow + Sync);
-type Request<'a, T = QueryResult> = BoxFuture<'a, Result<T, ExecutionError>>;
+pub(super) type Request<'a, T = QueryResult> = BoxFuture<'a, Result<T, ExecutionError>>;
 
 pub(super) fn connect(builder: SessionBuilder) -> BoxFuture<'static, Result<Session, NewSessionError>> {
     Box::pin(async move { builder.build().await })
@@ -33,6 +33,7 @@ pub(super) fn query(session: &Session, statement: Statement) -> Request<'_> {
     Box::pin(session.query_unpaged(statement, ()))
 }
 
+/// For writes and transactions. Reads are paged.
 pub(super) fn execute<'a>(
     session: &'a Session,
     statement: &'a PreparedStatement,

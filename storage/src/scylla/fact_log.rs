@@ -5,6 +5,7 @@
 
 use super::client::CqlClient;
 use super::customer_store::RowKind;
+use super::rows::Rows;
 use super::statements::Statements;
 use super::{Scylla, outcome};
 use crate::shared_log::{CHANGED_KEY, Head, LogStage, LogStore, PendingFacts, Segment, SharedLog};
@@ -13,7 +14,6 @@ use crate::{
 };
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
-use scylla::response::query_result::QueryRowsResult;
 use scylla::value::CqlValue;
 use std::sync::Arc;
 
@@ -338,7 +338,7 @@ async fn put_head(client: &CqlClient, statements: &Statements, head: &Head) -> R
     client.write_all(&[&statements.put_fact_head, &statements.raise_fact_watermark], &[row, highest]).await
 }
 
-fn parse_segments(response: &QueryRowsResult) -> Result<Vec<Segment>, StoreError> {
+fn parse_segments(response: &Rows) -> Result<Vec<Segment>, StoreError> {
     let rows = response.rows::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
     rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::decode_error(&error)))
         .collect()

@@ -3,12 +3,12 @@
 //! The records of a collection are spread over [`BUCKETS`] partitions, each sorted by key. A prefix scan merges one slice of each,
 //! and reads nothing of other collections. Every other record is a partition of its own.
 
+use super::rows::Rows;
 use super::{Scylla, outcome};
 use crate::key_value::{collection, scan_start};
 use crate::{KeyValueStore, Record, RecordWrite, StoreError};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
-use scylla::response::query_result::QueryRowsResult;
 use scylla::statement::prepared::PreparedStatement;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -23,7 +23,7 @@ fn bucket(collection: &str, number: u64) -> String {
     format!("/{collection}/{number}")
 }
 
-pub(super) fn parse_keys(response: &QueryRowsResult) -> Result<Vec<String>, StoreError> {
+pub(super) fn parse_keys(response: &Rows) -> Result<Vec<String>, StoreError> {
     let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
     rows.map(|row| row.map(|(key,)| key).map_err(|error| outcome::decode_error(&error))).collect()
 }

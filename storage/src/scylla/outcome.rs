@@ -1,7 +1,6 @@
 //! Classifies server and driver errors as not applied or maybe applied, and adds advice for operators.
 //!
-//! Unrecognised errors count as maybe applied. Writes are never marked idempotent, so the driver's default policy retries only
-//! reads, and writes that certainly did not start.
+//! Unrecognised errors count as maybe applied. An error describes only the last attempt; `hedging` accounts for the others.
 
 use crate::StoreError;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
@@ -37,7 +36,7 @@ fn certainly_not_applied(error: &ExecutionError) -> bool {
     }
 }
 
-fn was_refused(error: &RequestAttemptError) -> bool {
+pub(super) fn was_refused(error: &RequestAttemptError) -> bool {
     match error {
         RequestAttemptError::SerializationError(_)
         | RequestAttemptError::CqlRequestSerialization(_)

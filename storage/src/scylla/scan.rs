@@ -82,7 +82,7 @@ impl Scylla {
         let mut paging = PagingState::start();
         let has_more = loop {
             let (response, paging_response) =
-                self.client.read_page(&self.statements.scan, values, paging).await?;
+                self.client.read_page(&self.statements.scan, &values, paging).await?;
             bytes += response.rows_bytes_size();
             for row in response.rows::<Row>().map_err(|error| outcome::decode_error(&error))? {
                 let row = row.map_err(|error| outcome::decode_error(&error))?;

@@ -154,7 +154,8 @@ statements! {
          key < ? ORDER BY key DESC LIMIT ?";
     first_partitions: read "SELECT DISTINCT part FROM ks.plain_rows LIMIT ?";
     next_partitions: read "SELECT DISTINCT part FROM ks.plain_rows WHERE token(part) > token(?) LIMIT ?";
-    put_heartbeat: write "INSERT INTO ks.signs (node, at) VALUES (?, ?)";
+    // A late copy may restore an older time, which still counts as a heartbeat.
+    put_heartbeat: idempotent_write "INSERT INTO ks.signs (node, at) VALUES (?, ?)";
     heartbeats: read "SELECT node, at FROM ks.signs";
     server_clock: read "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
     datacenter: read "SELECT name FROM ks.datacenter WHERE one = 'all'";
@@ -213,6 +214,13 @@ async fn write(client: &CqlClient, text: String) -> Result<PreparedStatement, St
     client.prepare(&text).await
 }
 
+/// A write without a timestamp of its own that is harmless to apply twice.
+async fn idempotent_write(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    let mut statement = write(client, text).await?;
+    statement.set_is_idempotent(true);
+    Ok(statement)
+}
+
 async fn read(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     client.prepare_read(&text).await
 }
@@ -248,6 +256,7 @@ async fn scan(client: &CqlClient, text: String) -> Result<PreparedStatement, Sto
 
 #[cfg(test)]
 mod tests {
+    use crate::scylla::hedging::is_scan;
     use crate::scylla::migrate::partition_keys;
     use std::collections::BTreeMap;
 
@@ -306,6 +315,15 @@ mod tests {
         let is_allowed = |text: &&String| FULL_TABLE_READS.iter().any(|allowed| text.ends_with(allowed));
         let (allowed, unexpected): (Vec<_>, Vec<_>) = violations.iter().partition(is_allowed);
         assert_eq!((unexpected.len(), allowed.len()), (0, FULL_TABLE_READS.len()), "{violations:#?}");
+    }
+
+    #[test]
+    fn no_scan_and_no_transaction_is_hedged() {
+        let keys = partition_keys();
+        for text in statements() {
+            assert_eq!(is_scan(&text), partition_violation(&text, &keys).is_some(), "{text}");
+            assert!(!(text.contains(" IF ") && text.contains("USING TIMESTAMP")), "{text}");
+        }
     }
 
     #[test]

@@ -166,7 +166,8 @@ impl SharedLog<'_> {
         Ok(())
     }
 
-    /// Sends the oldest queued turns. The caller must hold `append_lock`.
+    /// Sends the oldest queued turns. The caller must hold `append_lock`, since recovery relies on one append in flight. The store may
+    /// send that append to two servers: once it is acknowledged, a late copy only writes the same rows again.
     async fn send_batch(self) {
         let open_result = self.open().await;
         let batch: Vec<WaitingTurn> = {

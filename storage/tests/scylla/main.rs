@@ -5,6 +5,7 @@ mod server;
 mod proxy;
 mod fencing;
 mod failures;
+mod paging;
 mod ownership;
 mod schema;
 mod decisions;

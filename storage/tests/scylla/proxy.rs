@@ -1,5 +1,7 @@
-//! A TCP proxy between store and server that counts requests and injects delays, cuts, closes and one-way loss.
+//! A TCP proxy between store and server that counts requests and injects delays, cuts, closes, one-way loss and empty pages.
 
+use parking_lot::Mutex;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -14,6 +16,14 @@ const EXECUTE: u8 = 0x0a;
 const BATCH: u8 = 0x0d;
 /// A frame's head: version, flags, stream, opcode, length.
 const HEAD_BYTES: usize = 9;
+/// The flags of a request with a page size, and with a paging state.
+const HAS_PAGE_SIZE: u8 = 0x04;
+const HAS_PAGING_STATE: u8 = 0x08;
+/// The paging state of an inserted page, with its length.
+const INSERTED_STATE: &[u8] = b"\0\0\0\x08inserted";
+
+/// The streams of a connection whose next response is replaced by an empty page.
+type Streams = Mutex<HashSet<[u8; 2]>>;
 
 /// A direction of the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +40,7 @@ struct State {
     deaf: AtomicBool,
     /// New connections are closed at once.
     refusing: AtomicBool,
+    inserts_empty_pages: AtomicBool,
     requests: AtomicU64,
 }
 
@@ -73,6 +84,11 @@ impl Proxy {
         self.state.deaf.store(deaf, Ordering::Release);
     }
 
+    /// Every paged result begins with an empty page, as ScyllaDB's does after many tombstones.
+    pub fn insert_empty_pages(&self) {
+        self.state.inserts_empty_pages.store(true, Ordering::Release);
+    }
+
     /// Closes every connection at once.
     pub fn cut(&self) {
         self.cuts.send_modify(|count| *count += 1);
@@ -112,17 +128,18 @@ async fn forward(
 ) {
     let (from_client, mut to_client) = client.into_split();
     let (from_server, mut to_server) = server.into_split();
+    let streams = Streams::default();
     cut.mark_unchanged();
     let requests = async {
         tokio::select! {
-            () = forward_requests(from_client, &mut to_server, &state) => return,
+            () = forward_requests(from_client, &mut to_server, &state, &streams) => return,
             () = closed(half.clone(), Direction::Requests) => {}
         }
         close(&mut to_server).await;
     };
     let answers = async {
         tokio::select! {
-            () = forward_responses(from_server, &mut to_client, &state) => return,
+            () = forward_responses(from_server, &mut to_client, &state, &streams) => return,
             () = closed(half.clone(), Direction::Answers) => {}
         }
         close(&mut to_client).await;
@@ -152,20 +169,18 @@ async fn close(to: &mut OwnedWriteHalf) {
     std::future::pending::<()>().await;
 }
 
-/// Frame by frame, so that requests can be counted.
-async fn forward_requests(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
-    loop {
-        let mut frame = vec![0; HEAD_BYTES];
-        if from.read_exact(&mut frame).await.is_err() {
-            return;
-        }
-        let length = u32::from_be_bytes(frame[5..9].try_into().unwrap()) as usize;
+async fn forward_requests(
+    mut from: OwnedReadHalf,
+    to: &mut OwnedWriteHalf,
+    state: &State,
+    streams: &Streams,
+) {
+    while let Some(mut frame) = read_frame(&mut from).await {
         if frame[4] == EXECUTE || frame[4] == BATCH {
             state.requests.fetch_add(1, Ordering::AcqRel);
         }
-        frame.resize(HEAD_BYTES + length, 0);
-        if from.read_exact(&mut frame[HEAD_BYTES..]).await.is_err() {
-            return;
+        if frame[4] == EXECUTE && state.inserts_empty_pages.load(Ordering::Acquire) {
+            track_paging(&mut frame, streams);
         }
         wait(state).await;
         if to.write_all(&frame).await.is_err() {
@@ -174,14 +189,59 @@ async fn forward_requests(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, stat
     }
 }
 
-async fn forward_responses(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
-    let mut bytes = vec![0; 64 << 10];
-    while let Ok(count @ 1..) = from.read(&mut bytes).await {
+async fn forward_responses(
+    mut from: OwnedReadHalf,
+    to: &mut OwnedWriteHalf,
+    state: &State,
+    streams: &Streams,
+) {
+    while let Some(mut frame) = read_frame(&mut from).await {
+        let stream = [frame[2], frame[3]];
+        if streams.lock().remove(&stream) {
+            frame = empty_page(stream);
+        }
         wait(state).await;
-        if !state.deaf.load(Ordering::Acquire) && to.write_all(&bytes[..count]).await.is_err() {
+        if !state.deaf.load(Ordering::Acquire) && to.write_all(&frame).await.is_err() {
             return;
         }
     }
+}
+
+async fn read_frame(from: &mut OwnedReadHalf) -> Option<Vec<u8>> {
+    let mut frame = vec![0; HEAD_BYTES];
+    from.read_exact(&mut frame).await.ok()?;
+    let length = u32::from_be_bytes(frame[5..HEAD_BYTES].try_into().unwrap()) as usize;
+    frame.resize(HEAD_BYTES + length, 0);
+    from.read_exact(&mut frame[HEAD_BYTES..]).await.ok()?;
+    Some(frame)
+}
+
+/// Marks a request for a first page, and turns the request that follows the inserted page into one for the server's first.
+fn track_paging(frame: &mut Vec<u8>, streams: &Streams) {
+    // After the statement's id, with its length, and the consistency level.
+    let flags_at = HEAD_BYTES + 2 + usize::from(frame[HEAD_BYTES + 1]) + 2;
+    if let Some(at) = frame.windows(INSERTED_STATE.len()).position(|bytes| bytes == INSERTED_STATE) {
+        frame.drain(at..at + INSERTED_STATE.len());
+        frame[flags_at] &= !HAS_PAGING_STATE;
+        set_length(frame);
+    } else if frame[flags_at] & (HAS_PAGE_SIZE | HAS_PAGING_STATE) == HAS_PAGE_SIZE {
+        streams.lock().insert([frame[2], frame[3]]);
+    }
+}
+
+fn empty_page(stream: [u8; 2]) -> Vec<u8> {
+    let result_head = [0x84, 0, stream[0], stream[1], 0x08, 0, 0, 0, 0];
+    // The kind "rows", the flag "has more pages", and no columns.
+    let metadata = [0, 0, 0, 2, 0, 0, 0, 2, 0, 0, 0, 0];
+    let row_count = [0; 4];
+    let mut frame = [&result_head[..], &metadata[..], INSERTED_STATE, &row_count[..]].concat();
+    set_length(&mut frame);
+    frame
+}
+
+fn set_length(frame: &mut [u8]) {
+    let length = (frame.len() - HEAD_BYTES) as u32;
+    frame[5..HEAD_BYTES].copy_from_slice(&length.to_be_bytes());
 }
 
 async fn wait(state: &State) {

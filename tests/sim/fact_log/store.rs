@@ -4,6 +4,7 @@
 
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use storage::shared_log::{Head, LogState, LogStore, Segment, SharedLog};
@@ -171,6 +172,22 @@ impl Process {
         });
         timeout(TIMEOUT, answer).await.map(Result::unwrap).map_err(|_| unknown)
     }
+
+    /// Sends a slow request a second time. Either copy may arrive long after the other was acknowledged.
+    async fn hedged_request<T: Send + 'static>(
+        &self,
+        apply: impl FnOnce(&mut World) -> T + Clone + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let mut first = pin!(self.request(apply.clone()));
+        if let Ok(result) = timeout(TIMEOUT / 10, &mut first).await {
+            return result;
+        }
+        tokio::select! {
+            biased;
+            Ok(response) = first => Ok(response),
+            result = self.request(apply) => result,
+        }
+    }
 }
 
 #[async_trait]
@@ -204,7 +221,7 @@ impl LogStore for Process {
 
     async fn put_head(&self, head: &Head) -> Result<(), StoreError> {
         let head = head.clone();
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             world.highest_us = world.highest_us.max(head.watermark_us);
             if world.heads.get(&head.log).is_none_or(|stored| stored.version() < head.version()) {
                 world.heads.insert(head.log, head);
@@ -214,7 +231,7 @@ impl LogStore for Process {
     }
 
     async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             let heads = world
                 .heads
                 .range(log.unwrap_or(0)..=log.unwrap_or(u32::MAX))
@@ -226,11 +243,11 @@ impl LogStore for Process {
     }
 
     async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError> {
-        self.request(move |world| _ = world.segments.insert((log, segment), term)).await
+        self.hedged_request(move |world| _ = world.segments.insert((log, segment), term)).await
     }
 
     async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             let found =
                 world.segments_of(log).into_iter().filter(|segment| *segment >= from).take(limit).collect();
             world.read(found)
@@ -239,7 +256,7 @@ impl LogStore for Process {
     }
 
     async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             world.rows_read += 1;
             world.segments_of(log).into_iter().rfind(|segment| *segment <= up_to)
         })
@@ -252,7 +269,7 @@ impl LogStore for Process {
         segment: Segment,
         turns: Vec<StoredFacts>,
     ) -> Result<(), StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             world.turns.extend(
                 turns.into_iter().map(|turn| ((turn.offset.log, segment, turn.offset.at_us), (term, turn))),
             );
@@ -267,7 +284,7 @@ impl LogStore for Process {
         span_us: (i64, i64),
         limit: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             let rows = world.turns.range((log, segment, span_us.0 + 1)..=(log, segment, span_us.1));
             let live = rows.filter(|(key, (term, _))| {
                 !world.removed.contains(*key) && !world.is_truncated((log, Some(segment)), *term, key.2)
@@ -279,7 +296,7 @@ impl LogStore for Process {
     }
 
     async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             world.removed.extend(places_us.into_iter().map(|at_us| (log, segment, at_us)));
         })
         .await
@@ -292,19 +309,24 @@ impl LogStore for Process {
         segment: Segment,
         after_us: i64,
     ) -> Result<(), StoreError> {
-        self.request(move |world| {
+        self.hedged_request(move |world| {
             world.truncated.entry((log, Some(segment))).or_default().push((term, after_us));
         })
         .await
     }
 
     async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError> {
-        self.request(move |world| world.truncated.entry((log, None)).or_default().push((term, after.0))).await
+        self.hedged_request(move |world| {
+            world.truncated.entry((log, None)).or_default().push((term, after.0))
+        })
+        .await
     }
 
     async fn is_committed(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
         let customer = Arc::clone(customer);
-        self.request(move |world| world.customers[&customer].turns.iter().any(|(marked, _)| *marked == place))
-            .await
+        self.hedged_request(move |world| {
+            world.customers[&customer].turns.iter().any(|(marked, _)| *marked == place)
+        })
+        .await
     }
 }
