@@ -34,6 +34,10 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let mut warnings = Vec::from_iter(endpoint_mismatch(core));
     warnings.extend((!ClusterVersion::supported().is_active()).then(|| NOT_FINALIZED.to_owned()));
+    // An untrusted clock is reported as the reason for not being ready.
+    if core.node.ownership().lease().is_clock_trusted() {
+        warnings.extend(core.node.clock_status().warning());
+    }
     warnings.extend(crate::future_dates::warning(core));
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =

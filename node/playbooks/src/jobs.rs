@@ -26,7 +26,7 @@ const BACKFILL_EVERY: Duration = Duration::from_secs(5);
 
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_INTERVAL).watching(schedule::KEY);
-    core.on_every_node(job, async |core, job| {
+    core.on_trusted_nodes(job, async |core, job| {
         let playbooks = core.state::<Playbooks>();
         let mut scheduled = Vec::new();
         loop {
@@ -67,7 +67,7 @@ pub(crate) fn start(core: &Arc<Core>) {
         let retention_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
         Ok(core.state::<Playbooks>().catalogue().compact(retention_ms).await?)
     });
-    core.on_every_node(Job::periodic(BACKFILL_JOB, BACKFILL_EVERY), async |core, job| {
+    core.on_trusted_nodes(Job::periodic(BACKFILL_JOB, BACKFILL_EVERY), async |core, job| {
         let mut is_complete = false;
         loop {
             if !is_complete && is_owner(BACKFILL_JOB, core.node.ownership()) {

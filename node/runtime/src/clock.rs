@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use playbook::Timestamp;
 use rustix::time::{ClockId, clock_gettime};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tracing::warn;
 
@@ -21,6 +22,11 @@ const JUMP_GRACE_MS: i64 = 60_000;
 /// followed at once, because data recorded in the wrong month would stay there. Time continues steadily, and follows the jump once it has
 /// lasted a minute.
 pub fn wall() -> Clock {
+    wall_with_jumps().0
+}
+
+/// Like [`wall`], with the sum of the jumps that it has followed, in milliseconds.
+pub(crate) fn wall_with_jumps() -> (Clock, Arc<AtomicI64>) {
     let uptime = uptime();
     steady(move || Reading { system_ms: system_ms(), uptime_ms: uptime.ms() as i64 })
 }
@@ -63,9 +69,15 @@ struct SteadyTime {
     origin_ms: i64,
     /// The first reading after a jump of the system clock.
     jump: Option<Reading>,
+    /// The sum of the jumps that were followed.
+    jumps_ms: Arc<AtomicI64>,
 }
 
 impl SteadyTime {
+    fn new(origin_ms: i64) -> SteadyTime {
+        SteadyTime { latest_ms: i64::MIN, origin_ms, jump: None, jumps_ms: Arc::default() }
+    }
+
     fn advance(&mut self, now: Reading) -> i64 {
         let jump_size_ms = now.origin_ms().saturating_sub(self.origin_ms);
         if jump_size_ms.saturating_abs() <= JUMP_THRESHOLD_MS {
@@ -75,7 +87,8 @@ impl SteadyTime {
             self.origin_ms = now.origin_ms();
         } else if self.jump_has_persisted(now) {
             warn!(leap_ms = jump_size_ms, "the system clock's jump has persisted: the node now follows it");
-            *self = SteadyTime { latest_ms: i64::MIN, origin_ms: now.origin_ms(), jump: None };
+            self.jumps_ms.fetch_add(jump_size_ms, Ordering::AcqRel);
+            *self = SteadyTime { jumps_ms: Arc::clone(&self.jumps_ms), ..SteadyTime::new(now.origin_ms()) };
         } else if self.jump.is_none_or(|jump| !is_same_jump(jump, now)) {
             warn!(
                 leap_ms = jump_size_ms,
@@ -100,14 +113,15 @@ fn is_same_jump(first: Reading, second: Reading) -> bool {
     first.origin_ms().saturating_sub(second.origin_ms()).saturating_abs() <= JUMP_THRESHOLD_MS
 }
 
-fn steady(read: impl Fn() -> Reading + Send + Sync + 'static) -> Clock {
-    let first = read();
-    let time = SteadyTime { latest_ms: i64::MIN, origin_ms: first.origin_ms(), jump: None };
+fn steady(read: impl Fn() -> Reading + Send + Sync + 'static) -> (Clock, Arc<AtomicI64>) {
+    let time = SteadyTime::new(read().origin_ms());
+    let jumps_ms = Arc::clone(&time.jumps_ms);
     let time = Mutex::new(time);
-    Arc::new(move || {
+    let clock: Clock = Arc::new(move || {
         let mut time = time.lock();
         Timestamp::from_ms(time.advance(read()))
-    })
+    });
+    (clock, jumps_ms)
 }
 
 #[allow(clippy::disallowed_methods, reason = "the one real clock")]
@@ -124,7 +138,7 @@ mod tests {
     /// Checks the steady time after each `(uptime_ms, system_ms)` reading.
     #[track_caller]
     fn check(readings: &[(i64, i64)], expected: &[i64]) {
-        let mut time = SteadyTime { latest_ms: i64::MIN, origin_ms: 1_000_000, jump: None };
+        let mut time = SteadyTime::new(1_000_000);
         let advance = |&(uptime_ms, system_ms): &(i64, i64)| time.advance(Reading { system_ms, uptime_ms });
         let actual: Vec<i64> = readings.iter().map(advance).collect();
         assert_eq!(actual, expected);
@@ -143,6 +157,15 @@ mod tests {
             &[(10, 1_000_010), (20, 1_000_020 + jump_ms), (900, 1_000_900 + jump_ms), (1_000, 1_001_000)],
             &[1_000_010, 1_000_020, 1_000_900, 1_001_000],
         );
+    }
+
+    #[test]
+    fn a_jump_is_reported_when_it_is_followed() {
+        let mut time = SteadyTime::new(0);
+        for (uptime_ms, expected_ms) in [(0, 0), (59_999, 0), (60_000, 500_000), (70_000, 500_000)] {
+            time.advance(Reading { system_ms: 500_000 + uptime_ms, uptime_ms });
+            assert_eq!(time.jumps_ms.load(Ordering::Acquire), expected_ms);
+        }
     }
 
     #[test]

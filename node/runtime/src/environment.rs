@@ -3,7 +3,10 @@
 use crate::clock;
 use crate::peer::in_process::InProcessNetwork;
 use actors::serving::options::{Clock, Uptime};
+use cluster::clock::MemberClock;
+use playbook::Timestamp;
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 use storage::Store;
 
 /// A node's dependencies. Tests replace them to run whole nodes in one process.
@@ -11,6 +14,8 @@ use storage::Store;
 pub struct Environment {
     /// The wall clock, for caps, schedules, timers and expiry.
     pub clock: Clock,
+    /// The sum of the jumps of `clock`. A member stops serving when it changes, until it has compared its clock again.
+    pub clock_jumps_ms: Arc<AtomicI64>,
     /// The monotonic clock of leases.
     pub uptime: Uptime,
     /// The store; `None`: the one that the options name. Nodes that share one and have a peer address form a cluster.
@@ -22,6 +27,18 @@ pub struct Environment {
 impl Environment {
     /// The system's clocks, the configured store, and TCP.
     pub fn system() -> Environment {
-        Environment { clock: clock::wall(), uptime: clock::uptime(), store: None, network: None }
+        let (clock, clock_jumps_ms) = clock::wall_with_jumps();
+        Environment { clock, clock_jumps_ms, uptime: clock::uptime(), store: None, network: None }
+    }
+
+    /// Replaces `clock` with one that the cluster corrects, and returns what the member needs for that.
+    pub fn compare_clock_in_cluster(&mut self) -> Arc<MemberClock> {
+        let wall = Arc::clone(&self.clock);
+        let jumps_ms = Arc::clone(&self.clock_jumps_ms);
+        let member_clock = Arc::new(MemberClock::new(Arc::new(move || wall().ms()), jumps_ms));
+
+        let corrected = Arc::clone(&member_clock);
+        self.clock = Arc::new(move || Timestamp::from_ms(corrected.now_ms()));
+        member_clock
     }
 }

@@ -181,6 +181,17 @@ impl Jobs {
         self.start(job, JobScope::EveryNode, None, boxed(run));
     }
 
+    /// Like [`Jobs::on_every_node`], for a job that changes shared data by the time. It is cancelled while the node's clock is not trusted.
+    pub fn on_trusted_nodes(
+        &self,
+        job: Job,
+        node: &Arc<NodeState>,
+        run: impl AsyncFn(&JobContext) -> JobResult + 'static,
+    ) {
+        let placement = Placement { key: job.name.to_owned(), node: Arc::clone(node) };
+        self.start(job, JobScope::EveryNode, Some(placement), boxed(run));
+    }
+
     /// Runs a job that a request started on this node. It replaces finished jobs of the same name in the list.
     pub fn on_demand(&self, job: Job, run: impl AsyncFn(&JobContext) -> JobResult + 'static) {
         self.instances().retain(|other| other.job.name != job.name || !other.is_finished());

@@ -56,6 +56,7 @@ mod destinations;
 mod environments;
 mod erasures;
 mod sign_on;
+mod wrong_clock;
 
 use client::{RawClient, Reply};
 use node::ROUTES;

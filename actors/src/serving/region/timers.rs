@@ -173,7 +173,7 @@ impl Region {
 
     /// Whether this node may act for its customers.
     fn may_fire(&self) -> bool {
-        !self.is_stopping() && self.shared.ownership.lease().is_valid_at(self.shared.uptime_ms())
+        !self.is_stopping() && self.shared.ownership.lease().may_act_at(self.shared.uptime_ms())
     }
 
     /// Dequeues the next due row of a class that has a free slot, and counts it as started.

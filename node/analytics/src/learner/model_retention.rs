@@ -17,7 +17,7 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Starts the job. The first pass is skipped, because after long downtime a node does not yet know which tables it uses.
 pub(crate) fn start_job(core: &Arc<Core>) {
     let is_first = Cell::new(true);
-    core.on_every_node(Job::periodic("model_retention", PURGE_INTERVAL), async move |core, _| {
+    core.on_trusted_nodes(Job::periodic("model_retention", PURGE_INTERVAL), async move |core, _| {
         if is_first.replace(false) {
             return Ok(());
         }

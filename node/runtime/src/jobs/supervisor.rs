@@ -23,7 +23,7 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(30);
 /// How often a watched record is read without a notification.
 const REREAD_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Ties an instance to the owner of a key.
+/// Ties an instance to the owner of a key, or one that runs on every node to that node's clock.
 pub(super) struct Placement {
     pub key: String,
     pub node: Arc<NodeState>,
@@ -31,8 +31,12 @@ pub(super) struct Placement {
 
 impl Placement {
     /// The epoch under which this node should run the instance, or `None` if it should not.
-    fn epoch(&self, job: &Job) -> Option<u64> {
+    fn epoch(&self, job: &Job, scope: JobScope) -> Option<u64> {
         let ownership = self.node.ownership();
+        if scope == JobScope::EveryNode {
+            return ownership.lease().is_clock_trusted().then_some(0);
+        }
+
         let owner = owner(&self.key, ownership);
         let epoch =
             if job.is_local { Some(0) } else { (owner.node == *ownership.node()).then_some(owner.epoch.0) };
@@ -102,14 +106,14 @@ impl Instance {
         let Some(placement) = &self.placement else { return self.run_with_restarts(&run, 0).await };
         loop {
             self.begin_pass();
-            let Some(epoch) = placement.epoch(&self.job) else {
+            let Some(epoch) = placement.epoch(&self.job, self.scope) else {
                 self.progress().is_failing = false;
                 self.progress().consumer_lag = None;
                 self.wait(JobState::Standby, PLACEMENT_CHECK_INTERVAL).await;
                 continue;
             };
             let moved = async {
-                while placement.epoch(&self.job) == Some(epoch) {
+                while placement.epoch(&self.job, self.scope) == Some(epoch) {
                     sleep(PLACEMENT_CHECK_INTERVAL).await;
                 }
             };
@@ -262,7 +266,7 @@ impl Instance {
             name: self.job.name.to_owned(),
             key: self.key().map(str::to_owned),
             scope: self.scope,
-            owner: self.placement.as_ref().map(owner),
+            owner: if self.scope == JobScope::EveryNode { None } else { self.placement.as_ref().map(owner) },
             state: if progress.is_failing { JobState::Failing } else { progress.state },
             lag_ms: self.job.interval.map(|_| millis(lag)),
             consumer_lag_ms: progress.consumer_lag.map(|(lag, at)| millis(lag + at.elapsed())),

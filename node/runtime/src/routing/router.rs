@@ -61,7 +61,7 @@ tokio::task_local! {
 ///
 /// Its futures are boxed. An `async fn` is compiled again in every crate that awaits it, at that crate's level of optimisation.
 pub struct Router {
-    pub(super) node: Arc<NodeState>,
+    pub(crate) node: Arc<NodeState>,
     pub(super) peers: OnceLock<Arc<Peers>>,
     pub(super) relay_queues: Mutex<BTreeMap<u8, mpsc::Sender<RelayedWork>>>,
     pub(super) reports: Reports,

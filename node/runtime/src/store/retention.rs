@@ -8,8 +8,10 @@ use super::NodeStore;
 use crate::jobs::{Job, Jobs};
 use crate::metrics;
 use crate::options::NodeOptions;
+use crate::routing::NodeState;
 use actors::serving::options::Clock;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use std::sync::Arc;
 use std::time::Duration;
 use storage::{Embedded, RetentionCutoffs, Store, StoreError};
 use tokio::time::sleep;
@@ -45,10 +47,16 @@ pub async fn set_cutoffs(store: &dyn Store, options: &NodeOptions, now: Timestam
 }
 
 /// Starts the periodic job that purges expired rows.
-pub(super) fn start_job(jobs: &Jobs, store: &NodeStore, options: NodeOptions, clock: Clock) {
+pub(super) fn start_job(
+    jobs: &Jobs,
+    node: &Arc<NodeState>,
+    store: &NodeStore,
+    options: NodeOptions,
+    clock: Clock,
+) {
     let embedded = store.embedded();
     let store = store.as_dyn().for_bulk().unwrap_or_else(|| store.as_dyn());
-    jobs.on_every_node(Job::periodic("retention", PURGE_INTERVAL), async move |_| {
+    jobs.on_trusted_nodes(Job::periodic("retention", PURGE_INTERVAL), node, async move |_| {
         let mut removed = 0;
         loop {
             let step = store.purge_expired(cutoffs_at(&options, clock())).await?;
