@@ -3,6 +3,7 @@
 //! Encoded as a version followed by MessagePack with field names, so that fields can be added. The wire protocol ([`PROTOCOL`])
 //! and the disk format ([`FORMAT`]) are versioned separately, so a data directory survives a protocol change.
 
+use crate::health::Sickness;
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, ShardId};
 use crate::release::Release;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,12 @@ pub enum Command {
     },
     /// The store was finalised at this release while all members were stopped. Since `ClusterVersion::V3`.
     StoreFinalized(Release),
+    /// A sick member hands over its shards and accepts none. For an evicted member, this updates the reason. Since `ClusterVersion::V3`.
+    Evict { node: NodeId, reason: Sickness },
+    /// Ends an eviction. Since `ClusterVersion::V3`.
+    Reinstate { node: NodeId },
+    /// Resets a member's back-off. Since `ClusterVersion::V3`.
+    ForgetEvictions { node: NodeId },
 }
 
 impl Command {
@@ -54,8 +61,11 @@ impl Command {
             | Command::Ready { .. }
             | Command::Lost { .. }
             | Command::Operator { .. }
-            | Command::StoreFinalized(_) => true,
-            Command::Reassign(_)
+            | Command::StoreFinalized(_)
+            | Command::Evict { .. }
+            | Command::Reinstate { .. } => true,
+            Command::ForgetEvictions { .. }
+            | Command::Reassign(_)
             | Command::BeginHandovers(_)
             | Command::CompleteHandovers(_)
             | Command::CancelHandovers(_) => false,

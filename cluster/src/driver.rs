@@ -14,6 +14,7 @@ mod rejoin;
 
 use crate::command::{Command, OperatorRequest, decode, encode};
 use crate::handle::RequestApplied;
+use crate::health::Health;
 use crate::id::{Epoch, Incarnation, NodeId, PeerId, ShardId};
 use crate::lease::Lease;
 use crate::membership::{Member, Membership, Phase};
@@ -56,6 +57,7 @@ pub struct Driver {
     leader_state: Option<LeaderState>,
     requests: PendingRequests,
     detector: FailureDetector,
+    health: Health,
     loopback: VecDeque<Envelope>,
     effects: Effects,
     published: Option<PublishedView>,
@@ -114,6 +116,7 @@ impl Driver {
             leader_state: None,
             requests: PendingRequests::default(),
             detector: FailureDetector::default(),
+            health: Health::default(),
             loopback: VecDeque::new(),
             effects: Effects::default(),
             published: None,
@@ -191,6 +194,11 @@ impl Driver {
     pub fn confirm_handover(&mut self, shard: ShardId, epoch: Epoch) {
         self.follower.released.insert((shard, epoch));
         self.follower.release_at_ms = 0;
+    }
+
+    /// Sets the health that this member's lease renewals report.
+    pub fn set_health(&mut self, health: Health) {
+        self.health = health;
     }
 
     /// Transfers leadership before a planned stop, if there is a candidate.
@@ -308,6 +316,7 @@ impl Driver {
                 }
                 if let Some(leader_state) = &mut self.leader_state {
                     leader_state.leases.on_admission(&admission.node, admission.incarnation, self.now_ms);
+                    leader_state.monitor.forget(&admission.node);
                 }
             }
             // Not logged while a starting member replays old entries.
@@ -360,10 +369,11 @@ impl Driver {
             Body::NotLeader { leader, ticket } => self.on_not_leader(leader, ticket),
             Body::Refused { incarnation, refusal } if is_current(incarnation) => self.on_refused(refusal),
             Body::Renew { .. } if has_other_peer_id => {}
-            Body::Renew { sent_at_ms } => {
-                self.on_renew(envelope.from, envelope.incarnation, envelope.address, sent_at_ms);
+            Body::Renew { sent_at_ms, health } => {
+                self.on_renew(envelope.from, envelope.incarnation, envelope.address, sent_at_ms, health);
             }
-            Body::Granted { incarnation, sent_at_ms, applied } if is_current(incarnation) => {
+            Body::Granted { incarnation, sent_at_ms, applied, sick } if is_current(incarnation) => {
+                self.detector.sick = sick;
                 self.on_granted(sent_at_ms, applied);
             }
             Body::Released(shards) => self.on_released(shards),

@@ -4,6 +4,7 @@
 
 use crate::command::OperatorRequest;
 use crate::handoff::{OwnershipChange, changes};
+use crate::health::Health;
 use crate::id::{Epoch, NodeId, ShardCount, ShardId};
 use crate::lease::Lease;
 use crate::placement::Placement;
@@ -34,6 +35,8 @@ pub trait DriverQueue: Send + Sync {
     fn submit(&self, request: OperatorRequest, seen_version: Option<u64>, on_result: ResultCallback);
     /// Reports that a shard has been drained.
     fn confirm_handover(&self, shard: ShardId, epoch: Epoch);
+    /// Reports the node's health. May be dropped.
+    fn report_health(&self, _health: Health) {}
 }
 
 /// A node's view of the cluster. Cheap to clone.
@@ -162,6 +165,13 @@ impl Handle {
     pub fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
         if let Some(driver_queue) = &self.shared.driver_queue {
             driver_queue.confirm_handover(shard, epoch);
+        }
+    }
+
+    /// Sets the health that lease renewals report. Call it periodically, since a busy driver drops reports.
+    pub fn report_health(&self, health: Health) {
+        if let Some(driver_queue) = &self.shared.driver_queue {
+            driver_queue.report_health(health);
         }
     }
 

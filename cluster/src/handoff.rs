@@ -168,6 +168,7 @@ mod tests {
             incarnation: crate::id::Incarnation(1),
             phase,
             cordoned: false,
+            eviction: Default::default(),
             release: crate::Release::first(),
             address: String::new(),
             zone: String::new(),

@@ -155,6 +155,7 @@ mod tests {
             incarnation: Incarnation(1),
             phase,
             cordoned: false,
+            eviction: Default::default(),
             release: crate::Release::first(),
             address: String::new(),
             zone: String::new(),

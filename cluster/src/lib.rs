@@ -1,7 +1,7 @@
 //! Shard ownership: nodes, shards, epochs and leases. Keys are opaque numbers.
 //!
-//! Reading order: basic types ([`id`], [`membership`], [`release`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`], the
-//! replicated state machine ([`command`], [`state`], [`raft`]), member logic and its thread ([`driver`], [`member`]), the local
+//! Reading order: basic types ([`id`], [`membership`], [`release`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`],
+//! [`health`], the replicated state machine ([`command`], [`state`], [`raft`]), member logic and its thread ([`driver`], [`member`]), the local
 //! view ([`view`], [`router`], [`handle`]), and standalone mode ([`solo`]).
 
 pub mod id;
@@ -11,6 +11,7 @@ pub mod ring;
 pub mod placement;
 pub mod lease;
 pub mod handoff;
+pub mod health;
 pub mod command;
 pub mod state;
 pub mod raft;

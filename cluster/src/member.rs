@@ -9,6 +9,7 @@ use crate::command::OperatorRequest;
 use crate::driver::{Driver, Effects, OpenError, stored_cluster};
 use crate::error::ClusterError;
 use crate::handle::{DriverQueue, Handle, RequestApplied, ResultCallback, Shared};
+use crate::health::Health;
 use crate::id::{ClusterId, Epoch, NodeId, ShardId};
 use crate::lease::Lease;
 use crate::options::MemberOptions;
@@ -88,6 +89,7 @@ enum MemberInput {
     Message(Vec<u8>),
     Request { request: OperatorRequest, seen_version: Option<u64>, on_result: ResultCallback },
     Released { shard: ShardId, epoch: Epoch },
+    Health(Health),
     Stop,
 }
 
@@ -172,6 +174,11 @@ impl DriverQueue for InputQueue {
         // Sent only once, so block rather than drop it. The thread never waits for its callers.
         let _ = self.0.send(MemberInput::Released { shard, epoch });
     }
+
+    fn report_health(&self, health: Health) {
+        // Dropping is safe, because the next report follows.
+        let _ = self.0.try_send(MemberInput::Health(health));
+    }
 }
 
 struct MemberThread {
@@ -244,6 +251,7 @@ impl MemberThread {
                     self.driver.submit(now_ms, self.last_ticket, request, seen_version);
                 }
                 MemberInput::Released { shard, epoch } => self.driver.confirm_handover(shard, epoch),
+                MemberInput::Health(health) => self.driver.set_health(health),
                 MemberInput::Stop => return true,
             }
         }

@@ -2,6 +2,7 @@
 //!
 //! For transitions, see [`crate::state`]; for failure detection, [`crate::lease`].
 
+use crate::health::Eviction;
 use crate::id::{DiskId, Incarnation, NodeId, PeerId};
 use crate::release::Release;
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,9 @@ pub struct Member {
     /// The release reported at the member's last start.
     #[serde(default = "Release::unreported")]
     pub release: Release,
+    /// Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Eviction::is_empty")]
+    pub eviction: Eviction,
 }
 
 impl Member {
@@ -64,7 +68,7 @@ impl Member {
     }
 
     pub fn accepts_shards(&self) -> bool {
-        self.phase == Phase::Active && !self.cordoned
+        self.phase == Phase::Active && !self.cordoned && !self.eviction.is_active()
     }
 }
 
@@ -87,6 +91,10 @@ impl Membership {
     /// Iterates over all members by name, including removed ones.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
         self.members.iter()
+    }
+
+    pub fn is_evicted(&self, node: &NodeId) -> bool {
+        self.get(node).is_some_and(|member| member.eviction.is_active())
     }
 
     pub fn by_peer(&self, peer: PeerId) -> Option<(&NodeId, &Member)> {
@@ -191,6 +199,7 @@ mod tests {
                 incarnation: Incarnation(1),
                 phase: *phase,
                 cordoned: false,
+                eviction: Default::default(),
                 release: crate::Release::first(),
                 address: format!("h{}:1", peer.0),
                 zone: (*zone).to_owned(),

@@ -64,6 +64,8 @@ pub struct Timings {
     pub margin_ms: u64,
     /// The renewal interval: 500 ms, so that three renewals in a row may fail.
     pub renew_ms: u64,
+    /// The interval after a renewal that was not granted: 150 ms, so that a link that fails for a second costs no lease.
+    pub renew_retry_ms: u64,
     /// The retry interval for join requests and confirmations: 300 ms.
     pub retry_ms: u64,
     /// The request timeout: 5,000 ms.
@@ -78,6 +80,7 @@ impl Default for Timings {
             lease_ms: 2_000,
             margin_ms: 200,
             renew_ms: 500,
+            renew_retry_ms: 150,
             retry_ms: 300,
             request_timeout_ms: 5_000,
         }

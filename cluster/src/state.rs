@@ -3,12 +3,14 @@
 //! Applying a command is deterministic. An invalid command changes nothing and returns a [`Refusal`]. The driver proposes
 //! commands, and [`crate::raft`] replicates them.
 
+mod eviction;
 mod operator;
 mod refusal;
 
 pub use refusal::Refusal;
 
 use crate::command::{Admission, Command, Move};
+use crate::health::Eviction;
 use crate::id::{ClusterId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
@@ -95,6 +97,9 @@ impl State {
             Command::CancelHandovers(shards) => self.end_handovers(shards, HandoverEnd::Cancelled),
             Command::Operator { request, seen_version } => self.apply_request(request, *seen_version)?,
             Command::StoreFinalized(release) => self.raise_finalized(release),
+            Command::Evict { node, reason } => self.evict(node, reason),
+            Command::Reinstate { node } => self.update_eviction(node, |eviction| eviction.reason = None),
+            Command::ForgetEvictions { node } => self.update_eviction(node, |eviction| eviction.count = 0),
         };
         self.version += u64::from(changed);
         if changed && command.invalidates_operator_view() {
@@ -185,8 +190,11 @@ impl State {
         }
         let members = Arc::make_mut(&mut self.members);
         let existing = members.get(&admission.node).expect("a readmitted member exists");
-        let readmitted =
-            Member { cordoned: existing.cordoned, ..new_member(admission, existing.peer, phase) };
+        let readmitted = Member {
+            cordoned: existing.cordoned,
+            eviction: existing.eviction.clone(),
+            ..new_member(admission, existing.peer, phase)
+        };
         members.insert(admission.node.clone(), readmitted);
         Ok(true)
     }
@@ -280,6 +288,7 @@ fn new_member(admission: &Admission, peer: PeerId, phase: Phase) -> Member {
         address: admission.address.clone(),
         zone: admission.zone.clone(),
         release: admission.release.clone(),
+        eviction: Eviction::default(),
     }
 }
 

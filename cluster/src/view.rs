@@ -1,6 +1,7 @@
 //! One node's view of the cluster at a point in time.
 
 use crate::command::{Command, OperatorRequest};
+use crate::health::{Eviction, Sickness};
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
@@ -48,6 +49,8 @@ pub struct View {
 pub struct Reachability {
     /// Members that are lost or unreachable.
     pub down: BTreeMap<NodeId, Down>,
+    /// Running members that can't serve, evicted or not, according to the last lease grant.
+    pub sick: BTreeMap<NodeId, Sickness>,
     /// The number of voters that are not down, including this node if it is a voter.
     pub reachable_voters: usize,
     /// Whether the node knows of a leader.
@@ -74,6 +77,7 @@ impl View {
             incarnation: Incarnation(1),
             phase: Phase::Active,
             cordoned: false,
+            eviction: Eviction::default(),
             address: String::new(),
             zone: String::new(),
             release: Release::first(),
@@ -100,11 +104,17 @@ impl View {
             silent_ms: BTreeMap::new(),
             reachability: Reachability {
                 down: BTreeMap::new(),
+                sick: BTreeMap::new(),
                 reachable_voters: 1,
                 has_leader: true,
                 has_majority: true,
             },
         }
+    }
+
+    /// The peer that this node was evicted for. It must get no requests meanwhile, since it can't forward them all.
+    pub fn cut_off_from(&self) -> Option<&NodeId> {
+        self.state.members.get(&self.node)?.eviction.reason.as_ref()?.peer()
     }
 
     /// Summarises the view for operators.
@@ -131,6 +141,7 @@ impl View {
             outgoing_count: outgoing.get(node).copied().unwrap_or(0),
             silent_ms: self.silent_ms.get(node).copied(),
             down: self.reachability.down.get(node).copied(),
+            sickness: self.reachability.sick.get(node).cloned(),
         };
         Status {
             view_of: self.node.clone(),
@@ -142,6 +153,7 @@ impl View {
             cluster: self.state.cluster,
             shard_count: placement.shard_count(),
             frozen: self.state.frozen,
+            finalized_version: self.state.finalized.version,
             playbook: self.state.playbook.clone(),
             members: members.iter().map(member_status).collect(),
             handovers: self.handovers(),
@@ -195,6 +207,8 @@ pub struct Status {
     pub shard_count: ShardCount,
     /// Whether non-essential moves are suspended.
     pub frozen: bool,
+    /// The agreed cluster version.
+    pub finalized_version: u16,
     /// The id of the active playbook.
     pub playbook: Option<String>,
     /// All members by name, including removed ones.
@@ -226,6 +240,8 @@ pub struct MemberStatus {
     pub silent_ms: Option<u64>,
     /// Set if the member is down.
     pub down: Option<Down>,
+    /// The leader's current diagnosis.
+    pub sickness: Option<Sickness>,
 }
 
 /// A shard handover in progress.

@@ -4,9 +4,11 @@
 
 use crate::command::{Admission, DecodeError, OperatorRequest, PROTOCOL, decode_as, encode_as};
 use crate::handle::RequestApplied;
+use crate::health::{Health, Sickness};
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::state::Refusal;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A message with its sender's identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,9 +50,21 @@ pub(crate) enum Body {
     /// Rejects a join request.
     Refused { incarnation: Incarnation, refusal: Refusal },
     /// Asks the leader for a lease renewal.
-    Renew { sent_at_ms: u64 },
+    Renew {
+        sent_at_ms: u64,
+        /// Since `ClusterVersion::V3`, and sent before it too: an older leader ignores it.
+        #[serde(default, skip_serializing_if = "Health::is_good")]
+        health: Health,
+    },
     /// Grants a lease from `sent_at_ms`, valid once the receiver has applied up to `applied`.
-    Granted { incarnation: Incarnation, sent_at_ms: u64, applied: u64 },
+    Granted {
+        incarnation: Incarnation,
+        sent_at_ms: u64,
+        applied: u64,
+        /// The leader's diagnosis, for warnings. Since `ClusterVersion::V3`, and sent before it too: an older member ignores it.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        sick: BTreeMap<NodeId, Sickness>,
+    },
     /// Reports drained shards to the leader.
     Released(Vec<(ShardId, Epoch)>),
     /// An operator request, sent to the leader.

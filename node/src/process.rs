@@ -7,6 +7,7 @@
 //! thread.
 
 mod first_playbook;
+mod health;
 mod membership;
 pub(crate) mod plaintext_peers;
 mod staging;

@@ -1,6 +1,6 @@
 //! A node that keeps its customers in ScyllaDB, or Cassandra: RAPPORT_TEST_CQL says where one runs, as host:port.
 
-mod proxy;
+pub mod proxy;
 pub mod server;
 mod refusals;
 mod own_server;

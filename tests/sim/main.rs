@@ -58,9 +58,14 @@ const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
 const REJOINING: &str = "RAPPORT_SIM_REJOINING";
 /// Set: a seed names a run with slow writes.
 const SLOW_WRITES: &str = "RAPPORT_SIM_SLOW_WRITES";
+/// Set: a seed names a run with sick nodes.
+const SICK_NODES: &str = "RAPPORT_SIM_SICK_NODES";
 
 /// The run that a seed names under these variables.
 fn requested_scenario(seed: u64) -> Scenario {
+    if std::env::var_os(SICK_NODES).is_some() {
+        return Scenario::with_sick_nodes(seed);
+    }
     match [STRAGGLING, REJOINING, SLOW_WRITES].map(|name| std::env::var_os(name).is_some()) {
         [true, _, _] => Scenario::with_stragglers(seed),
         [_, true, _] => Scenario::with_rejoins(seed),
@@ -76,6 +81,15 @@ fn check(seed: u64) -> Report {
 fn check_rejoining(seeds: std::ops::Range<u64>) {
     let reports = seeds.map(|seed| repeatable(&Scenario::with_rejoins(seed), &format!("{REJOINING}=1 ")));
     assert!(reports.map(|report| report.wiped).sum::<u64>() > 0, "no disk was lost");
+}
+
+fn check_sick_nodes(seeds: std::ops::Range<u64>) {
+    let mut sum = Report::default();
+    for seed in seeds {
+        sum.add(&repeatable(&Scenario::with_sick_nodes(seed), &format!("{SICK_NODES}=1 ")));
+    }
+    println!("{sum:?}");
+    assert!(sum.evictions > 0 && sum.acknowledged > 200, "{sum:?}");
 }
 
 fn check_straggling(seed: u64) -> Report {
@@ -132,6 +146,17 @@ fn nothing_acknowledged_is_lost_with_zones_and_rejoins() {
 #[ignore = "needs --long"]
 fn nothing_acknowledged_is_lost_in_many_runs_with_zones_and_rejoins() {
     check_rejoining(6..200);
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_when_sick_nodes_are_evicted() {
+    check_sick_nodes(1..2);
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn nothing_acknowledged_is_lost_in_many_runs_with_sick_nodes() {
+    check_sick_nodes(2..12);
 }
 
 #[test]

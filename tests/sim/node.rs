@@ -107,13 +107,14 @@ impl Node {
         self.stands_still_until_us = 0;
         self.disk.revive();
         let others = (0..scenario.node_count.min(4)).filter(|other| *other != number);
+        let release = cluster::Release { version: scenario.cluster_version, ..cluster::Release::first() };
         let options = MemberOptions {
             node: self.name.clone(),
             shard_count: ShardCount::new(scenario.shard_count).unwrap(),
             cluster: cluster::ClusterId(scenario.seed + 1),
             first_epoch: cluster::Epoch(1),
-            release: cluster::Release::first(),
-            finalized: cluster::Release::first(),
+            release: release.clone(),
+            finalized: release,
             address: number.to_string(),
             zone: scenario.zones[number % scenario.zones.len()].to_owned(),
             auto_rejoin: scenario.auto_rejoin,

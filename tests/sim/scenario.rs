@@ -52,6 +52,10 @@ pub struct Scenario {
     pub faults: Faults,
     /// The nodes' zones, repeated as needed.
     pub zones: &'static [&'static str],
+    /// The version that the cluster is finalised at, and that its members support.
+    pub cluster_version: u16,
+    /// Whether nodes report their health, and faults include lasting cuts of one link or from the store.
+    pub reports_health: bool,
     /// Whether nodes rejoin without an operator.
     pub auto_rejoin: bool,
 }
@@ -109,6 +113,7 @@ impl Scenario {
                 lease_ms,
                 margin_ms: lease_ms / 10,
                 renew_ms,
+                renew_retry_ms: renew_ms,
                 retry_ms: rng.within(50, 200),
                 request_timeout_ms: 3_000,
             },
@@ -135,6 +140,8 @@ impl Scenario {
             faults: Faults::All,
             zones: &[""],
             auto_rejoin: false,
+            cluster_version: 1,
+            reports_health: false,
         }
     }
 
@@ -185,6 +192,18 @@ impl Scenario {
         Scenario {
             zones: &["a/1", "a/2", "b/3", "c/4", "a/1", "b/5"],
             auto_rejoin: true,
+            ..Scenario::from_seed(seed)
+        }
+    }
+
+    /// The run that a seed names, long and calm enough for sick nodes to be evicted and reinstated.
+    pub fn with_sick_nodes(seed: u64) -> Scenario {
+        Scenario {
+            cluster_version: 3,
+            reports_health: true,
+            faults_end_ms: 60_000,
+            fault_every_ms: 6_000,
+            pause_max_ms: 800,
             ..Scenario::from_seed(seed)
         }
     }
@@ -244,6 +263,8 @@ impl Scenario {
             faults: Faults::CrashesOfThree,
             zones: &[""],
             auto_rejoin: false,
+            cluster_version: 1,
+            reports_health: false,
         }
     }
 }

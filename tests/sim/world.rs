@@ -1,7 +1,9 @@
 //! The discrete-event loop.
 
 mod audit;
+mod eviction;
 mod faults;
+mod health;
 mod membership;
 
 use crate::actors::{CallOutcome, Keeps, Setup, hash_of};
@@ -14,6 +16,7 @@ use crate::stock;
 use cluster::membership::Phase;
 use cluster::{Epoch, OwnershipChange, Route};
 use faults::Fault;
+use health::{Outage, Sensors};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,6 +54,9 @@ pub struct Report {
     pub standstills: u64,
     pub partitions: u64,
     pub lost: u64,
+    /// Attempts of callers that failed or timed out.
+    pub failed: u64,
+    pub evictions: u64,
     /// Members that were removed, or lost their disks, and came back with an empty one.
     pub wiped: u64,
     pub members_max: usize,
@@ -76,6 +82,8 @@ impl Report {
         self.standstills += other.standstills;
         self.partitions += other.partitions;
         self.lost += other.lost;
+        self.failed += other.failed;
+        self.evictions += other.evictions;
         self.wiped += other.wiped;
         self.members_max = self.members_max.max(other.members_max);
         self.healed_ms_max = self.healed_ms_max.max(other.healed_ms_max);
@@ -144,6 +152,8 @@ pub struct World<'a> {
     callers: Vec<Caller>,
     history: History,
     backlogs: Vec<Vec<Event>>,
+    outages: BTreeSet<Outage>,
+    sensors: Vec<Sensors>,
     healing: bool,
     healed: usize,
     lost: BTreeSet<(cluster::NodeId, cluster::Incarnation)>,
@@ -154,25 +164,7 @@ pub struct World<'a> {
 
 /// Runs a scenario to its end.
 pub fn run(scenario: &Scenario, defects: Defects) -> Result<Report, String> {
-    in_paused_time(async {
-        let mut world = World::new(scenario, defects);
-        let ends_us = (scenario.faults_end_ms + HEALED_WITHIN_MS) * MS;
-        while world.healed < world.callers.len() {
-            world.step().await?;
-            if world.now_us > ends_us {
-                return Err(world.describe_unhealed());
-            }
-        }
-        world.report.healed_ms_max = (world.now_us / MS).saturating_sub(scenario.faults_end_ms);
-
-        world.settle().await?;
-        world.audit()?;
-
-        world.report.lost = world.lost.len() as u64;
-        world.report.contacts = world.history.promised() as u64;
-        world.report.stock_granted = world.setup.quotas.granted(stock::NAME) as u64;
-        Ok(world.report)
-    })
+    in_paused_time(async { World::new(scenario, defects).finish().await })
 }
 
 /// Lets all of it run on this thread, in a time that stands still unless the world lets it go on.
@@ -288,6 +280,26 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
 }
 
 impl<'a> World<'a> {
+    /// Runs until all has healed, and checks the history.
+    async fn finish(mut self) -> Result<Report, String> {
+        let ends_us = (self.scenario.faults_end_ms + HEALED_WITHIN_MS) * MS;
+        while self.healed < self.callers.len() {
+            self.step().await?;
+            if self.now_us > ends_us {
+                return Err(self.describe_unhealed());
+            }
+        }
+        self.report.healed_ms_max = (self.now_us / MS).saturating_sub(self.scenario.faults_end_ms);
+
+        self.settle().await?;
+        self.audit()?;
+
+        self.report.lost = self.lost.len() as u64;
+        self.report.contacts = self.history.promised() as u64;
+        self.report.stock_granted = self.setup.quotas.granted(stock::NAME) as u64;
+        Ok(self.report)
+    }
+
     /// Whether for every shard a process runs that owns it and holds its lease.
     fn all_served(&self) -> bool {
         let served = |shard: cluster::ShardId| {
@@ -337,6 +349,8 @@ impl<'a> World<'a> {
             events: BTreeMap::new(),
             event_count: 0,
             backlogs: nodes.iter().map(|_| Vec::new()).collect(),
+            outages: BTreeSet::new(),
+            sensors: nodes.iter().map(|_| Sensors::default()).collect(),
             nodes,
             replicas: (0..REPLICAS).map(|_| Replica::default()).collect(),
             callers,
@@ -369,6 +383,7 @@ impl<'a> World<'a> {
 
     fn start(&mut self, node: usize) {
         self.backlogs[node].clear();
+        self.sensors[node] = Sensors::default();
         let keeps =
             if self.rng.percent(self.scenario.passivated_percent) { Keeps::Nobody } else { Keeps::Everybody };
         self.nodes[node].start(node, self.scenario, &self.setup, keeps, &self.time);
@@ -423,6 +438,7 @@ impl<'a> World<'a> {
                 process.driver.tick(now_ms);
                 let next_us = node.clock.to_true_us(self.scenario.timings.tick_ms);
                 self.after(next_us, Event::Process { node: number, start, what: ProcessEvent::Tick });
+                self.report_health(number);
             }
             ProcessEvent::Peer(bytes) => process.driver.receive(now_ms, &bytes),
             ProcessEvent::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
@@ -497,6 +513,8 @@ impl<'a> World<'a> {
         let now_us = self.now_us;
         let node = &mut self.nodes[number];
         let Some(process) = &mut node.process else { return Ok(()) };
+        let evictions = view.state.members.iter().map(|(_, member)| u64::from(member.eviction.count));
+        self.report.evictions = self.report.evictions.max(evictions.sum());
         process.view = view;
         if let Some(refusal) = process.refused() {
             return self.handle_join_refusal(number, &refusal);
@@ -600,6 +618,9 @@ impl<'a> World<'a> {
         request: u64,
         store_request: StoreRequest,
     ) {
+        if !self.reaches_replica(node, replica) {
+            return;
+        }
         let partition = match store_request {
             StoreRequest::Read(key) => self.replicas[replica].read(key),
             StoreRequest::Write(key, write) => {
@@ -627,7 +648,7 @@ impl<'a> World<'a> {
             self.scenario.faults == Faults::SlowFormerOwner && matches!(process_event, ProcessEvent::Call(_));
         let apart = self.nodes[from].group != self.nodes[to].group && !passes;
         let lost = !self.healing && self.rng.percent(self.scenario.loss_percent);
-        if apart || lost {
+        if apart || lost || self.outages.contains(&Outage::Link { from, to }) {
             return;
         }
         let double = match &process_event {
@@ -672,6 +693,9 @@ impl<'a> World<'a> {
     ) -> Result<(), String> {
         let caller = &mut self.callers[number];
         let current = caller.doing.as_ref().is_some_and(|doing| doing.call.attempt == attempt);
+        let has_failed =
+            matches!(caller_event, CallerEvent::TimedOut | CallerEvent::CallOutcome(Reply::Again));
+        self.report.failed += u64::from(current && has_failed);
         let pause_us = match caller_event {
             CallerEvent::Next => return self.attempt(number),
             _ if !current => return Ok(()),
@@ -699,7 +723,8 @@ impl<'a> World<'a> {
             self.healed += 1;
             return Ok(());
         };
-        let to = caller.pick(self.scenario.node_count);
+        let picked = caller.pick(self.scenario.node_count);
+        let to = self.skip_unready(picked);
         self.history.record_attempt(&call);
         let patience_ms = if number.is_multiple_of(2) { self.scenario.store_timeout_ms } else { 0 };
         let timeout_ms = CALLER_TIMEOUT_MS.max(patience_ms);

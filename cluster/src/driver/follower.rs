@@ -118,7 +118,7 @@ impl Driver {
         self.join_state = JoinState::Refused(refusal);
     }
 
-    /// Renews the lease when due, and immediately after a change of leader.
+    /// Renews the lease when due, sooner if the last renewal was not granted, and immediately after a change of leader.
     fn renew(&mut self) {
         let is_up = self.local_member().is_some_and(|member| member.phase.is_up());
         let leader = self.replica.as_ref().and_then(Replica::leader);
@@ -127,14 +127,16 @@ impl Driver {
             return;
         }
         self.follower.renewed_with = leader;
-        self.follower.renew_at_ms = self.now_ms + self.options.timings.renew_ms;
+        self.follower.renew_at_ms = self.now_ms + self.options.timings.renew_retry_ms;
         let sent_at_ms = self.now_ms;
+        let health = self.health.clone();
         if let Some(address) = self.leader_address() {
-            self.send(&address, Body::Renew { sent_at_ms });
+            self.send(&address, Body::Renew { sent_at_ms, health });
         }
     }
 
     pub(super) fn on_granted(&mut self, sent_at_ms: u64, applied: u64) {
+        self.follower.renew_at_ms = self.follower.renew_at_ms.max(sent_at_ms + self.options.timings.renew_ms);
         // Keep earlier grants that are not applied yet. Only a few are ever in flight.
         self.follower.pending_grants.truncate(8);
         self.follower.pending_grants.insert(0, (sent_at_ms, applied));

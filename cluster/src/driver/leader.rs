@@ -1,4 +1,4 @@
-//! Leader duties: admitting nodes, granting leases, declaring members lost, and moving shards.
+//! Leader duties: admitting nodes, granting leases, declaring members lost, evicting sick ones, and moving shards.
 //!
 //! Decisions take effect only when committed. Leader state is volatile: a new leader starts from the replicated state. Two
 //! fencing rules apply. A lease is granted only after a quorum has confirmed leadership since the request arrived. A member is
@@ -11,6 +11,7 @@ use super::Driver;
 use crate::command::{Admission, Command, OperatorRequest, encode};
 use crate::handle::RequestApplied;
 use crate::handoff::HandoverTimeouts;
+use crate::health::Monitor;
 use crate::id::{Epoch, Incarnation, NodeId, PeerId, ShardId};
 use crate::lease::{LeaseConfig, LeaseRegistry};
 use crate::membership::Phase;
@@ -28,6 +29,7 @@ const PENDING_MAX: usize = 4_096;
 pub(super) struct LeaderState {
     term: u64,
     pub leases: LeaseRegistry,
+    pub monitor: Monitor,
     timeouts: HandoverTimeouts,
     /// Housekeeping resumes once its last proposal, at this index, is applied.
     wait_for: u64,
@@ -59,10 +61,11 @@ enum PendingProposal {
 }
 
 impl LeaderState {
-    fn new(term: u64, lease_config: LeaseConfig, now_ms: u64) -> LeaderState {
+    fn new(node: NodeId, term: u64, lease_config: LeaseConfig, now_ms: u64) -> LeaderState {
         LeaderState {
             term,
             leases: LeaseRegistry::new(lease_config, now_ms),
+            monitor: Monitor::new(node, lease_config.lease_ms),
             timeouts: HandoverTimeouts::default(),
             wait_for: 0,
             planned: MoveQueue::default(),
@@ -114,7 +117,8 @@ impl Driver {
             } else {
                 self.now_ms
             };
-            self.leader_state = Some(LeaderState::new(term, lease_config, since_ms));
+            self.leader_state =
+                Some(LeaderState::new(self.options.node.clone(), term, lease_config, since_ms));
         }
     }
 
@@ -132,6 +136,7 @@ impl Driver {
                 return;
             }
             self.declare_lost();
+            self.review_health();
             self.cancel_overdue_handovers();
             self.move_shards();
             self.set_roles();

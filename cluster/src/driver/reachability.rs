@@ -4,6 +4,7 @@
 //! requests, and the round-robin queries of members looking for a leader.
 
 use super::Driver;
+use crate::health::Sickness;
 use crate::id::NodeId;
 use crate::membership::Phase;
 use crate::raft::Replica;
@@ -21,6 +22,8 @@ pub(super) struct FailureDetector {
     leaderless_since_ms: Option<u64>,
     has_known_leader: bool,
     updated_at_ms: u64,
+    /// From the last lease grant.
+    pub sick: BTreeMap<NodeId, Sickness>,
     pub reachability: Reachability,
 }
 
@@ -58,7 +61,8 @@ impl Driver {
         let voters = self.state.voters.iter().filter_map(|peer| members.by_peer(*peer));
         let reachable_voters = voters.filter(|(node, _)| is_reachable(node)).count();
         let has_majority = has_leader || 2 * reachable_voters > self.state.voters.len();
-        self.detector.reachability = Reachability { down, reachable_voters, has_leader, has_majority };
+        let sick = if has_leader { self.detector.sick.clone() } else { BTreeMap::new() };
+        self.detector.reachability = Reachability { down, sick, reachable_voters, has_leader, has_majority };
     }
 
     fn find_down(&self, node: &NodeId, phase: Phase) -> Option<Down> {

@@ -37,6 +37,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         lease_ms: 400,
         margin_ms: 50,
         renew_ms: 100,
+        renew_retry_ms: 100,
         retry_ms: 60,
         request_timeout_ms: 5_000,
     };
@@ -286,7 +287,10 @@ fn lease_is_valid_once_its_holder_has_applied_earlier_entries() {
     let incarnation = driver.incarnation();
     let applied = driver.view().applied + 1;
     let sent_at_ms = now_ms + 100_000;
-    driver.receive(now_ms, &from_n1(Body::Granted { incarnation, sent_at_ms, applied }));
+    driver.receive(
+        now_ms,
+        &from_n1(Body::Granted { incarnation, sent_at_ms, applied, sick: Default::default() }),
+    );
     let (own, now_ms) = lease_after(&mut driver, 300);
     assert!(own.is_some_and(|until_ms| until_ms <= now_ms + 400), "{own:?}");
 

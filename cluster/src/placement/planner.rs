@@ -37,6 +37,8 @@ pub enum MoveReason {
         /// Shards of the new owner before the move.
         to_count: usize,
     },
+    /// Its owner can't serve. Since `ClusterVersion::V3`.
+    Evicted,
 }
 
 impl fmt::Display for MoveReason {
@@ -44,6 +46,7 @@ impl fmt::Display for MoveReason {
         match self {
             MoveReason::OwnerGone => f.write_str("its owner is gone"),
             MoveReason::Draining => f.write_str("its owner is draining"),
+            MoveReason::Evicted => f.write_str("its owner is evicted"),
             MoveReason::Balance { from_count, to_count } => {
                 write!(f, "its owner has {from_count} shards, the new one {to_count}")
             }
@@ -115,6 +118,7 @@ pub fn plan(input: PlannerInput<'_>) -> Plan {
     let mut balancer = Balancer::new(input, &targets, &groups, &ring);
     balancer.assign(&groups.orphans, MoveReason::OwnerGone);
     if !input.frozen {
+        balancer.assign(&groups.evicted, MoveReason::Evicted);
         balancer.assign(&groups.leaving, MoveReason::Draining);
         balancer.rebalance(&groups.movable_by_target);
         if groups.stuck > 0 {
@@ -129,13 +133,15 @@ pub fn plan(input: PlannerInput<'_>) -> Plan {
 struct ShardGroups {
     /// Shards without a live owner.
     orphans: Vec<ShardId>,
+    /// Shards whose owner is evicted.
+    evicted: Vec<ShardId>,
     /// Shards whose owner is draining.
     leaving: Vec<ShardId>,
     /// Each target's movable shards, by target index.
     movable_by_target: Vec<Vec<ShardId>>,
     /// Each target's shard count, including incoming handovers.
     loads: Vec<usize>,
-    /// The number of paused shards on draining nodes.
+    /// The number of paused shards on draining or evicted nodes.
     stuck: usize,
 }
 
@@ -168,9 +174,10 @@ impl ShardGroups {
                         groups.movable_by_target[*index].push(shard);
                     }
                 }
-                None if phase == Phase::Draining && paused => groups.stuck += 1,
-                None if phase == Phase::Draining => groups.leaving.push(shard),
-                None => {}
+                None if phase != Phase::Draining && !members.is_evicted(owner) => {}
+                None if paused => groups.stuck += 1,
+                None if members.is_evicted(owner) => groups.evicted.push(shard),
+                None => groups.leaving.push(shard),
             }
         }
         groups
@@ -195,7 +202,7 @@ struct Balancer<'a> {
 
 impl<'a> Balancer<'a> {
     fn new(input: PlannerInput<'a>, targets: &'a [&'a NodeId], groups: &ShardGroups, ring: &'a Ring) -> Self {
-        let leaving = if input.frozen { 0 } else { groups.leaving.len() };
+        let leaving = if input.frozen { 0 } else { groups.evicted.len() + groups.leaving.len() };
         let unassigned = groups.orphans.len() + leaving;
         let loads = groups.loads.clone();
         let band = input.policy.band(loads.iter().sum::<usize>() + unassigned, targets.len());

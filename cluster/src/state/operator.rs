@@ -159,7 +159,7 @@ impl State {
         member.ok_or_else(|| Refusal::NotMember { node: node.clone() })
     }
 
-    fn another_accepts_shards(&self, node: &NodeId) -> bool {
+    pub(super) fn another_accepts_shards(&self, node: &NodeId) -> bool {
         self.members.iter().any(|(other, member)| other != node && member.accepts_shards())
     }
 

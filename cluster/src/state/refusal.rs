@@ -112,7 +112,7 @@ pub enum Refusal {
     #[serde(rename = "NobodyElse")]
     NoOtherEligibleMember { node: NodeId },
     /// The member accepts no shards.
-    #[error("{node} accepts no shards (it is not active, or cordoned); see `rapport node list`")]
+    #[error("{node} accepts no shards (it is not active, or cordoned, or evicted); see `rapport node list`")]
     #[serde(rename = "TakesNone")]
     NotAcceptingShards { node: NodeId },
     /// There is no such shard.

@@ -3,8 +3,9 @@
 //! Every response names the responding node and the version of the agreed state. A later change request may pass that version, and is
 //! rejected if the state has changed since.
 
-use crate::enums::{EnumStr, PhaseWord, StandingWord};
+use crate::enums::{EnumStr, PhaseWord, SicknessWord, StandingWord};
 use crate::time::Time;
+use cluster::health::EVICTIONS_SINCE;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
 use cluster::view::{Handover, JoinState, MemberStatus, Status};
@@ -83,6 +84,24 @@ pub struct MemberAnswer {
     pub unreached: Option<String>,
     /// The version of its time zone database; null until this node has connected to it.
     pub time_zones: Option<String>,
+    /// Null unless the member is running, and is evicted or can't serve.
+    pub health: Option<MemberHealthAnswer>,
+}
+
+/// Why a member is evicted or can't serve.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct MemberHealthAnswer {
+    /// `clock`, `store` or `link`.
+    #[schemars(with = "SicknessWord")]
+    pub reason: EnumStr,
+    /// For `link`: the member at its other end.
+    pub peer: Option<String>,
+    /// Whether the cluster has agreed to move its shards to other members.
+    pub evicted: bool,
+    /// Whether it is evicted, but the leader no longer sees the fault.
+    pub recovering: bool,
+    /// The cause, its effect and the remedy, for operators.
+    pub warning: String,
 }
 
 /// The state of an upgrade, as one node sees it.
@@ -248,7 +267,7 @@ impl AgreedAnswer {
             applied: status.applied,
             frozen: status.frozen,
             agreed_playbook: status.playbook.clone(),
-            members: status.members.iter().map(|member| MemberAnswer::new(clocks, member)).collect(),
+            members: status.members.iter().map(|member| MemberAnswer::new(clocks, status, member)).collect(),
             handovers: status.handovers.iter().map(HandoverAnswer::from).collect(),
             paused: status.paused.iter().map(|shard| shard.0).collect(),
             voters: status.voters_count,
@@ -259,7 +278,7 @@ impl AgreedAnswer {
 }
 
 impl MemberAnswer {
-    fn new(clocks: Clocks, status: &MemberStatus) -> Self {
+    fn new(clocks: Clocks, cluster: &Status, status: &MemberStatus) -> Self {
         MemberAnswer {
             node: status.node.to_string(),
             phase: status.member.phase.as_str().into(),
@@ -276,7 +295,46 @@ impl MemberAnswer {
             down_since: status.down.and_then(|down| down.since_ms).map(|since_ms| clocks.time_of(since_ms)),
             unreached: None,
             time_zones: None,
+            health: MemberHealthAnswer::new(cluster, status),
         }
+    }
+}
+
+impl MemberHealthAnswer {
+    fn new(cluster: &Status, status: &MemberStatus) -> Option<Self> {
+        let MemberStatus { node, member, sickness, .. } = status;
+        if !member.phase.is_up() {
+            return None;
+        }
+        let reason = sickness.as_ref().or(member.eviction.reason.as_ref())?;
+        let evicted = member.eviction.is_active();
+        let remedy = reason.remedy();
+        let backoff_s = member.eviction.backoff_ms() / 1_000;
+        let outlook = format!("It gets shards again once it has been healthy for {backoff_s} s");
+
+        let warning = if sickness.is_none() {
+            format!("{node} is evicted (cause: {}). {outlook}", reason.as_str())
+        } else if evicted {
+            format!("{node} {reason}, and is evicted. {remedy}. {outlook}")
+        } else {
+            let drain = format!("`rapport node drain {node}`");
+            let (obstacle, action) = if cluster.frozen {
+                ("the cluster is frozen", "`rapport cluster thaw`")
+            } else if cluster.finalized_version < EVICTIONS_SINCE {
+                ("the upgrade is not finalised", drain.as_str())
+            } else {
+                ("too many members are unhealthy", drain.as_str())
+            };
+            format!("{node} {reason}, but keeps its shards, because {obstacle}. {remedy}, or run {action}")
+        };
+
+        Some(MemberHealthAnswer {
+            reason: reason.as_str().into(),
+            peer: reason.peer().map(NodeId::to_string),
+            evicted,
+            recovering: sickness.is_none(),
+            warning,
+        })
     }
 }
 

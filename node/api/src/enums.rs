@@ -93,6 +93,8 @@ string_enums! {
     StandingWord: "joining", "member", "refused", "over";
     /// A member's lifecycle phase.
     PhaseWord: "joining", "active", "draining", "left", "lost";
+    /// Why a member can't serve.
+    SicknessWord: "clock", "store", "link";
     /// The result of a health probe.
     StatusWord: "ok", "ready";
 }

@@ -28,6 +28,8 @@ storage::declare_metrics! {
     gauge DATA_AHEAD = "node_stored_data_ahead_seconds" in Seconds,
         "how far stored data was found to be dated after the node's clock";
     gauge MEMBERS = "node_cluster_members", "members, running or not";
+    gauge UNHEALTHY = "node_cluster_unhealthy_members", "running members that can't serve, evicted or not";
+    gauge EVICTED = "node_evicted", "1 while the node is evicted, and so gives up its shards";
     gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes, "free disk space for a member's Raft log";
     gauge CERTIFICATE = "node_certificate_days_left",
         "days until peer_tls_certificate expires; negative afterwards";
@@ -118,6 +120,8 @@ pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path
     let members =
         view.state.members.iter().filter(|(_, member)| member.phase != cluster::membership::Phase::Left);
     gauge!(MEMBERS).set(members.count() as f64);
+    gauge!(UNHEALTHY).set(view.reachability.sick.len() as f64);
+    gauge!(EVICTED).set(f64::from(u8::from(view.state.members.is_evicted(&view.node))));
     if let Ok(disk) = rustix::fs::statvfs(data_dir) {
         gauge!(DATA_DIR_FREE).set(disk.f_bavail.saturating_mul(disk.f_frsize) as f64);
     }

@@ -265,6 +265,10 @@ impl Membership {
             }
             Ok(())
         });
+        let peers = Arc::clone(&self.peers);
+        core.on_every_node(job("health"), async move |core, _| {
+            super::health::report(&core.node, &peers).await
+        });
         playbook_failure::start_job(core);
         let stored = RefCell::new(None);
         core.on_every_node(

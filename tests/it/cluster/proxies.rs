@@ -3,7 +3,7 @@
 //! A cut link drops data silently, without closing the connection. When it heals, connections that lost data are closed. Latency
 //! is not simulated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
@@ -12,26 +12,37 @@ use std::thread::spawn;
 /// A node's first frame is far shorter.
 const HELLO_BYTES_MAX: usize = 4_096;
 
-/// Which nodes reach each other: those of the same group. Everybody is in group 0 at first.
+/// Which nodes reach each other: those of the same group, unless their link is cut. Everybody is in group 0 at first.
 #[derive(Default)]
-pub struct Cuts(Mutex<BTreeMap<String, u32>>);
+pub struct Cuts {
+    groups: Mutex<BTreeMap<String, u32>>,
+    links: Mutex<Vec<BTreeSet<String>>>,
+}
 
 impl Cuts {
     /// From now on these reach each other and nobody else.
     pub fn isolate(&self, names: &[&str]) {
-        let mut groups = self.0.lock().unwrap();
+        let mut groups = self.groups.lock().unwrap();
         let next = groups.values().max().copied().unwrap_or(0) + 1;
         groups.extend(names.iter().map(|name| ((*name).to_owned(), next)));
     }
 
+    /// From now on these two do not reach each other.
+    pub fn cut_link(&self, left: &str, right: &str) {
+        self.links.lock().unwrap().push([left.to_owned(), right.to_owned()].into());
+    }
+
     /// Everybody reaches everybody.
     pub fn heal(&self) {
-        self.0.lock().unwrap().clear();
+        self.groups.lock().unwrap().clear();
+        self.links.lock().unwrap().clear();
     }
 
     fn are_apart(&self, left: &str, right: &str) -> bool {
-        let groups = self.0.lock().unwrap();
-        groups.get(left).unwrap_or(&0) != groups.get(right).unwrap_or(&0)
+        let groups = self.groups.lock().unwrap();
+        let is_cut =
+            self.links.lock().unwrap().iter().any(|link| link.contains(left) && link.contains(right));
+        is_cut || groups.get(left).unwrap_or(&0) != groups.get(right).unwrap_or(&0)
     }
 }
 

@@ -1,5 +1,6 @@
 //! What goes wrong, and when.
 
+use super::health::Outage;
 use super::{Event, ProcessEvent, World};
 use crate::scenario::{Faults, MS};
 use cluster::{OperatorRequest, Refusal, ShardId};
@@ -31,6 +32,12 @@ pub(super) enum Fault {
         for_us: u64,
     },
     Join,
+    /// A part of the network or of the store is out.
+    Out {
+        outage: Outage,
+        for_us: u64,
+    },
+    Repair(Outage),
     /// A node's writes are delayed, each by another time, before any replica sees them.
     SlowWrites {
         node: usize,
@@ -73,6 +80,9 @@ impl World<'_> {
         }
         if self.scenario.faults == Faults::SlowFormerOwner {
             return self.plan_slow_former_owner();
+        }
+        if self.scenario.reports_health {
+            self.plan_outages();
         }
         // One disk, for those of two would be those of a majority.
         let wiped = self.rng.below(nodes) as usize;
@@ -122,11 +132,18 @@ impl World<'_> {
             }
             Fault::GoOn { node } => self.resume(node),
             Fault::Join => self.join(),
+            Fault::Repair(outage) => {
+                self.outages.remove(&outage);
+            }
             Fault::Remove { node } => {
                 let by = self.rng.below(self.nodes.len() as u64) as usize;
                 self.submit(by, OperatorRequest::Remove { node: self.nodes[node].name.clone() });
             }
             _ if self.healing => {}
+            Fault::Out { outage, for_us } => {
+                self.outages.insert(outage);
+                self.after(for_us, Event::Fault(Fault::Repair(outage)));
+            }
             Fault::Crash { node, for_us, at_write } => {
                 if self.nodes[node].process.is_none() {
                     return;
@@ -174,6 +191,7 @@ impl World<'_> {
     /// Everything heals, whatever was planned.
     pub(super) fn heal(&mut self) {
         self.healing = true;
+        self.outages.clear();
         // If the former owner came back, the shards' timers would be read once more.
         if self.scenario.faults != Faults::SlowFormerOwner {
             self.join();

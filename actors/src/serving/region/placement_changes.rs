@@ -7,7 +7,7 @@ use super::slot::{EpochState, ShardSlot, ShardState};
 use crate::serving::metrics;
 use crate::serving::shared::SharedState;
 use cluster::handoff::OwnershipChange;
-use cluster::{Epoch, NodeId, ShardId};
+use cluster::{Epoch, NodeId, ShardId, View};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -93,12 +93,10 @@ impl PlacementFollower {
         tracing::debug!(%shard, %epoch, "acquired a shard");
     }
 
-    /// Whether a node failed and lost all its shards at once. A live node hands over a few at a time, which needs no rate limit.
+    /// Whether a node failed or was evicted, and so loses all its shards at once. A healthy node hands over a few at a time, which needs no rate limit.
     fn has_failed(&self, node: &NodeId) -> bool {
         let ownership = &self.shared.ownership;
-        let is_up =
-            |node| ownership.view().state.members.get(node).is_some_and(|member| member.phase.is_up());
-        node != ownership.node() && !is_up(node)
+        node != ownership.node() && !can_serve(&ownership.view(), node)
     }
 
     /// Whether these changes are the node's first shards or complete a failover, leaving no shard without a live owner. These are
@@ -115,9 +113,8 @@ impl PlacementFollower {
             let local_node = self.shared.ownership.node();
             return !view.state.placement.handovers().values().any(|to| to == local_node);
         }
-        let is_up = |node: &NodeId| view.state.members.get(node).is_some_and(|member| member.phase.is_up());
         changes.iter().any(is_from_failed_node)
-            && view.state.placement.owners().all(|(_, owner, _)| is_up(owner))
+            && view.state.placement.owners().all(|(_, owner, _)| can_serve(&view, owner))
     }
 
     fn hand_off(&self, shard: ShardId, epoch: Epoch) {
@@ -146,4 +143,8 @@ impl PlacementFollower {
         }
         tracing::debug!(%shard, "released a shard");
     }
+}
+
+fn can_serve(view: &View, node: &NodeId) -> bool {
+    view.state.members.get(node).is_some_and(|member| member.phase.is_up() && !member.eviction.is_active())
 }

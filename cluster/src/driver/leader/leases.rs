@@ -3,10 +3,15 @@
 use super::Driver;
 use crate::command::Command;
 use crate::handle::RequestApplied;
+use crate::health::Health;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, Replica};
 use crate::wire::Body;
+use std::collections::BTreeMap;
+
+/// The most sick members that a grant lists, so that its size does not grow with the cluster.
+const SICK_LISTED_MAX: usize = 32;
 
 /// A request that completes once leadership is confirmed.
 #[derive(Clone)]
@@ -28,15 +33,19 @@ impl Driver {
         incarnation: Incarnation,
         address: String,
         sent_at_ms: u64,
+        health: Health,
     ) {
         let Some(leader_state) = &mut self.leader_state else { return };
         let member = self.state.members.get(&node).filter(|member| member.incarnation == incarnation);
         let Some(phase) = member.map(|member| member.phase).filter(|phase| phase.is_up()) else {
             return;
         };
-        if !leader_state.leases.on_renewal(&node, incarnation, self.now_ms) {
+        // An evicted member that the leader can't reach never learns of its handovers, so its lease has to expire.
+        let is_cut_off = self.state.members.is_evicted(&node) && self.health.unreachable.contains(&node);
+        if is_cut_off || !leader_state.leases.on_renewal(&node, incarnation, self.now_ms) {
             return;
         }
+        leader_state.monitor.record(node.clone(), health, self.now_ms);
         let is_unrelated = |waiting: &ConfirmationRequest| !matches!(waiting, ConfirmationRequest::Renewal { node: renewing_node, .. } if *renewing_node == node);
         leader_state.to_confirm.retain(is_unrelated);
         let renewal = ConfirmationRequest::Renewal { node: node.clone(), incarnation, address, sent_at_ms };
@@ -85,7 +94,10 @@ impl Driver {
         });
         // Keep reads that are not applied yet. They will be in a later round of the same pump.
         leader_state.reads = reads.into_iter().filter(|read| read.index > applied).collect();
-        for request in confirmed.into_iter().flat_map(|confirming| confirming.requests) {
+        let Some(confirmed) = confirmed else { return };
+        let listed = leader_state.monitor.sick().take(SICK_LISTED_MAX);
+        let sick = BTreeMap::from_iter(listed.map(|(node, sickness)| (node.clone(), sickness.clone())));
+        for request in confirmed.requests {
             match request {
                 ConfirmationRequest::Renewal { node, incarnation, address, sent_at_ms } => {
                     let member = self.state.members.get(&node);
@@ -96,7 +108,10 @@ impl Driver {
                         .as_ref()
                         .is_some_and(|leader_state| leader_state.leases.is_expired(&node, incarnation));
                     if is_up && !is_expired {
-                        self.send(&address, Body::Granted { incarnation, sent_at_ms, applied });
+                        self.send(
+                            &address,
+                            Body::Granted { incarnation, sent_at_ms, applied, sick: sick.clone() },
+                        );
                     }
                 }
                 ConfirmationRequest::ReadBarrier { address, incarnation, ticket } => {

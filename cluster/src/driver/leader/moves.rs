@@ -1,6 +1,6 @@
-//! Leader housekeeping: lost members, starting and cancelling handovers, and choosing voters.
+//! Leader housekeeping: lost and sick members, starting and cancelling handovers, and choosing voters.
 
-use super::Driver;
+use super::{Driver, LeaderState};
 use crate::command::{Command, Move};
 use crate::id::{Epoch, ShardId};
 use crate::membership::{Membership, Phase, choose_voters};
@@ -10,7 +10,7 @@ use crate::raft::Roles;
 use crate::state::State;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tracing::info;
+use tracing::{info, warn};
 
 /// The maximum number of moves per command, a few hundred kilobytes.
 const MOVES_MAX: usize = 4_096;
@@ -55,6 +55,24 @@ impl Driver {
         }
     }
 
+    /// Evicts or reinstates a member if that is due. Runs once per tick.
+    pub(super) fn review_health(&mut self) {
+        let Some(LeaderState { monitor, .. }) = &mut self.leader_state else { return };
+        if self.now_ms < monitor.diagnosed_at_ms() + self.options.timings.tick_ms {
+            return;
+        }
+        monitor.diagnose(&self.state, self.now_ms);
+        let Some(command) = monitor.decide(&self.state) else { return };
+
+        match &command {
+            Command::Evict { node, reason } => warn!(%node, %reason, "evicting a member"),
+            Command::Reinstate { node } => info!(%node, "reinstating a member"),
+            _ => {}
+        }
+        // If the proposal is refused, the same decision is made again.
+        let _ = self.propose_housekeeping(&command);
+    }
+
     pub(super) fn cancel_overdue_handovers(&mut self) {
         let timeout_ms = self.options.policy.handover_timeout_ms;
         let Some(leader_state) = &mut self.leader_state else { return };
@@ -67,7 +85,7 @@ impl Driver {
         }
     }
 
-    /// Immediately reassigns shards without a live owner, and starts handovers up to the concurrency limit.
+    /// Immediately moves the shards of lost and evicted members, and starts other handovers up to the concurrency limit.
     pub(super) fn move_shards(&mut self) {
         let Some(leader_state) = &mut self.leader_state else { return };
         let free_slots =
@@ -77,8 +95,8 @@ impl Driver {
         let mut handovers = Vec::new();
         while let Some(next) = leader_state.planned.moves.front() {
             let list = if next.reason == MoveReason::OwnerGone { &mut reassignments } else { &mut handovers };
-            let limit =
-                if next.reason == MoveReason::OwnerGone { MOVES_MAX } else { free_slots.min(MOVES_MAX) };
+            let is_urgent = matches!(next.reason, MoveReason::OwnerGone | MoveReason::Evicted);
+            let limit = if is_urgent { MOVES_MAX } else { free_slots.min(MOVES_MAX) };
             if list.len() >= limit {
                 break;
             }

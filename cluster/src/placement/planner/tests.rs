@@ -17,6 +17,7 @@ fn member(n: usize, phase: Phase) -> Member {
         incarnation: Incarnation(1),
         phase,
         cordoned: false,
+        eviction: Default::default(),
         release: crate::Release::first(),
         address: String::new(),
         zone: String::new(),

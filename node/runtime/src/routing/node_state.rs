@@ -164,6 +164,9 @@ impl NodeState {
         if !is_set(&self.is_store_reachable) {
             return Err(NotReady::StoreUnavailable);
         }
+        if let Some(peer) = view.cut_off_from() {
+            return Err(NotReady::Evicted(peer.clone()));
+        }
         if let Some(reason) = &*self.store_failure.read() {
             return Err(NotReady::StoreRejectsWrites(reason.clone()));
         }

@@ -40,6 +40,12 @@ pub enum NotReady {
          automatically; if that takes more than a few seconds, see `rapport cluster status`"
     )]
     WithoutLeader,
+    /// The link to this peer broke, and the leader chose this node to give way.
+    #[error(
+        "this node was evicted, because it was cut off from {0}. Check the network and the certificates between \
+         their peer addresses; it is ready again once the link has been stable for a while"
+    )]
+    Evicted(cluster::NodeId),
     /// Another node has claimed the shards.
     #[error(
         "another node has claimed the shards of this keyspace, which supports one standalone node: stop \
@@ -83,7 +89,7 @@ impl NotReady {
             | NotReady::Ended(_)
             | NotReady::Joining
             | NotReady::JoiningWithoutMajority(_) => CallError::NotAdmitted,
-            NotReady::CutOff(_) | NotReady::WithoutLeader => CallError::CutOff,
+            NotReady::CutOff(_) | NotReady::WithoutLeader | NotReady::Evicted(_) => CallError::CutOff,
             NotReady::ClaimLost | NotReady::StoreUnavailable => CallError::StoreUnavailable,
             NotReady::StoreRejectsWrites(reason) => TurnError::Unavailable(reason.clone()).into(),
             NotReady::Starting | NotReady::Waiting(_) => CallError::Starting,

@@ -1,0 +1,133 @@
+//! Nodes that run but can't serve: one without the store, and two without each other. The simulator checks the time limits exactly.
+
+use super::fleet::{Fleet, cluster_state, member, wait_until_drained};
+use super::timeline::now_ms;
+use super::traffic::Traffic;
+use super::upgrade_opt_outs::start_mixed_cluster;
+use crate::harness::{Node, binary, event, rapport, until};
+use crate::scylla::proxy::CqlProxy;
+use std::time::Duration;
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn a_node_without_the_store_gives_up_its_shards_and_gets_them_back() {
+    let mut fleet = Fleet::with(&["n1", "n2", "n3"], &[("RAPPORT_SHARD_COUNT", "16384")]);
+    let proxy = CqlProxy::start(fleet.store().0);
+    assert!(fleet.take(2).terminate().success());
+    fleet.start_with(2, &[("RAPPORT_SCYLLA", &proxy.address)]);
+    fleet.settle();
+    let traffic = Traffic::begin(fleet.running());
+    traffic.wait_for_responses(20);
+
+    traffic.avoid_node(2);
+    proxy.cut();
+    until_served_without(&fleet, 2, "can't reach the store");
+    fleet.node(2).until_not_ready(&["the store does not answer"]);
+
+    proxy.heal();
+    fleet.settle();
+    assert!(member(&cluster_state(fleet.node(2)), "n3")["health"].is_null());
+    traffic.end().audit(fleet.node(2).client());
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn of_two_followers_without_a_link_one_gives_way() {
+    let fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let leader = fleet.leader();
+    let followers = Vec::from_iter((0..3).filter(|ix| *ix != leader));
+    let [older, newer] = followers[..] else { unreachable!("three nodes have two followers") };
+    let traffic = Traffic::begin(fleet.running());
+    traffic.wait_for_responses(20);
+
+    traffic.avoid_node(newer);
+    fleet.cuts.cut_link(fleet.name(older), fleet.name(newer));
+    let cause = format!("cut off from {}", fleet.name(older));
+    until_served_without(&fleet, newer, &cause);
+    fleet.node(newer).until_not_ready(&["evicted", &cause]);
+
+    fleet.cuts.heal();
+    fleet.settle();
+    traffic.end().audit(fleet.node(newer).client());
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
+    let fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let leader = fleet.leader();
+    let follower = (leader + 1) % 3;
+    let traffic = Traffic::begin(fleet.running());
+    let before = epochs(fleet.node(leader));
+
+    for peer in [leader, (leader + 2) % 3] {
+        for _ in 0..15 {
+            fleet.cuts.cut_link(fleet.name(follower), fleet.name(peer));
+            std::thread::sleep(Duration::from_secs(1));
+            fleet.cuts.heal();
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    }
+
+    let moves = epochs(fleet.node(leader)).into_iter().zip(before).map(|(now, then)| now - then).max();
+    println!("a shard moved at most {moves:?} times");
+    assert!(moves <= Some(2), "{}", fleet.node(leader).log());
+    traffic.end().audit(fleet.node(follower).client());
+}
+
+#[test]
+#[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
+fn a_leader_of_the_previous_release_reads_the_renewals_of_a_sick_node() {
+    let mut fleet = start_mixed_cluster("+0", "+0");
+    let proxy = CqlProxy::start(fleet.store().0);
+    let program = binary::path().display().to_string();
+    assert!(fleet.take(1).terminate().success());
+    fleet.start_with(1, &[("RAPPORT_BIN", &program), ("RAPPORT_SCYLLA", &proxy.address)]);
+    fleet.settle();
+
+    proxy.cut();
+    fleet.node(1).until_not_ready(&["the store does not answer"]);
+    // Longer than a lease, and than an eviction would take.
+    std::thread::sleep(Duration::from_secs(6));
+
+    let log = fleet.node(0).log();
+    assert!(!log.contains("skipped a message"), "{log}");
+    until("the sick node to own shards", || {
+        (member(&cluster_state(fleet.node(0)), "n2")["owned_count"].as_u64() > Some(0)).then_some(())
+    });
+}
+
+/// Waits until the other nodes serve all customers, and every node names the cause.
+fn until_served_without(fleet: &Fleet, sick: usize, cause: &str) {
+    let cut_at_ms = now_ms();
+    let name = fleet.name(sick);
+    let healthy = [fleet.node((sick + 1) % 3), fleet.node((sick + 2) % 3)];
+    healthy.iter().for_each(|node| wait_until_drained(node, name));
+    println!("{name} owned no shards {} ms after the cut", now_ms() - cut_at_ms);
+
+    for (number, node) in (0..60).zip(healthy.iter().cycle()) {
+        let counts = node.client().send_event(&event("after-the-cut", &format!("c{number}"), 1));
+        assert_eq!(counts.accepted, 1);
+    }
+    for node in fleet.running() {
+        let health = until("the eviction to be known", || {
+            Some(member(&cluster_state(node), name)["health"].clone())
+                .filter(|health| health["evicted"] == true && health["recovering"] == false)
+        });
+        let warning = health["warning"].as_str().expect("a text");
+        assert!(warning.contains(cause), "{warning}");
+
+        let check = rapport(&["cluster", "check", "--server", node.server()]);
+        assert!(check.exit_code == 1 && check.stdout.contains(warning), "{check:?}");
+        let status = rapport(&["cluster", "status", "--server", node.server()]).assert_success().stdout;
+        assert!(status.contains(warning), "{status}");
+    }
+    let metrics = String::from_utf8(fleet.node(sick).client().get("/metrics").body).unwrap();
+    assert!(metrics.contains("node_evicted 1"), "{metrics}");
+}
+
+fn epochs(node: &Node) -> Vec<u64> {
+    let response = node.client().get("/v1/cluster/shards").ok();
+    let shards = response["shards"].as_array().expect("a list");
+    shards.iter().map(|shard| shard["epoch"].as_u64().expect("a number")).collect()
+}
