@@ -33,8 +33,8 @@ pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
 pub use process::background::BackgroundNode;
 pub use process::{Node, run};
-pub use storage::ScyllaOptions;
 pub use storage::transfer::CopyStats;
+pub use storage::{ScyllaOptions, Tablets};
 pub use test_clock::TestClock;
 
 /// The features of a node. Routes are matched in this order, after the `hot` ones.

@@ -34,7 +34,7 @@ use actix_web::dev::ServerHandle;
 use actix_web::rt;
 use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
-use first_playbook::resume_playbook;
+use first_playbook::{check_directory, resume_playbook};
 use membership::Membership;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
@@ -122,6 +122,10 @@ impl Node {
         let mut states = States::default();
 
         check_staging(&node_store, &options).await?;
+        if node_store.scylla().is_some() {
+            let check = async || check_directory(&options, &store, &clock).await;
+            Box::pin(node_store.retry_at_start(&options, &wait, check)).await?;
+        }
         // A keyspace may have other nodes, so only `store migrate` does this for it.
         if node_store.scylla().is_none() {
             version::finalize_if_outdated(&*store).await.map_err(|error| node_store.error(error))?;
@@ -152,7 +156,7 @@ impl Node {
             (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None)
         };
 
-        retention::set_cutoffs(&*store, &options, clock()).await?;
+        retention::set_cutoffs(&*store, &options, clock()).await.map_err(|error| node_store.error(error))?;
         let node = Arc::new(node_state(
             &options,
             &ownership,
@@ -167,27 +171,14 @@ impl Node {
         let core = Arc::new(core);
         core.serve_reports(WorkKind::Health, health_check::report);
         core.serve_reports(WorkKind::Diagnostics, bundle::diagnostics);
-        start_authentication(&core).await?;
+        node_store.retry_at_start(&core.options, &wait, async || start_authentication(&core).await).await?;
         gate.open(&core);
 
         if let Some(member) = &member {
             member.wait_until_admitted(&node_store, &wait).await?;
-        } else {
-            mark_staging(&*core.store, &core.options).await.map_err(|error| node_store.error(error))?;
         }
-        // Another node may have marked the store while this one waited for it.
-        check_staging(&node_store, &core.options).await?;
-        version::advance(&*core.store, &ownership).await.map_err(|error| node_store.error(error))?;
-        node_recovery::backup::prepare(&core).await?;
-
-        // Load the holds before serving, so that no held message is sent.
-        core.state::<HoldRegistry>().refresh(&core.node).await.map_err(|error| match error {
-            HoldError::Store(error) => NodeError::Store(error),
-            error => NodeError::Unreadable(error.to_string()),
-        })?;
-        if !resume_playbook(&core, member.as_ref(), &wait).await? {
-            warn!("no playbook is active: this node is not ready until one is posted to /v1/playbooks");
-        }
+        let load = async || load_state(&core, &node_store, member.as_ref(), &wait).await;
+        Box::pin(node_store.retry_at_start(&core.options, &wait, load)).await?;
 
         node_store.mark_started();
         core.node.mark_started();
@@ -289,6 +280,32 @@ impl Node {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// Brings the store up to date, and loads what the node needs before it serves. Safe to repeat.
+async fn load_state(
+    core: &Arc<Core>,
+    node_store: &NodeStore,
+    member: Option<&Membership>,
+    wait: &StartWait,
+) -> Result<(), NodeError> {
+    if member.is_none() {
+        mark_staging(&*core.store, &core.options).await?;
+    }
+    // Another node may have marked the store while this one waited for it.
+    check_staging(node_store, &core.options).await?;
+    version::advance(&*core.store, core.node.ownership()).await?;
+    node_recovery::backup::prepare(core).await?;
+
+    // Load the holds before serving, so that no held message is sent.
+    core.state::<HoldRegistry>().refresh(&core.node).await.map_err(|error| match error {
+        HoldError::Store(error) => NodeError::Store(error),
+        error => NodeError::Unreadable(error.to_string()),
+    })?;
+    if !resume_playbook(core, member, wait).await? {
+        warn!("no playbook is active: this node is not ready until one is posted to /v1/playbooks");
+    }
+    Ok(())
 }
 
 fn node_state(

@@ -94,8 +94,8 @@ pub struct ScyllaOptions {
     pub tls: Option<ScyllaTls>,
     /// Whether requests and responses are compressed, with LZ4. Default false.
     pub is_compressed: bool,
-    /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default false.
-    pub creates_tablets: bool,
+    /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default: where they are supported.
+    pub tablets: Tablets,
     /// Whether to use the schema of the upgrade drill's test release. Default false.
     #[cfg(feature = "test-util")]
     pub has_test_schema: bool,
@@ -125,6 +125,17 @@ pub struct ScyllaOptions {
     pub fact_row_ttl_s: i32,
 }
 
+/// Whether a new keyspace uses ScyllaDB's tablets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tablets {
+    /// If the servers support lightweight transactions with them.
+    IfSupported,
+    Enabled,
+    /// Every table starts with a single tablet, which suits a scratch keyspace.
+    OnePerTable,
+    Disabled,
+}
+
 /// The PEM files for TLS to the servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScyllaTls {
@@ -144,7 +155,7 @@ impl Default for ScyllaOptions {
             datacenter: None,
             tls: None,
             is_compressed: false,
-            creates_tablets: false,
+            tablets: Tablets::IfSupported,
             #[cfg(feature = "test-util")]
             has_test_schema: false,
             request_timeout_ms: 2000,

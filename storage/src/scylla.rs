@@ -5,7 +5,7 @@
 //! dictionary and ownership use lightweight transactions (LWT). Customers never do: LWT costs four times as much and must not be
 //! mixed with plain writes.
 //!
-//! Materialized views and features that only one of the two servers has are not used.
+//! Materialized views and features that only one of the two servers has are not needed.
 //!
 //! Reading order: encoding (`write_timestamp`, `dead_spans`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `hedging`,
 //! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
@@ -153,6 +153,11 @@ impl Scylla {
     pub async fn server_clock_ms(&self) -> Result<i64, StoreError> {
         server_clock_ms(&self.client, &self.statements).await
     }
+}
+
+/// Whether an operation that is safe to repeat may succeed later: the servers are starting or slow, or its outcome is unknown.
+pub fn is_worth_retrying(error: &StoreError) -> bool {
+    matches!(error, StoreError::MaybeApplied(_)) || outcome::is_transient(error)
 }
 
 async fn server_clock_ms(client: &CqlClient, statements: &Statements) -> Result<i64, StoreError> {

@@ -7,6 +7,7 @@ mod own_server;
 mod late_writes;
 mod copies;
 mod check;
+mod first_use;
 mod replicas;
 mod restored;
 mod drills;

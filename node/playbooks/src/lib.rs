@@ -60,6 +60,8 @@ use endpoints::Overrides;
 use learning::active::PlaybookState;
 pub use lineage::draft_hidden_tag_usage;
 use node_outbound::kafka;
+use node_runtime::error::NodeError;
+use node_runtime::options::NodeOptions;
 use node_web::feature::Feature;
 use parking_lot::Mutex;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
@@ -74,20 +76,7 @@ use uploaded_files::UploadedFiles;
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
-        endpoints::check::validate(setup.options)?;
-        let overrides = Overrides {
-            endpoints: setup.options.endpoints.clone(),
-            links_url: setup.options.links_url.as_deref().map(Into::into),
-            is_staging: setup.options.staging,
-        };
-        let policy = Some(Arc::new(DestinationPolicy::from_options(setup.options)));
-        let inputs_days = setup.options.decision_inputs_days;
-        setup.states.insert(Playbooks {
-            policy,
-            overrides,
-            inputs_days,
-            ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock))
-        });
+        setup.states.insert(Playbooks::from_options(setup.options, setup.store, setup.clock)?);
         Ok(())
     },
     start_jobs: jobs::start,
@@ -251,6 +240,26 @@ impl Playbooks {
             Err(PlaybookError::Unreadable(_)) => Ok(None),
             result => result.map(Some),
         }
+    }
+
+    /// Like [`Self::new`], with a node's endpoints and its limits on destinations. Fails if those options are invalid.
+    pub fn from_options(
+        options: &NodeOptions,
+        store: &Arc<dyn Store>,
+        clock: &Clock,
+    ) -> Result<Playbooks, NodeError> {
+        endpoints::check::validate(options)?;
+        let overrides = Overrides {
+            endpoints: options.endpoints.clone(),
+            links_url: options.links_url.as_deref().map(Into::into),
+            is_staging: options.staging,
+        };
+        Ok(Playbooks {
+            policy: Some(Arc::new(DestinationPolicy::from_options(options))),
+            overrides,
+            inputs_days: options.decision_inputs_days,
+            ..Playbooks::new(Arc::clone(store), Arc::clone(clock))
+        })
     }
 
     /// The journey versions and removed offers of all playbooks.

@@ -30,6 +30,7 @@ use data_dir::DataDirectory;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Embedded, EmbeddedOptions, Scylla, Store, StoreError};
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 /// The record with the API tokens. It is copied along with the customers, so that a copy of a store requires tokens too.
@@ -37,6 +38,9 @@ pub const ACCESS_KEY: &str = "access";
 
 /// Clock skew above this suggests that the clocks are not synchronised.
 const CLOCK_SKEW_MAX_MS: u64 = 5_000;
+
+/// The pause before a step of the start is repeated.
+const START_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often to check that the embedded store accepts writes.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -91,6 +95,30 @@ impl NodeStore {
                 }
                 Ok(NodeStore::Scylla { store: Arc::new(store), directory })
             }
+        }
+    }
+
+    /// Runs a step of the start that is safe to repeat. The CQL store repeats no transaction by itself, so the step is repeated while
+    /// the servers are slow, for up to `start_wait_s`. Its error names this kind of store.
+    pub async fn retry_at_start(
+        &self,
+        options: &NodeOptions,
+        wait: &StartWait,
+        step: impl AsyncFn() -> Result<(), NodeError>,
+    ) -> Result<(), NodeError> {
+        let deadline = Instant::now() + Duration::from_secs(options.start_wait_s);
+        loop {
+            let error = match step().await {
+                Err(NodeError::Store(error) | NodeError::Scylla(error)) => error,
+                result => return result,
+            };
+            let is_transient = self.scylla().is_some() && storage::scylla::is_worth_retrying(&error);
+            if !is_transient || Instant::now() >= deadline {
+                return Err(self.error(error));
+            }
+
+            wait.report(&format!("the servers of the scylla store do not answer: {error}"));
+            sleep(START_RETRY_INTERVAL).await;
         }
     }
 

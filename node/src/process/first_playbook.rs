@@ -3,15 +3,34 @@
 use super::membership::Membership;
 use crate::playbook_failure;
 use actix_web::rt;
+use actors::serving::options::Clock;
 use node_playbooks::Playbooks;
 use node_playbooks::{PlaybookError, directory, list_diagnostics};
 use node_runtime::error::NodeError;
+use node_runtime::options::NodeOptions;
 use node_runtime::start_wait::StartWait;
 use node_web::Core;
 use std::path::Path;
 use std::sync::Arc;
 use storage::Store;
 use tracing::{debug, info, warn};
+
+/// Rejects an invalid first playbook before the keyspace is claimed, which fixes its shard count and binds it to a cluster for good.
+///
+/// Call it before the store's version is adopted: an unclaimed keyspace would limit the language to that of the previous release.
+pub(super) async fn check_directory(
+    options: &NodeOptions,
+    store: &Arc<dyn Store>,
+    clock: &Clock,
+) -> Result<(), NodeError> {
+    let Some(dir) = &options.playbook_dir else { return Ok(()) };
+    if !store.activations().await?.is_empty() {
+        return Ok(());
+    }
+
+    let playbooks = Playbooks::from_options(options, store, clock)?;
+    playbooks.check(directory::read_directory(dir)?.files).await.map(drop).map_err(playbook_error)
+}
 
 /// Restores the active playbook and what was learned from responses, so that a restarted node uses both immediately. Returns
 /// `false` if there never was a playbook.

@@ -118,7 +118,8 @@ impl Membership {
         };
         // A founder has the store to itself until it admits others.
         if claim.join.is_empty() {
-            staging::mark(&*store.as_dyn(), options).await.map_err(|error| store.error(error))?;
+            let mark = async || staging::mark(&*store.as_dyn(), options).await.map_err(NodeError::Store);
+            store.retry_at_start(options, wait, mark).await?;
         }
         // Only its founder decides the version of a new store. Another node would impose its guess once it leads.
         let finalized =

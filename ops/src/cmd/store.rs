@@ -83,7 +83,7 @@ pub enum StoreCommand {
         /// Replication factor of a new keyspace; at most the number of servers
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=15))]
         replicas: u32,
-        /// Create the keyspace with tablets (ScyllaDB 2025.4 or later). An existing keyspace keeps its setting
+        /// Insist on tablets for a new keyspace; they are the default from ScyllaDB 2025.4 on. An existing keyspace keeps its setting
         #[arg(long)]
         tablets: bool,
         /// Print one JSON document
@@ -157,7 +157,9 @@ pub fn run(command: &StoreCommand) -> Result<(), Failure> {
         StoreCommand::ClearStaging { data_dir, keyspace, json, .. } => clear_staging(keyspace, data_dir.as_deref(), *json),
         StoreCommand::Migrate { keyspace, replicas, tablets, json } => {
             let mut options = keyspace_options(keyspace)?.scylla_options();
-            options.creates_tablets = *tablets;
+            if *tablets {
+                options.tablets = node::Tablets::Enabled;
+            }
             migrate(&options, *replicas, *json)
         }
         StoreCommand::Export(args) => {

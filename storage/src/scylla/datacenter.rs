@@ -4,8 +4,7 @@
 //! store to connect records its data centre with a global LWT, and stores that differ are refused. A [`Promotion`] moves the
 //! keyspace.
 
-use super::replication::{self, Layout};
-use super::{Scylla, migrate, outcome};
+use super::{Scylla, migrate, outcome, replication};
 use crate::StoreError;
 use futures_util::future::join_all;
 use scylla::cluster::ClusterState;
@@ -122,7 +121,7 @@ impl Scylla {
         let client = &self.client;
         client.refresh_metadata().await?;
         let lost = Vec::from_iter(lost.iter().filter(|name| Some(*name) != client.datacenter.as_ref()));
-        let layout = if migrate::has_tablets(client).await? { Layout::Tablets } else { Layout::Vnodes };
+        let layout = migrate::layout(client).await?;
         Ok(replication::drop_statements(&client.keyspace, client.replication_factors(), &lost, layout))
     }
 

@@ -1,9 +1,10 @@
 //! `rapport store check`: reads each server's version and settings, and runs the store contract in a scratch keyspace.
 
 use super::client::CqlClient;
-use super::table_settings::{self, Product};
+use super::replication::Layout;
+use super::table_settings::{self, Dialect, Product};
 use super::{Scylla, migrate, outcome};
-use crate::{ScyllaOptions, StoreError, contract};
+use crate::{ScyllaOptions, StoreError, Tablets, contract};
 use scylla::cluster::Node;
 use scylla::value::CqlTimestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +73,7 @@ pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Resul
     Ok(Inspection { servers, warnings })
 }
 
-/// Runs the common contract checks in a temporary keyspace with the real one's replication and tablet settings. Calls `report` with each
+/// Runs the common contract checks in a temporary keyspace with the real one's replication and layout. Calls `report` with each
 /// check's name and its failure, if any.
 ///
 /// Errors: the keyspace could not be created, emptied or dropped.
@@ -84,8 +85,15 @@ pub async fn run_contract(
     let replicas =
         replicas(&client).unwrap_or_else(|| client.server_counts().into_values().min().unwrap_or(1).min(3));
     let keyspace = format!("rapport_check_{:x}", RandomState::new().hash_one(()));
-    let creates_tablets = migrate::has_tablets(&client).await?;
-    let scratch = ScyllaOptions { keyspace, creates_tablets, ..options.clone() };
+    let has_tablets = if migrate::keyspace_exists(&client).await? {
+        migrate::layout(&client).await? == Layout::Tablets
+    } else {
+        Dialect::detect(&client).await? >= Dialect::Scylla2025_4
+    };
+    // The default number of tablets would make the servers merge those of the real tables, to stay within their budget.
+    let tablets = if has_tablets { Tablets::OnePerTable } else { Tablets::Disabled };
+    let scratch = ScyllaOptions { keyspace, tablets, ..options.clone() };
+
     let result = Box::pin(run_rules(&scratch, replicas as u32, report)).await;
     let dropped = client.execute_unprepared(&format!("DROP KEYSPACE IF EXISTS {}", scratch.keyspace)).await;
     result?;
@@ -106,9 +114,7 @@ async fn run_rules(
     // One keyspace for all rules: creating its tables takes longer than any of them.
     Box::pin(migrate(scratch, replicas)).await?;
     let client = CqlClient::connect(scratch).await?;
-    let listing =
-        format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{}'", client.keyspace);
-    let tables: Vec<(String,)> = client.select(&listing, None).await?;
+    let tables = migrate::tables();
     for rule in contract::common_checks() {
         let store = Box::pin(Scylla::connect(scratch.clone())).await?;
         let mut task = tokio::spawn((rule.run)(Arc::new(store)));
@@ -118,7 +124,7 @@ async fn run_rules(
         };
         task.abort();
         report(rule.name, failure);
-        for (table,) in tables.iter().filter(|(table,)| table != "schema_versions") {
+        for table in &tables {
             client
                 .execute_unprepared(&format!("TRUNCATE ks.{table}"))
                 .await
@@ -177,9 +183,7 @@ async fn keyspace_warnings(client: &CqlClient, options: &ScyllaOptions) -> Resul
              survive the loss of a server: alter it, then repair"
         ));
     }
-    for (table, setting) in table_settings::missing(client).await? {
-        warnings.push(format!("table {table} lacks {setting}: run `rapport store migrate`"));
-    }
+    warnings.extend(table_settings::warnings(client).await?);
     // Only Cassandra has the column.
     let query = format!(
         "SELECT table_name FROM system_schema.tables {filter} AND read_repair = 'NONE' ALLOW FILTERING"
@@ -188,10 +192,6 @@ async fn keyspace_warnings(client: &CqlClient, options: &ScyllaOptions) -> Resul
         warnings.push(format!(
             "keyspace {keyspace} has a table with read_repair = 'NONE', so a read may go back in time: set it to 'BLOCKING'"
         ));
-    }
-    if migrate::has_tablets(client).await? {
-        warnings
-            .push(format!("keyspace {keyspace} uses tablets, which are only partly tested: run --contract"));
     }
     Ok(warnings)
 }

@@ -8,10 +8,15 @@
 
 use super::client::CqlClient;
 use super::migrate_records::{self, Phase};
+use super::replication::{self, Layout};
 use super::statements::Statements;
-use super::{fact_log, outcome, replication, table_settings};
+use super::table_settings::{self, Dialect};
+use super::{fact_log, outcome};
 use crate::key_value::{VERSION_KEY, release_needed};
-use crate::{ScyllaOptions, StoreError};
+use crate::{ScyllaOptions, StoreError, Tablets};
+use scylla::statement::Consistency;
+use std::time::Duration;
+use tokio::time::sleep;
 
 /// The migration files in version order, starting at version 1.
 const FILES: [(&str, &str); 13] = [
@@ -42,11 +47,27 @@ const FACT_HEADS: u32 = 11;
 /// The last version whose migration requires stopping all nodes.
 const LAST_OFFLINE: u32 = 13;
 
-const CREATE_VERSIONS_TABLE: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
+const CREATE_VERSIONS_TABLE: &str = "CREATE TABLE IF NOT EXISTS schema_versions (one text, version int, name text, \
     PRIMARY KEY ((one), version))";
 
 /// An epoch that is never claimed, so renewing it is a no-op.
 const NO_EPOCH: i64 = -1;
+
+/// Each table with lightweight transactions, and a partition of it that is never used, so that reading it contends with no node.
+const TRANSACTION_TABLES: [(&str, &str); 9] = [
+    ("activations", "one = 'none'"),
+    ("datacenter", "one = 'none'"),
+    ("dictionary", "one = 'none'"),
+    ("evidence_tables", "id = 'none'"),
+    ("fact_claims", "log = -1"),
+    ("ownership", "one = 'none'"),
+    ("playbooks", "one = 'none'"),
+    ("records", "part = 'none'"),
+    ("totals", "name = 'none'"),
+];
+/// Attempts at a table's first serial read. Creating its Paxos table takes a few seconds on busy servers.
+const SERIAL_READ_ATTEMPTS_MAX: usize = 15;
+const SERIAL_READ_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MigrationReport {
@@ -54,7 +75,7 @@ pub struct MigrationReport {
     pub from: u32,
     /// The resulting schema version.
     pub to: u32,
-    /// The files that were applied, or `table_settings` if only those were corrected.
+    /// The files that were applied.
     pub applied: Vec<&'static str>,
     /// Whether the [`VERSION_KEY`] record was replaced.
     pub has_raised_version: bool,
@@ -64,7 +85,7 @@ pub struct MigrationReport {
 pub type VersionCheck = fn(Option<&str>) -> Result<Option<String>, StoreError>;
 
 /// Migrates the keyspace to this release's schema, creating it with replication factor `replicas` if needed. An existing keyspace keeps its
-/// replication. Does nothing if the schema is current or newer.
+/// replication and its tables' settings. Does nothing if the schema is current or newer.
 ///
 /// Errors: [`Unavailable`](StoreError::Unavailable) if no server responds, the role lacks permission, there are too few servers for the
 /// replication factor, the keyspace has another application's tables, or a running node must be stopped first.
@@ -80,6 +101,7 @@ pub async fn migrate_checked(
     check: VersionCheck,
 ) -> Result<MigrationReport, StoreError> {
     let client = CqlClient::connect(options).await?;
+    let dialect = Dialect::detect(&client).await?;
     if keyspace_exists(&client).await? {
         replication::check_existing(
             &client.keyspace,
@@ -88,14 +110,15 @@ pub async fn migrate_checked(
         )?;
     } else {
         replication::check_new(&client.server_counts(), replicas as usize)?;
-        let text = create_keyspace(options, replicas, server_supports_tablets(&client).await?)?;
-        run(&client, &text).await?;
+        run(&client, &create_keyspace(options, replicas, dialect)?).await?;
     }
+    let layout = layout(&client).await?;
+    let with_settings = |statement: &str| table_settings::add_to(statement, dialect, layout);
 
     let from = version(&client).await?.unwrap_or(0);
     // A current schema needs no schema statement, which ScyllaDB refuses while it lacks a majority of its servers.
     if from == 0 {
-        run(&client, CREATE_VERSIONS_TABLE).await?;
+        apply(&client, &with_settings(CREATE_VERSIONS_TABLE)).await?;
     }
 
     let record = if from >= LAST_OFFLINE { version_record(&client).await? } else { None };
@@ -117,7 +140,7 @@ pub async fn migrate_checked(
     let mut applied = Vec::new();
     for (number, (name, text)) in (1..).zip(files(options)).filter(|(number, _)| *number > from) {
         for statement in statements(text) {
-            apply(&client, &statement).await?;
+            apply(&client, &with_settings(&statement)).await?;
         }
         if number == RECORDS && moves_records {
             Box::pin(migrate_records::move_notes(&client, Phase::Copy)).await?;
@@ -126,7 +149,7 @@ pub async fn migrate_checked(
         if number == FACT_HEADS {
             // Preparing needs every table. Those of later versions can be created early, as every statement can be repeated.
             for statement in FILES[number as usize..].iter().flat_map(|(_, text)| statements(text)) {
-                apply(&client, &statement).await?;
+                apply(&client, &with_settings(&statement)).await?;
             }
             let prepared = Box::pin(Statements::prepare(&client)).await;
             let prepared = prepared.map_err(|error| explain_schema_mismatch(&client, &error))?;
@@ -139,10 +162,8 @@ pub async fn migrate_checked(
     // Existing tables with matching names were left untouched and may have any schema. Preparing the statements verifies them.
     let prepared = Box::pin(Statements::prepare(&client)).await;
     let prepared = prepared.map_err(|error| explain_schema_mismatch(&client, &error))?;
-    if table_settings::apply(&client).await? && applied.is_empty() {
-        applied.push("table_settings");
-    }
 
+    Box::pin(create_paxos_tables(&client)).await?;
     // Test lightweight transactions now, rather than failing at the first node's claim.
     client.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
     Box::pin(migrate_records::move_notes(&client, Phase::Remove)).await?;
@@ -157,6 +178,25 @@ pub async fn migrate_checked(
         }
     }
     Ok(MigrationReport { from, to, applied, has_raised_version: new_record.is_some() })
+}
+
+/// With tablets, ScyllaDB creates a table's Paxos table during its first transaction, which often times out. A serial read has the same
+/// effect, and is safe to repeat. Every error is retried, because a failed schema change is reported as a generic one.
+async fn create_paxos_tables(client: &CqlClient) -> Result<(), StoreError> {
+    for (table, partition) in TRANSACTION_TABLES {
+        let mut query = client.prepare(&format!("SELECT * FROM ks.{table} WHERE {partition}")).await?;
+        query.set_consistency(Consistency::LocalSerial);
+
+        let mut attempts = 1;
+        while let Err(error) = client.read(&query, ()).await {
+            if attempts == SERIAL_READ_ATTEMPTS_MAX {
+                return Err(error);
+            }
+            attempts += 1;
+            sleep(SERIAL_READ_PAUSE).await;
+        }
+    }
+    Ok(())
 }
 
 #[cfg_attr(not(feature = "test-util"), expect(unused_variables, reason = "only tests add a migration"))]
@@ -289,19 +329,19 @@ fn is_missing(text: &str) -> bool {
 
 /// Builds the `CREATE KEYSPACE` statement. ScyllaDB before 2025.4 does not support lightweight transactions with tablets, and reports that
 /// only when one runs. Cassandra rejects the `tablets` option.
-fn create_keyspace(
-    options: &ScyllaOptions,
-    replicas: u32,
-    supports_tablets: bool,
-) -> Result<String, StoreError> {
-    let ScyllaOptions { keyspace, creates_tablets, .. } = options;
-    if *creates_tablets && !supports_tablets {
-        return Err(StoreError::Unavailable("these servers have no tablets: leave out --tablets".into()));
-    }
-    let tablets = if supports_tablets {
-        format!(" AND tablets = {{'enabled': {creates_tablets}}}")
-    } else {
-        String::new()
+fn create_keyspace(options: &ScyllaOptions, replicas: u32, dialect: Dialect) -> Result<String, StoreError> {
+    let keyspace = &options.keyspace;
+    let tablets = match options.tablets {
+        Tablets::IfSupported | Tablets::Disabled if dialect < Dialect::Scylla6 => "",
+        Tablets::Enabled | Tablets::OnePerTable if dialect < Dialect::Scylla2025_4 => {
+            return Err(StoreError::Unavailable(
+                "these servers have no tablets with lightweight transactions, which need ScyllaDB 2025.4: leave out --tablets".into(),
+            ));
+        }
+        Tablets::IfSupported if dialect < Dialect::Scylla2025_4 => " AND tablets = {'enabled': false}",
+        Tablets::Disabled => " AND tablets = {'enabled': false}",
+        Tablets::IfSupported | Tablets::Enabled => " AND tablets = {'enabled': true}",
+        Tablets::OnePerTable => " AND tablets = {'enabled': true, 'initial': 1}",
     };
     Ok(format!(
         "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', \
@@ -309,17 +349,18 @@ fn create_keyspace(
     ))
 }
 
-/// Whether the keyspace exists and uses tablets.
-pub(super) async fn has_tablets(client: &CqlClient) -> Result<bool, StoreError> {
+/// The keyspace's layout; `Vnodes` if it does not exist.
+pub(super) async fn layout(client: &CqlClient) -> Result<Layout, StoreError> {
     let query = "SELECT keyspace_name, initial_tablets FROM system_schema.scylla_keyspaces";
     let uses_tablets =
         |(name, tablets): &(String, Option<i32>)| *name == client.keyspace && tablets.is_some();
-    Ok(server_supports_tablets(client).await?
-        && client.select::<(String, Option<i32>)>(query, None).await?.iter().any(uses_tablets))
+    let has_tablets = server_supports_tablets(client).await?
+        && client.select::<(String, Option<i32>)>(query, None).await?.iter().any(uses_tablets);
+    Ok(if has_tablets { Layout::Tablets } else { Layout::Vnodes })
 }
 
 /// Detects tablet support by ScyllaDB's `initial_tablets` column.
-async fn server_supports_tablets(client: &CqlClient) -> Result<bool, StoreError> {
+pub(super) async fn server_supports_tablets(client: &CqlClient) -> Result<bool, StoreError> {
     match client
         .execute_unprepared("SELECT initial_tablets FROM system_schema.scylla_keyspaces LIMIT 1")
         .await
@@ -330,7 +371,7 @@ async fn server_supports_tablets(client: &CqlClient) -> Result<bool, StoreError>
     }
 }
 
-async fn keyspace_exists(client: &CqlClient) -> Result<bool, StoreError> {
+pub(super) async fn keyspace_exists(client: &CqlClient) -> Result<bool, StoreError> {
     let text = format!(
         "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = '{}'",
         client.keyspace
@@ -362,13 +403,25 @@ fn with_keyspace(statement: &str) -> String {
         .replace("ALTER TABLE ", "ALTER TABLE ks.")
 }
 
+/// The statements of all files, in order.
+pub(super) fn schema_statements() -> impl Iterator<Item = String> {
+    FILES.into_iter().flat_map(|(_, text)| statements(text))
+}
+
+/// The tables that the files create. A keyspace has others too, such as ScyllaDB's Paxos tables.
+pub(super) fn tables() -> Vec<String> {
+    schema_statements().filter_map(|statement| created_table(&statement)).collect()
+}
+
+fn created_table(statement: &str) -> Option<String> {
+    Some(statement.strip_prefix("CREATE TABLE IF NOT EXISTS ")?.split_whitespace().next()?.to_owned())
+}
+
 /// The partition key columns of each table.
 #[cfg(test)]
 pub(super) fn partition_keys() -> std::collections::BTreeMap<String, Vec<String>> {
-    let all = FILES.iter().flat_map(|(_, text)| statements(text));
-    let keys = all.filter_map(|statement| {
-        let table =
-            statement.strip_prefix("CREATE TABLE IF NOT EXISTS ")?.split_whitespace().next()?.to_owned();
+    let keys = schema_statements().filter_map(|statement| {
+        let table = created_table(&statement)?;
         let columns = statement.split("PRIMARY KEY ((").nth(1)?.split(')').next()?;
         Some((table, columns.split(',').map(|column| column.trim().to_owned()).collect()))
     });
@@ -395,23 +448,46 @@ mod tests {
     }
 
     #[test]
-    fn a_keyspace_has_tablets_only_on_request() {
-        let check = |creates_tablets, supports_tablets| {
-            create_keyspace(
-                &ScyllaOptions { creates_tablets, ..ScyllaOptions::default() },
-                3,
-                supports_tablets,
-            )
+    fn a_new_keyspace_has_tablets_where_they_have_transactions() {
+        let create = |tablets, dialect| {
+            create_keyspace(&ScyllaOptions { tablets, ..ScyllaOptions::default() }, 3, dialect)
         };
-        assert!(
-            check(false, true)
-                .unwrap()
-                .ends_with("'replication_factor': 3} AND tablets = {'enabled': false}")
-        );
-        assert!(
-            check(true, true).unwrap().ends_with("'replication_factor': 3} AND tablets = {'enabled': true}")
-        );
-        assert!(check(false, false).unwrap().ends_with("'replication_factor': 3}"));
-        assert!(check(true, false).unwrap_err().to_string().contains("leave out --tablets"));
+        let check = |tablets, dialect, option: &str| {
+            let start = "CREATE KEYSPACE IF NOT EXISTS rapport WITH replication = \
+                {'class': 'NetworkTopologyStrategy', 'replication_factor': 3}";
+            assert_eq!(
+                create(tablets, dialect).unwrap(),
+                format!("{start}{option}"),
+                "{tablets:?} {dialect:?}"
+            );
+        };
+
+        check(Tablets::IfSupported, Dialect::Cassandra, "");
+        check(Tablets::IfSupported, Dialect::Scylla5, "");
+        check(Tablets::IfSupported, Dialect::Scylla6, " AND tablets = {'enabled': false}");
+        check(Tablets::IfSupported, Dialect::Scylla2025_2, " AND tablets = {'enabled': false}");
+        check(Tablets::IfSupported, Dialect::Scylla2025_4, " AND tablets = {'enabled': true}");
+        check(Tablets::Enabled, Dialect::Scylla2025_4, " AND tablets = {'enabled': true}");
+        check(Tablets::OnePerTable, Dialect::Scylla2025_4, " AND tablets = {'enabled': true, 'initial': 1}");
+        check(Tablets::Disabled, Dialect::Scylla2025_4, " AND tablets = {'enabled': false}");
+        check(Tablets::Disabled, Dialect::Cassandra, "");
+        for dialect in [Dialect::Cassandra, Dialect::Scylla2025_2] {
+            assert!(
+                create(Tablets::Enabled, dialect).unwrap_err().to_string().contains("leave out --tablets")
+            );
+        }
+    }
+
+    #[test]
+    fn every_table_with_transactions_gets_a_serial_read_of_one_partition() {
+        let code = include_str!("statements.rs").split("#[cfg(test)]").next().unwrap();
+        let transactions = code.split('"').filter(|text| text.contains(" IF "));
+        let tables = transactions.filter_map(|text| text.split_once("ks.")?.1.split_whitespace().next());
+        let tables = std::collections::BTreeSet::from_iter(tables);
+        assert_eq!(Vec::from_iter(tables), TRANSACTION_TABLES.map(|(table, _)| table));
+
+        for (table, partition) in TRANSACTION_TABLES {
+            assert_eq!(partition_keys()[table], [partition.split_once(" = ").unwrap().0], "{table}");
+        }
     }
 }

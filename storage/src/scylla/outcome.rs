@@ -110,10 +110,9 @@ fn advice(text: &str) -> Option<&'static str> {
              migrate` create it",
         )
     } else if contains_any(&["tablets are enforced"]) {
-        Some(
-            "migrate again with --tablets: ScyllaDB 2025.4 and later \
-             support lightweight transactions there; before, set tablets_mode_for_new_keyspaces to enabled",
-        )
+        Some("upgrade ScyllaDB to 2025.4 or later, or set tablets_mode_for_new_keyspaces to enabled")
+    } else if contains_any(&["enough token-owning nodes"]) {
+        Some("tablets need a server for each replica: start the other servers, and migrate again")
     } else if contains_any(&["Not enough nodes are alive"]) {
         Some(START_REPLICAS)
     } else if contains_any(&[

@@ -1,15 +1,29 @@
-//! Table settings that Rapport relies on. Every migration compares and corrects them, so they need no schema version.
+//! Table settings that depend on the server, which the schema files can't express.
+//!
+//! They are set once, by the migration that creates the table. After that they are the administrator's, and `store check` only advises.
 
 use super::client::CqlClient;
-use super::outcome;
+use super::migrate;
+use super::replication::Layout;
 use crate::StoreError;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 /// Tables from which an erasure deletes. Size-tiered and time-window compaction may never merge its tombstones with old files.
 const ERASURE_TABLES: [&str; 5] = ["customers", "decisions", "facts", "plain_rows", "records"];
+/// Tables whose rows are written once. Leveled compaction would rewrite them at every level, for little gain.
+const LOGS: [&str; 2] = ["decisions", "facts"];
 /// Queue tables. With `tombstone_gc: repair`, the default of newer ScyllaDB releases, their tombstones would pile up until a
 /// repair. A resurrected timer only fires spuriously.
 const QUEUES: [&str; 2] = ["due", "due_hours"];
+/// Tables whose traffic needs all cores. ScyllaDB has a budget of tablets per core, which the others would use up.
+const BUSY_TABLES: [&str; 8] =
+    ["customers", "decisions", "due", "due_hours", "facts", "plain_rows", "records", "totals"];
+
+const LEVELED: &str = "compaction = {'class': 'LeveledCompactionStrategy'}";
+const INCREMENTAL: &str = "compaction = {'class': 'IncrementalCompactionStrategy'}";
+const GC_BY_TIMEOUT: &str = "tombstone_gc = {'mode': 'timeout'}";
+/// Replaces the default minimum of ten tablets per core. A table that grows is still split.
+const ONE_TABLET: &str = "tablets = {'min_tablet_count': 1}";
 
 /// The server product, which selects product-specific syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,15 +38,92 @@ impl Product {
         let rows: Vec<(String,)> = client.select(query, None).await?;
         Ok(if rows.is_empty() { Product::Cassandra } else { Product::ScyllaDb })
     }
+}
 
-    /// The table option for Zstandard with large chunks, which suits tables with similar adjacent rows.
-    pub fn zstd(self) -> String {
-        let key = match self {
-            Product::Cassandra => "class",
-            Product::ScyllaDb => "sstable_compression",
-        };
+/// The schema options that a server accepts. Each generation of ScyllaDB has those of the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Dialect {
+    Cassandra,
+    /// No tablets.
+    Scylla5,
+    /// Tablets, without lightweight transactions.
+    Scylla6,
+    /// Tablet options for tables, and incremental compaction.
+    Scylla2025_2,
+    /// Lightweight transactions with tablets.
+    Scylla2025_4,
+}
+
+impl Dialect {
+    /// Asks for features, because every role may read those, but not ScyllaDB's version.
+    pub async fn detect(client: &CqlClient) -> Result<Dialect, StoreError> {
+        if Product::detect(client).await? == Product::Cassandra {
+            return Ok(Dialect::Cassandra);
+        }
+        if !migrate::server_supports_tablets(client).await? {
+            return Ok(Dialect::Scylla5);
+        }
+
+        let query = "SELECT supported_features FROM system.local WHERE key = 'local'";
+        let rows: Vec<(Option<String>,)> = client.select(query, None).await?;
+        let features = rows.into_iter().find_map(|(features,)| features).unwrap_or_default();
+        Ok(Dialect::from_features(&features))
+    }
+
+    fn from_features(features: &str) -> Dialect {
+        let has = |name: &str| features.split(',').any(|feature| feature == name);
+        if has("LWT_WITH_TABLETS") {
+            Dialect::Scylla2025_4
+        } else if has("TABLET_OPTIONS") {
+            Dialect::Scylla2025_2
+        } else {
+            Dialect::Scylla6
+        }
+    }
+
+    /// The strategy for one of the [`ERASURE_TABLES`].
+    fn compaction(self, table: &str) -> &'static str {
+        if self >= Dialect::Scylla2025_2 && LOGS.contains(&table) { INCREMENTAL } else { LEVELED }
+    }
+
+    /// Zstandard with large chunks, which suits tables with similar adjacent rows.
+    fn zstd(self) -> String {
+        let key = if self == Dialect::Cassandra { "class" } else { "sstable_compression" };
         format!("compression = {{'{key}': 'ZstdCompressor', 'chunk_length_in_kb': '64'}}")
     }
+}
+
+/// Adds the settings for this server to a statement of a schema file. The files are released, and can't change.
+pub(super) fn add_to(statement: &str, dialect: Dialect, layout: Layout) -> String {
+    let mut settings = Vec::new();
+    let table = match Vec::from_iter(statement.split_whitespace())[..] {
+        ["CREATE", "TABLE", "IF", "NOT", "EXISTS", table, ..] => {
+            if ERASURE_TABLES.contains(&table) && !statement.contains("compaction = ") {
+                settings.push(LEVELED.to_owned());
+            }
+            if dialect != Dialect::Cassandra && QUEUES.contains(&table) {
+                settings.push(GC_BY_TIMEOUT.to_owned());
+            }
+            if dialect >= Dialect::Scylla2025_2 && layout == Layout::Tablets && !BUSY_TABLES.contains(&table)
+            {
+                settings.push(ONE_TABLET.to_owned());
+            }
+            table
+        }
+        // This table gets its settings from a later file than the one that creates it.
+        ["ALTER", "TABLE", "facts", "WITH", "compaction", ..] => {
+            settings.push(dialect.zstd());
+            "facts"
+        }
+        _ => return statement.to_owned(),
+    };
+
+    let text = statement.replace(LEVELED, dialect.compaction(table));
+    if settings.is_empty() {
+        return text;
+    }
+    let keyword = if text.contains(" WITH ") { "AND" } else { "WITH" };
+    format!("{text} {keyword} {}", settings.join(" AND "))
 }
 
 /// A row of `system_schema.tables`.
@@ -44,75 +135,138 @@ struct Table {
     extensions: HashMap<String, Vec<u8>>,
 }
 
-/// Corrects the settings. Returns whether any differed.
-pub(super) async fn apply(client: &CqlClient) -> Result<bool, StoreError> {
-    let missing = missing(client).await?;
-    for (table, setting) in &missing {
-        let altered = client.execute_unprepared(&format!("ALTER TABLE ks.{table} WITH {setting}")).await;
-        altered.map_err(|error| outcome::write_error(&error))?;
-    }
-    Ok(!missing.is_empty())
-}
-
-/// Each table that lacks a setting, with the setting in CQL.
-pub(super) async fn missing(client: &CqlClient) -> Result<Vec<(String, String)>, StoreError> {
+/// A warning for each setting that has a drawback, with the statement that changes it.
+pub(super) async fn warnings(client: &CqlClient) -> Result<Vec<String>, StoreError> {
     type Options<T> = Option<HashMap<String, T>>;
     type Row = (String, Options<String>, Options<String>, Options<Vec<u8>>);
+    let keyspace = &client.keyspace;
     let query = format!(
-        "SELECT table_name, compaction, compression, extensions FROM system_schema.tables WHERE keyspace_name = '{}'",
-        client.keyspace
+        "SELECT table_name, compaction, compression, extensions FROM system_schema.tables WHERE keyspace_name = '{keyspace}'"
     );
     let rows: Vec<Row> = client.select(&query, None).await?;
-    let mut tables = BTreeMap::new();
+    let dialect = Dialect::detect(client).await?;
+
+    let mut warnings = Vec::new();
     for (name, compaction, compression, extensions) in rows {
         let [compaction, compression] = [compaction, compression].map(Option::unwrap_or_default);
-        tables.insert(name, Table { compaction, compression, extensions: extensions.unwrap_or_default() });
+        let table = Table { compaction, compression, extensions: extensions.unwrap_or_default() };
+        for (drawback, setting) in drawbacks(&name, &table, dialect) {
+            warnings.push(format!(
+                "table {name} {drawback}: consider `ALTER TABLE {keyspace}.{name} WITH {setting}`"
+            ));
+        }
     }
-    let product = Product::detect(client).await?;
-    let missing_settings = |(name, table): (&String, &Table)| {
-        Vec::from_iter(missing_in(name, table, product).into_iter().map(|setting| (name.clone(), setting)))
-    };
-    Ok(tables.iter().flat_map(missing_settings).collect())
+    Ok(warnings)
 }
 
-fn missing_in(name: &str, table: &Table, product: Product) -> Vec<String> {
-    let uses =
-        |options: &HashMap<String, String>, class: &str| options.values().any(|value| value.ends_with(class));
-    let mut missing = Vec::new();
-    let merges_old_files = uses(&table.compaction, "LeveledCompactionStrategy")
-        || uses(&table.compaction, "UnifiedCompactionStrategy");
-    if ERASURE_TABLES.contains(&name) && !merges_old_files {
-        missing.push("compaction = {'class': 'LeveledCompactionStrategy'}".to_owned());
+/// Each drawback of a table's settings, with the better setting.
+fn drawbacks(name: &str, table: &Table, dialect: Dialect) -> Vec<(&'static str, String)> {
+    let uses = |strategy: &str| table.compaction.get("class").is_some_and(|class| class.contains(strategy));
+    let compaction = dialect.compaction(name);
+    let mut drawbacks = Vec::new();
+    if ERASURE_TABLES.contains(&name) && (uses("SizeTiered") || uses("TimeWindow")) {
+        drawbacks.push(("may keep erased data on disk until `nodetool compact` runs", compaction.to_owned()));
+    }
+    if compaction == INCREMENTAL && uses("Leveled") {
+        drawbacks.push(("rewrites its rows at every level of compaction", compaction.to_owned()));
     }
     if name == "facts" && !table.compression.values().any(|value| value.contains("Zstd")) {
-        missing.push(product.zstd());
+        drawbacks.push(("takes more space without Zstandard", dialect.zstd()));
     }
-    let waits_for_repair = table
-        .extensions
-        .get("tombstone_gc")
-        .is_some_and(|mode| String::from_utf8_lossy(mode).contains("repair"));
-    if product == Product::ScyllaDb && QUEUES.contains(&name) && waits_for_repair {
-        missing.push("tombstone_gc = {'mode': 'timeout'}".to_owned());
+
+    let gc_mode = table.extensions.get("tombstone_gc").map(|mode| String::from_utf8_lossy(mode));
+    if QUEUES.contains(&name) && gc_mode.is_some_and(|mode| mode.contains("repair")) {
+        drawbacks.push(("piles up tombstones between repairs", GC_BY_TIMEOUT.to_owned()));
     }
-    missing
+    drawbacks
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// What follows the columns in the last statement that creates or alters a table.
+    fn settings(table: &str, dialect: Dialect, layout: Layout) -> String {
+        let statements = migrate::schema_statements();
+        let statement = statements.filter(|text| text.contains(&format!(" {table} "))).last().unwrap();
+        let text = Vec::from_iter(add_to(&statement, dialect, layout).split_whitespace()).join(" ");
+        text.split_once(" WITH ").map(|(_, settings)| settings.to_owned()).unwrap_or_default()
+    }
+
     #[test]
-    fn each_product_gets_only_its_own_syntax() {
-        let extensions = [("tombstone_gc".to_owned(), b"\x04\0\0\0mode\x06\0\0\0repair".to_vec())].into();
-        let table = Table { extensions, ..Table::default() };
-        assert_eq!(missing_in("due", &table, Product::ScyllaDb), ["tombstone_gc = {'mode': 'timeout'}"]);
-        assert!(missing_in("due", &table, Product::Cassandra).is_empty());
-        assert!(missing_in("due", &Table::default(), Product::ScyllaDb).is_empty());
-        assert_eq!(
-            missing_in("customers", &table, Product::ScyllaDb),
-            ["compaction = {'class': 'LeveledCompactionStrategy'}"]
-        );
-        assert!(missing_in("facts", &table, Product::ScyllaDb)[1].contains("'sstable_compression'"));
-        assert!(missing_in("facts", &table, Product::Cassandra)[1].contains("'class': 'Zstd"));
+    fn a_new_table_gets_only_settings_that_its_server_accepts() {
+        use Dialect::{Cassandra, Scylla6, Scylla2025_4};
+        use Layout::{Tablets, Vnodes};
+        let leveled = "compaction = {'class': 'LeveledCompactionStrategy'}";
+        let incremental = "compaction = {'class': 'IncrementalCompactionStrategy'}";
+        let one_tablet = "tablets = {'min_tablet_count': 1}";
+        let rows = |compaction: &str| {
+            format!(
+                "CLUSTERING ORDER BY (kind DESC, at DESC, key DESC) AND {compaction} AND gc_grace_seconds = 864000"
+            )
+        };
+        let facts = |compaction: &str, key: &str| {
+            format!(
+                "{compaction} AND gc_grace_seconds = 864000 AND default_time_to_live = 34560000 \
+                 AND compression = {{'{key}': 'ZstdCompressor', 'chunk_length_in_kb': '64'}}"
+            )
+        };
+        let check = |table: &str, dialect, layout, expected: &str| {
+            assert_eq!(settings(table, dialect, layout), expected, "{table} {dialect:?} {layout:?}");
+        };
+
+        check("customers", Scylla2025_4, Tablets, &rows(leveled));
+        check("decisions", Scylla2025_4, Tablets, &rows(incremental));
+        check("decisions", Scylla2025_4, Vnodes, &rows(incremental));
+        check("decisions", Scylla6, Vnodes, &rows(leveled));
+        check("decisions", Cassandra, Vnodes, &rows(leveled));
+        check("facts", Scylla2025_4, Tablets, &facts(incremental, "sstable_compression"));
+        check("facts", Cassandra, Vnodes, &facts(leveled, "class"));
+        check("plain_rows", Scylla2025_4, Tablets, leveled);
+        check("records", Cassandra, Vnodes, leveled);
+        check("due", Scylla6, Vnodes, &format!("{leveled} AND tombstone_gc = {{'mode': 'timeout'}}"));
+        check("due", Cassandra, Vnodes, leveled);
+        check("ownership", Scylla2025_4, Tablets, one_tablet);
+        check("ownership", Scylla2025_4, Vnodes, "");
+        check("ownership", Scylla6, Tablets, "");
+        check("fact_heads", Scylla2025_4, Tablets, &format!("{leveled} AND {one_tablet}"));
+    }
+
+    #[test]
+    fn every_listed_table_exists() {
+        let tables = migrate::tables();
+        for table in [&ERASURE_TABLES[..], &LOGS, &QUEUES, &BUSY_TABLES].concat() {
+            assert!(tables.iter().any(|name| name == table), "{table}");
+        }
+    }
+
+    #[test]
+    fn the_dialect_follows_the_features() {
+        assert_eq!(Dialect::from_features("LWT,TABLETS"), Dialect::Scylla6);
+        assert_eq!(Dialect::from_features("LWT,TABLETS,TABLET_OPTIONS"), Dialect::Scylla2025_2);
+        assert_eq!(Dialect::from_features("LWT,LWT_WITH_TABLETS,TABLET_OPTIONS"), Dialect::Scylla2025_4);
+    }
+
+    #[test]
+    fn only_a_setting_with_a_drawback_is_reported() {
+        let check = |name: &str, strategy: &str, dialect, expected: &[&str]| {
+            let table = Table {
+                compaction: [("class".to_owned(), format!("{strategy}CompactionStrategy"))].into(),
+                extensions: [("tombstone_gc".to_owned(), b"\x04\0\0\0mode\x06\0\0\0repair".to_vec())].into(),
+                ..Table::default()
+            };
+            let advised = drawbacks(name, &table, dialect).into_iter().map(|(_, setting)| setting);
+            assert_eq!(Vec::from_iter(advised), expected, "{name} {strategy} {dialect:?}");
+        };
+
+        check("customers", "SizeTiered", Dialect::Scylla6, &[LEVELED]);
+        check("customers", "Leveled", Dialect::Scylla2025_4, &[]);
+        check("customers", "Incremental", Dialect::Scylla2025_4, &[]);
+        check("decisions", "Leveled", Dialect::Scylla2025_4, &[INCREMENTAL]);
+        check("decisions", "Leveled", Dialect::Scylla6, &[]);
+        check("decisions", "Unified", Dialect::Cassandra, &[]);
+        check("facts", "TimeWindow", Dialect::Cassandra, &[LEVELED, &Dialect::Cassandra.zstd()]);
+        check("due", "Leveled", Dialect::Scylla6, &[GC_BY_TIMEOUT]);
+        check("bodies", "SizeTiered", Dialect::Scylla6, &[]);
     }
 }

@@ -1,13 +1,16 @@
 //! `rapport store check`, and with it the store contract on a real server.
 
+use super::first_use::contains;
+use super::proxy::CqlProxy;
 use super::server::Cql;
 use super::{keyspace, no_keyspace_yet};
 use crate::harness::binary::{command, rapport};
 use serde_json::{Value as Json, json};
+use std::sync::{Arc, Mutex};
 
 #[test]
 #[ignore = "needs cql"]
-fn a_check_warns_of_unsafe_settings_and_a_migration_corrects_those_of_tables() {
+fn a_check_warns_of_unsafe_settings_and_a_migration_keeps_the_administrators() {
     let (server, keyspace) = keyspace();
     let run = |verb: &str| {
         rapport(&["store", verb, "--scylla", &server, "--keyspace", &keyspace, "--json"])
@@ -25,19 +28,21 @@ fn a_check_warns_of_unsafe_settings_and_a_migration_corrects_those_of_tables() {
     }
     assert!(
         !warnings.contains("store migrate")
+            && !warnings.contains("ALTER TABLE")
             && !warnings.contains("clock")
             && !warnings.contains("read_repair"),
         "{warnings}"
     );
 
-    // As earlier releases left it.
     let cql = Cql::connect(&server);
     cql.put(&format!(
         "ALTER TABLE {keyspace}.plain_rows WITH compaction = {{'class': 'SizeTieredCompactionStrategy'}}"
     ))
     .unwrap();
-    assert!(run("check")["warnings"].to_string().contains("table plain_rows lacks compaction"));
-    assert_eq!(run("migrate")["applied"], json!(["table_settings"]));
+    assert_eq!(run("migrate")["applied"], json!([]));
+    let warnings = run("check")["warnings"].to_string();
+    let (_, advice) = warnings.split_once("table plain_rows may keep erased data").expect(&warnings);
+    cql.put(advice.split_once("consider `").unwrap().1.split('`').next().unwrap()).unwrap();
     assert_eq!(run("check"), found);
     if version.starts_with("Cassandra ") {
         cql.put(&format!("ALTER TABLE {keyspace}.customers WITH read_repair = 'NONE'")).unwrap();
@@ -55,4 +60,32 @@ fn the_store_over_cql_keeps_the_contract_with_compressed_traffic() {
     let found: Json = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(found["contract"], json!({"passed": storage::contract::common_checks().len(), "failed": {}}));
     assert!(found["warnings"].to_string().contains("has no Rapport tables"), "{found}");
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn the_contract_truncates_only_its_own_tables() {
+    let (server, keyspace) = no_keyspace_yet();
+    let proxy = CqlProxy::start(&server);
+    let truncations = Arc::new(Mutex::new(Vec::<String>::new()));
+    let seen = Arc::clone(&truncations);
+    proxy.hold_next(move |frame| {
+        let text = String::from_utf8_lossy(frame);
+        if contains(frame, b".schema_versions (one text") {
+            // As ScyllaDB adds its Paxos tables to the scratch keyspace.
+            let scratch = text.split_once("EXISTS ").unwrap().1.split_once('.').unwrap().0;
+            let create = format!("CREATE TABLE IF NOT EXISTS {scratch}.theirs (id int PRIMARY KEY)");
+            Cql::connect(&server).put(&create).unwrap();
+        } else if contains(frame, b"TRUNCATE ") {
+            seen.lock().unwrap().push(text.into_owned());
+        }
+        false
+    });
+
+    rapport(&["store", "check", "--contract", "--scylla", &proxy.address, "--keyspace", &keyspace])
+        .assert_success();
+
+    let was_truncated = |table: &str| truncations.lock().unwrap().iter().any(|text| text.contains(table));
+    assert!(was_truncated(".customers") && was_truncated(".decisions"));
+    assert!(!was_truncated(".theirs"));
 }
