@@ -1,0 +1,102 @@
+//! The whole decision: the score of every listed offer, and how many others each stage removed.
+
+use super::is_framed;
+use crate::formatting::{capitalize, format_count, format_decimal, format_number, pluralize};
+use crate::page_context::PageContext;
+use crate::table::{Cell, Table};
+use crate::ui;
+use maud::{Markup, html};
+use node_api::code_labels::{arm, basis, reason};
+use node_api::decision::ItemAnswer;
+use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
+use node_web::access::rights::Right;
+
+/// The query parameter that opens the section.
+const WHOLE: &str = "whole";
+
+/// An agent's page stays simple.
+fn is_available(context: &PageContext) -> bool {
+    context.may(Right::Report) && !is_framed(context)
+}
+
+/// If so, the section needs the results of all offers, which take a while for a large catalogue.
+pub(super) fn is_open(context: &PageContext) -> bool {
+    is_available(context) && context.query().has(WHOLE)
+}
+
+pub(super) fn link(context: &PageContext) -> Markup {
+    html! {
+        @if is_available(context) && !is_open(context) {
+            (ui::link_button(&format!("?{WHOLE}=1"), "Show the whole decision", ""))
+        }
+    }
+}
+
+pub(super) fn section(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+    let decision = &preview.decision;
+    let formula = if decision.items.iter().any(|item| item.effect.is_some()) {
+        "Priority is the effect, or else propensity × value, times context weight and lever."
+    } else {
+        "Priority is propensity × value × context weight × lever."
+    };
+
+    html! {
+        (scores(context, preview))
+        p.quiet {
+            (capitalize(arm(&decision.arm))) ", based on " (basis(&decision.basis)) ". " (formula)
+            @if decision.items.windows(2).any(|pair| pair[0].priority < pair[1].priority) {
+                " A lower priority can come first through a pin, a journey, an earlier recommendation or exploration."
+            }
+        }
+        (exclusions(&preview.candidates))
+    }
+}
+
+fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+    let items = &preview.decision.items;
+    let offer = |item: &ItemAnswer| {
+        let reasons = preview.speaks_for.get(&item.offer).map(|reasons| reasons.join("; "));
+        Cell::text(context.formatter.offer_title(&item.offer, item.title.as_deref()))
+            .note(capitalize(&reasons.unwrap_or_default()))
+    };
+    let number = |value: f64| Cell::number(value, format_decimal(value, 2));
+    let weight = |value: f64| Cell::number(value, format!("×\u{a0}{}", format_number(value)));
+    let hidden = || Cell::text("Private");
+    let factor = |item: &ItemAnswer, name: &str, cell: Cell| {
+        if item.hidden.iter().any(|hidden| hidden == name) { hidden() } else { cell }
+    };
+
+    let mut table = Table::new("ranking", items)
+        .title("The whole decision")
+        .without_download()
+        .empty(ui::empty("Nothing to offer now", "", ""))
+        .column("Place", |item| Cell::count(item.rank as u64))
+        .column("Offer", offer)
+        .column("Propensity", |item| factor(item, "propensity", Cell::percent(item.propensity)))
+        .column("Value", |item| factor(item, "value", number(item.value)));
+    if items.iter().any(|item| item.effect.is_some()) {
+        table = table.column("Effect", |item| Cell::money(&context.formatter, item.effect));
+    }
+
+    table
+        .column("Context weight", |item| factor(item, "context_weight", weight(item.context_weight)))
+        .column("Lever", |item| weight(item.lever))
+        .column("Priority", |item| if item.hidden.is_empty() { number(item.priority) } else { hidden() })
+        .render(context)
+}
+
+fn exclusions(candidates: &[CandidateAnswer]) -> Markup {
+    // Candidates that were removed at the first stage come last.
+    let mut counts: Vec<(&str, u64)> = Vec::new();
+    for candidate in candidates.iter().rev().filter(|candidate| candidate.stage != "shown") {
+        match counts.iter_mut().find(|(code, _)| *code == &*candidate.code) {
+            Some((_, count)) => *count += 1,
+            None => counts.push((&candidate.code, 1)),
+        }
+    }
+
+    let bar = |(code, count): (&str, u64)| (capitalize(&reason(code)), count as f64, format_count(count));
+    let bars = Vec::from_iter(counts.into_iter().map(bar));
+    let title = format!("Removed of {}, stage by stage", pluralize(candidates.len() as u64, "offer"));
+    html! { @if !bars.is_empty() { (ui::card(&title, ui::bars(&bars))) } }
+}
