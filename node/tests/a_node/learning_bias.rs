@@ -7,6 +7,7 @@ use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::HOUR_MS;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// With 4,000 declared tags, this many examples fill the first batch of the sums.
@@ -94,6 +95,21 @@ impl Tenant {
         ["weighted_impressions", "weighted_acceptances"].map(|name| model[name].as_f64().unwrap() as usize)
     }
 
+    fn report_late(&self, accepted: &[Json], at: Timestamp) {
+        accepted.iter().for_each(|decision| self.respond(decision, "accepted", at));
+        self.catch_up();
+        self.skip_hours(2);
+        self.catch_up();
+    }
+
+    fn wait_until_learned(&self, expected: RangeInclusive<usize>) {
+        wait_until(&format!("{expected:?} acceptances are learned, from {:?}", self.learned_from()), || {
+            self.catch_up();
+            let [impressions, acceptances] = self.learned_from();
+            impressions == RECIPIENTS && expected.contains(&acceptances)
+        });
+    }
+
     fn suffer(mut self, outage: Outage, hours: u64) -> Tenant {
         match outage {
             Outage::OnlyNode => {
@@ -150,14 +166,16 @@ offers:
 
     tenant.cluster.settle().unwrap();
     tenant.catch_up();
-    late.iter().for_each(|decision| tenant.respond(decision, "accepted", sent_at.plus_ms(66 * HOUR_MS)));
-    tenant.catch_up();
-    tenant.skip_hours(2);
-    wait_until("the late acceptances are learned", || {
-        tenant.catch_up();
-        tenant.learned_from() == [RECIPIENTS, accepted.len()]
-    });
-    tenant.catch_up();
+
+    // Neither of the first two reports is material alone.
+    let reported_at = sent_at.plus_ms(66 * HOUR_MS);
+    tenant.report_late(&late[..3], reported_at);
+    tenant.report_late(&late[3..6], reported_at);
+    tenant.wait_until_learned(timely.len() + 1..=timely.len() + 6);
+
+    // If the learner looks during the report, it leaves out an immaterial rest of up to 2 %.
+    tenant.report_late(&late[6..], reported_at);
+    tenant.wait_until_learned(accepted.len() * 49 / 50..=accepted.len());
 
     // The gain is 0 by chance, and 1 at best.
     let is_suitable =

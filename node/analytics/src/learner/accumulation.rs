@@ -215,7 +215,12 @@ impl ModelStats {
         let earlier = std::mem::replace(&mut self.late, late);
         let Some(oldest) = self.savepoints.first() else { return false };
         let hours = oldest.next_hour..self.next_hours[0];
-        let Some(hour) = self.late.first_hour_to_relearn(&earlier, hours, late_min) else { return false };
+        let Some(hour) = self.late.first_hour_to_relearn(&earlier, hours.clone(), late_min) else {
+            // Several small reports can be material together.
+            self.late.postpone_added(&earlier, hours);
+            return false;
+        };
+
         self.savepoints.retain(|savepoint| savepoint.next_hour <= hour);
         let Some(savepoint) = self.savepoints.last().cloned() else { return false };
         info!(delay_ms = self.late.delay_ms(), "responses were reported late: learning their hours again");

@@ -65,6 +65,13 @@ impl LateArrivals {
         first.map(|(hour, _)| *hour)
     }
 
+    /// Takes back the arrivals in `hours` that `earlier` lacks, so that they are still new at the next comparison.
+    pub fn postpone_added(&mut self, earlier: &LateArrivals, hours: Range<i64>) {
+        for (hour, added) in self.added_since(earlier, hours) {
+            self.0.entry(hour).or_default().count -= added.count;
+        }
+    }
+
     /// Those of `hours` that have new arrivals, with the number of new ones.
     fn added_since(&self, earlier: &LateArrivals, hours: Range<i64>) -> BTreeMap<i64, LateHour> {
         let mut added = BTreeMap::new();
