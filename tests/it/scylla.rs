@@ -9,6 +9,7 @@ mod copies;
 mod check;
 mod first_use;
 mod replicas;
+mod slow_server;
 mod restored;
 mod drills;
 

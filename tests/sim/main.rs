@@ -58,6 +58,8 @@ const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
 const REJOINING: &str = "RAPPORT_SIM_REJOINING";
 /// Set: a seed names a run with slow writes.
 const SLOW_WRITES: &str = "RAPPORT_SIM_SLOW_WRITES";
+/// Set: a seed names a run with hedged requests.
+const HEDGING: &str = "RAPPORT_SIM_HEDGING";
 /// Set: a seed names a run with sick nodes.
 const SICK_NODES: &str = "RAPPORT_SIM_SICK_NODES";
 
@@ -65,6 +67,9 @@ const SICK_NODES: &str = "RAPPORT_SIM_SICK_NODES";
 fn requested_scenario(seed: u64) -> Scenario {
     if std::env::var_os(SICK_NODES).is_some() {
         return Scenario::with_sick_nodes(seed);
+    }
+    if std::env::var_os(HEDGING).is_some() {
+        return Scenario::with_hedging(seed);
     }
     match [STRAGGLING, REJOINING, SLOW_WRITES].map(|name| std::env::var_os(name).is_some()) {
         [true, _, _] => Scenario::with_stragglers(seed),
@@ -135,6 +140,16 @@ fn nothing_acknowledged_is_lost_when_writes_arrive_late() {
     }
     println!("{sum:?}");
     assert!(sum.superseded > 200 && sum.released > 100 && sum.lost >= 8, "{sum:?}");
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_when_requests_are_sent_twice() {
+    let mut sum = Report::default();
+    for seed in 0..6 {
+        sum.add(&repeatable(&Scenario::with_hedging(seed), &format!("{HEDGING}=1 ")));
+    }
+    println!("{sum:?}");
+    assert!(sum.hedged > 200 && sum.superseded > 20, "{sum:?}");
 }
 
 #[test]

@@ -41,6 +41,8 @@ pub struct Scenario {
     pub straggler_max_ms: u64,
     /// How long a process waits for the store, by its own clock.
     pub store_timeout_ms: u64,
+    /// Whether a request to the store is sent again after a tenth of that time.
+    pub hedges: bool,
     /// While a node's writes are slow: how many are delayed, and the longest delay.
     pub slow_write_percent: u64,
     pub slow_write_max_ms: u64,
@@ -133,6 +135,7 @@ impl Scenario {
             straggler_percent: rng.below(12),
             straggler_max_ms: rng.within(100, 4_000),
             store_timeout_ms: 500,
+            hedges: false,
             slow_write_percent: 80,
             slow_write_max_ms: 1_500,
             passivated_percent: rng.below(60),
@@ -185,6 +188,16 @@ impl Scenario {
             faults: Faults::SlowFormerOwner,
             ..base
         }
+    }
+
+    /// The run that a seed names, with hedged requests over replicas that seldom agree, or with slow writes.
+    pub fn with_hedging(seed: u64) -> Scenario {
+        let base = if seed.is_multiple_of(3) {
+            Scenario::with_stragglers(seed)
+        } else {
+            Scenario::with_slow_writes(seed)
+        };
+        Scenario { hedges: true, ..base }
     }
 
     /// The run that a seed names, with uneven zones and nodes that rejoin by themselves.
@@ -256,6 +269,7 @@ impl Scenario {
             straggler_percent: 0,
             straggler_max_ms: 1,
             store_timeout_ms: 500,
+            hedges: false,
             slow_write_percent: 80,
             slow_write_max_ms: 1_500,
             passivated_percent: 10,

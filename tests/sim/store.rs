@@ -2,6 +2,8 @@
 //!
 //! Reads repair divergent replicas before returning, as in ScyllaDB and Cassandra, so quorum reads are monotonic. Timestamps, dead
 //! spans, contacts and timers are written as in `storage::scylla`. Deltas, the fact log and learned tables are omitted.
+//!
+//! A slow request may be [hedged](Client::on_slow), without a budget. Each attempt needs a quorum of its own, and may arrive at any time.
 
 use crate::replica::{Partition, PartitionKey, QUORUM, StoreRequest, TurnRow};
 use crate::scenario::Defects;
@@ -36,9 +38,24 @@ struct State {
     waiting: BTreeMap<u64, Waiting>,
 }
 
+/// One attempt of a request.
 struct Waiting {
+    /// Set on a first attempt, until it is hedged.
+    request: Option<StoreRequest>,
     responses: Vec<Arc<Partition>>,
-    reply: oneshot::Sender<Option<Vec<Arc<Partition>>>>,
+    /// Shared by the attempts, and taken by the first to succeed.
+    reply: Arc<Mutex<Option<Reply>>>,
+}
+
+/// Receives the responses of a quorum, or `None` once all attempts have timed out.
+type Reply = oneshot::Sender<Option<Vec<Arc<Partition>>>>;
+
+impl State {
+    fn send(&mut self, request: StoreRequest, waiting: Waiting) {
+        self.request_count += 1;
+        self.waiting.insert(self.request_count, waiting);
+        self.unsent.push((self.request_count, request));
+    }
 }
 
 impl Client {
@@ -69,27 +86,40 @@ impl Client {
         waiting.responses.push(partition);
         if waiting.responses.len() == QUORUM {
             let waiting = state.waiting.remove(&request).expect("it waits");
-            drop(waiting.reply.send(Some(waiting.responses)));
+            if let Some(reply) = waiting.reply.lock().unwrap().take() {
+                drop(reply.send(Some(waiting.responses)));
+            }
         }
+    }
+
+    /// Sends a request again if its first attempt is still waiting, and returns whether it did.
+    pub fn on_slow(&self, request: u64) -> bool {
+        let mut state = self.state.lock().unwrap();
+        let Some(first) = state.waiting.get_mut(&request) else { return false };
+        let Some(request) = first.request.take() else { return false };
+
+        let second = Waiting { request: None, responses: Vec::new(), reply: Arc::clone(&first.reply) };
+        state.send(request, second);
+        true
     }
 
     /// The replicas did not answer in time.
     pub fn on_timeout(&self, request: u64) {
-        if let Some(waiting) = self.state.lock().unwrap().waiting.remove(&request) {
-            drop(waiting.reply.send(None));
+        let Some(waiting) = self.state.lock().unwrap().waiting.remove(&request) else { return };
+        // Otherwise the other attempt may still succeed.
+        if let Some(reply) = Arc::into_inner(waiting.reply)
+            && let Some(reply) = reply.into_inner().unwrap()
+        {
+            drop(reply.send(None));
         }
     }
 
     /// The responses of a quorum, or `None` after a timeout.
     async fn submit(&self, request: StoreRequest) -> Option<Vec<Arc<Partition>>> {
         let (reply, response) = oneshot::channel();
-        {
-            let mut state = self.state.lock().unwrap();
-            state.request_count += 1;
-            let number = state.request_count;
-            state.waiting.insert(number, Waiting { responses: Vec::new(), reply });
-            state.unsent.push((number, request));
-        }
+        let reply = Arc::new(Mutex::new(Some(reply)));
+        let first = Waiting { request: Some(request.clone()), responses: Vec::new(), reply };
+        self.state.lock().unwrap().send(request, first);
 
         match response.await {
             Ok(response) => response,

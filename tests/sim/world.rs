@@ -46,6 +46,8 @@ pub struct Report {
     pub released: u64,
     /// Saves that arrived and were not committed.
     pub superseded: u64,
+    /// Requests to the store that were sent twice.
+    pub hedged: u64,
     pub stock_granted: u64,
     pub messages: u64,
     pub take_overs: u64,
@@ -75,6 +77,7 @@ impl Report {
         self.sent += other.sent;
         self.released += other.released;
         self.superseded += other.superseded;
+        self.hedged += other.hedged;
         self.messages += other.messages;
         self.take_overs += other.take_overs;
         self.handovers += other.handovers;
@@ -127,6 +130,7 @@ enum ProcessEvent {
     Peer(Vec<u8>),
     Call(Call),
     StoreResponse { request: u64, partition: Arc<Partition> },
+    StoreSlow { request: u64 },
     StoreTimeout { request: u64 },
     Ask(cluster::OperatorRequest),
 }
@@ -431,7 +435,10 @@ impl<'a> World<'a> {
         let now_ms = node.clock.now_ms(now_us);
         let is_for_actors = matches!(
             process_event,
-            ProcessEvent::Call(_) | ProcessEvent::StoreResponse { .. } | ProcessEvent::StoreTimeout { .. }
+            ProcessEvent::Call(_)
+                | ProcessEvent::StoreResponse { .. }
+                | ProcessEvent::StoreSlow { .. }
+                | ProcessEvent::StoreTimeout { .. }
         );
         match process_event {
             ProcessEvent::Tick => {
@@ -444,6 +451,9 @@ impl<'a> World<'a> {
             ProcessEvent::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
             ProcessEvent::StoreResponse { request, partition } => {
                 process.actors.store.on_response(request, partition);
+            }
+            ProcessEvent::StoreSlow { request } => {
+                self.report.hedged += u64::from(process.actors.store.on_slow(request));
             }
             ProcessEvent::StoreTimeout { request } => process.actors.store.on_timeout(request),
             ProcessEvent::Call(call) => self.route(number, call),
@@ -586,6 +596,12 @@ impl<'a> World<'a> {
     fn send_to_store(&mut self, node: usize, start: u64, request: u64, store_request: &StoreRequest) {
         let timeout_us = self.nodes[node].clock.to_true_us(self.scenario.store_timeout_ms);
         self.after(timeout_us, Event::Process { node, start, what: ProcessEvent::StoreTimeout { request } });
+        if self.scenario.hedges {
+            self.after(
+                timeout_us / 10,
+                Event::Process { node, start, what: ProcessEvent::StoreSlow { request } },
+            );
+        }
         if !self.nodes[node].reaches_store {
             return;
         }

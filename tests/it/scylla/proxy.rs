@@ -13,6 +13,8 @@ const STARTUP: u8 = 0x01;
 const READY: u8 = 0x02;
 const OPTIONS: u8 = 0x05;
 const RESULT: u8 = 0x08;
+const EXECUTE: u8 = 0x0a;
+const BATCH: u8 = 0x0d;
 
 type FramePredicate = Box<dyn Fn(&[u8]) -> bool + Send>;
 
@@ -26,6 +28,7 @@ pub struct CqlProxy {
 struct ProxyState {
     is_cut: AtomicBool,
     delay_ms: AtomicU64,
+    requests: AtomicU64,
     ends: Mutex<Vec<TcpStream>>,
     holds: Mutex<Vec<(FramePredicate, mpsc::Sender<HeldRequest>)>>,
 }
@@ -58,7 +61,11 @@ fn body_bytes(header: &[u8]) -> usize {
 
 impl CqlProxy {
     pub fn start(server: &str) -> CqlProxy {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        CqlProxy::start_at("127.0.0.1:0", server)
+    }
+
+    pub fn start_at(address: &str, server: &str) -> CqlProxy {
+        let listener = TcpListener::bind(address).unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let state = Arc::new(ProxyState::default());
         let server = server.to_owned();
@@ -97,6 +104,11 @@ impl CqlProxy {
         receiver
     }
 
+    /// How many prepared statements and batches were sent.
+    pub fn requests(&self) -> u64 {
+        self.state.requests.load(Ordering::Acquire)
+    }
+
     /// Everything takes this much longer, each way.
     pub fn slow(&self, delay_ms: u64) {
         self.state.delay_ms.store(delay_ms, Ordering::Release);
@@ -113,6 +125,8 @@ impl ProxyState {
         for (from, to, is_request) in [(client, upstream, true), (upstream, client, false)] {
             let mut from = from.try_clone().unwrap();
             let mut to = to.try_clone().unwrap();
+            // An error means that it is closed already.
+            let _ = to.set_nodelay(true);
             ends.push(from.try_clone().unwrap());
             let state = Arc::clone(self);
             std::thread::spawn(move || {
@@ -141,6 +155,10 @@ impl ProxyState {
         let mut ready = Vec::new();
         while received.len() >= HEADER_BYTES && received.len() >= HEADER_BYTES + body_bytes(received) {
             let frame: Vec<u8> = received.drain(..HEADER_BYTES + body_bytes(received)).collect();
+            if [EXECUTE, BATCH].contains(&frame[OPCODE_AT]) {
+                self.requests.fetch_add(1, Ordering::AcqRel);
+            }
+
             let mut holds = self.holds.lock().unwrap();
             let Some(ix) = holds.iter().position(|(matches, _)| matches(&frame)) else {
                 ready.extend(frame);

@@ -9,7 +9,7 @@ use crate::harness::wait::until;
 use crate::harness::{Client, Home, event};
 use serde_json::{Value as Json, json};
 
-const KEYSPACE: &str = "threefold";
+pub const KEYSPACE: &str = "threefold";
 const CUSTOMER: &str = "ann";
 /// A third of the ring each; with a copy on every server it does not matter.
 const TOKENS: [&str; 3] = ["-6148914691236517206", "0", "6148914691236517206"];
@@ -19,13 +19,8 @@ const STEADY: u32 = 20;
 #[test]
 #[ignore = "needs cassandra, --long"]
 fn writes_succeed_with_one_of_three_replicas_down_but_not_with_two() {
-    let servers = three();
-    let hosts = servers.iter().map(|server| server.address.as_str()).collect::<Vec<_>>().join(",");
-    // Three replicas are unavailable until the servers have discovered each other by gossip.
-    until("three servers that agree", || {
-        let words = ["store", "migrate", "--scylla", &hosts, "--keyspace", KEYSPACE, "--replicas", "3"];
-        (rapport(&words).exit_code == 0).then_some(())
-    });
+    let servers = three("replica", &[]);
+    let hosts = migrate(&servers);
     let home = Home::with(&[
         ("RAPPORT_STORE", "scylla"),
         ("RAPPORT_SCYLLA", &hosts),
@@ -58,23 +53,35 @@ fn writes_succeed_with_one_of_three_replicas_down_but_not_with_two() {
     assert_eq!(EventSender { client: node.client(), received: 0 }.view(), view);
 }
 
-fn three() -> Vec<OwnServer> {
-    let heap = ("RAPPORT_TEST_CQL_HEAP", "400m");
-    let first = OwnServer::start("replica-1", &[heap, ("RAPPORT_TEST_CQL_TOKEN", TOKENS[0])]);
+/// Starts three servers on one port of 127.0.0.1 to 127.0.0.3.
+pub fn three(name: &str, more: &[(&'static str, &str)]) -> Vec<OwnServer> {
+    let common = [&[("RAPPORT_TEST_CQL_HEAP", "400m")], more].concat();
+    let settings = [&common[..], &[("RAPPORT_TEST_CQL_TOKEN", TOKENS[0])]].concat();
+    let first = OwnServer::start(&format!("{name}-1"), &settings);
     let port = first.address.rsplit(':').next().expect("host:port").to_owned();
     let mut servers = vec![first];
     for (number, token) in (2..=3).zip(&TOKENS[1..]) {
         let address = format!("127.0.0.{number}");
         let settings = [
-            heap,
             ("RAPPORT_TEST_CQL_ADDRESS", address.as_str()),
             ("RAPPORT_TEST_CQL_PORT", &port),
             ("RAPPORT_TEST_CQL_SEED", "127.0.0.1"),
             ("RAPPORT_TEST_CQL_TOKEN", token),
         ];
-        servers.push(OwnServer::start(&format!("replica-{number}"), &settings));
+        servers.push(OwnServer::start(&format!("{name}-{number}"), &[&common[..], &settings[..]].concat()));
     }
     servers
+}
+
+/// Creates the keyspace with three replicas, and returns the servers' addresses.
+pub fn migrate(servers: &[OwnServer]) -> String {
+    let hosts = servers.iter().map(|server| server.address.as_str()).collect::<Vec<_>>().join(",");
+    // Three replicas are unavailable until the servers have discovered each other by gossip.
+    until("three servers that agree", || {
+        let words = ["store", "migrate", "--scylla", &hosts, "--keyspace", KEYSPACE, "--replicas", "3"];
+        (rapport(&words).exit_code == 0).then_some(())
+    });
+    hosts
 }
 
 /// A client that sends events sequentially, retrying each until it is accepted.
