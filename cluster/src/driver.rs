@@ -3,9 +3,10 @@
 //!
 //! The same code runs in a node ([`crate::member`]) and in the simulator. This file applies committed entries, handles messages and
 //! publishes views. See `leader` for leader duties, `follower` for joining and lease renewal, `requests` for operator requests,
-//! `reachability` for failure detection, and `rejoin` for the replacement of members.
+//! `reachability` for failure detection, `clocks` for the comparison of wall clocks, and `rejoin` for the replacement of members.
 
 mod requests;
+mod clocks;
 mod follower;
 mod leader;
 mod node_record;
@@ -23,6 +24,7 @@ use crate::raft::{CommittedEntry, Disk, DiskError, Replica, ReplicaOptions, Repl
 use crate::state::{Refusal, State};
 use crate::view::{JoinState, Reachability, View};
 use crate::wire::{Body, Envelope};
+use clocks::ClockComparison;
 use follower::FollowerState;
 use leader::{JoinKind, LeaderState};
 use node_record::NodeRecord;
@@ -57,6 +59,7 @@ pub struct Driver {
     leader_state: Option<LeaderState>,
     requests: PendingRequests,
     detector: FailureDetector,
+    clocks: ClockComparison,
     health: Health,
     loopback: VecDeque<Envelope>,
     effects: Effects,
@@ -102,7 +105,7 @@ impl Driver {
         let identity = NodeRecord::start(&options, &mut *disk)?;
         let mut driver = Driver {
             state: Arc::new(State::placeholder(options.shard_count)),
-            lease: Arc::new(Lease::until(0, options.timings.margin_ms)),
+            lease: Arc::new(Lease::until(0, options.timings.margin_ms).with_clock(&options.clock)),
             options,
             disk,
             identity,
@@ -116,6 +119,7 @@ impl Driver {
             leader_state: None,
             requests: PendingRequests::default(),
             detector: FailureDetector::default(),
+            clocks: ClockComparison::default(),
             health: Health::default(),
             loopback: VecDeque::new(),
             effects: Effects::default(),
@@ -196,7 +200,7 @@ impl Driver {
         self.follower.release_at_ms = 0;
     }
 
-    /// Sets the health that this member's lease renewals report.
+    /// Sets the health that this member's lease renewals report. The driver judges the clock itself.
     pub fn set_health(&mut self, health: Health) {
         self.health = health;
     }
@@ -233,6 +237,7 @@ impl Driver {
         }
         self.compact()?;
         self.process_requests();
+        self.compare_clocks();
         self.update_reachability();
         self.update_join_state();
         self.publish_view();
@@ -377,13 +382,25 @@ impl Driver {
                 self.on_granted(sent_at_ms, applied);
             }
             Body::Released(shards) => self.on_released(shards),
+            Body::ReadClock { round } => {
+                let wall_ms = self.options.clock.read().wall_ms;
+                let reading = Body::ClockReading { incarnation: envelope.incarnation, round, wall_ms };
+                self.send(&envelope.address, reading);
+            }
+            Body::ClockReading { incarnation, round, wall_ms } if is_current(incarnation) => {
+                self.on_clock_reading(&envelope.from, round, wall_ms);
+            }
             Body::Request { ticket, request, seen_version } => {
                 self.on_request(envelope.address, envelope.incarnation, ticket, request, seen_version);
             }
             Body::Reply { incarnation, ticket, result, applied } if is_current(incarnation) => {
                 self.requests.record_reply(ticket, result, applied);
             }
-            Body::Welcome { .. } | Body::Refused { .. } | Body::Granted { .. } | Body::Reply { .. } => {}
+            Body::Welcome { .. }
+            | Body::Refused { .. }
+            | Body::Granted { .. }
+            | Body::Reply { .. }
+            | Body::ClockReading { .. } => {}
         }
     }
 

@@ -132,10 +132,10 @@ impl Handle {
         self.latest().state.placement.owned_epoch(shard, &self.node)
     }
 
-    /// Whether this node owns the shard under exactly this epoch and has a valid lease. Checked between a save and its reply.
+    /// Whether this node owns the shard under exactly this epoch, with a valid lease and a trusted clock. Checked before and after a save.
     pub fn is_leased_owner(&self, shard: ShardId, epoch: Epoch, now_ms: u64) -> bool {
         // Check the lease first: a renewal is published after its view, so seeing it implies seeing that view.
-        self.lease.is_valid_at(now_ms) && self.owned_epoch(shard) == Some(epoch)
+        self.lease.may_act_at(now_ms) && self.owned_epoch(shard) == Some(epoch)
     }
 
     pub fn lease(&self) -> &Lease {

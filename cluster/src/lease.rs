@@ -3,9 +3,11 @@
 //! A node's [`Lease`] runs from when it sent the request, and the entry in the leader's [`LeaseRegistry`] from when the request
 //! arrived, so the leader's always expires later. Both sides allow a margin for clock drift. `now_ms` counts from process start.
 
+use crate::clock::{ClockStatus, MemberClock};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Membership;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A node's time-limited right to own shards. The owner stops early by a margin for clock drift.
@@ -13,12 +15,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub struct Lease {
     until_ms: AtomicU64,
     drift_margin_ms: u64,
+    /// `None` on a standalone node.
+    clock: Option<Arc<MemberClock>>,
 }
 
 impl Lease {
     /// A lease that has to be renewed before `until_ms`.
     pub fn until(until_ms: u64, drift_margin_ms: u64) -> Self {
-        Lease { until_ms: AtomicU64::new(until_ms), drift_margin_ms }
+        Lease { until_ms: AtomicU64::new(until_ms), drift_margin_ms, clock: None }
+    }
+
+    /// Lets the holder act only while this wall clock is trusted.
+    pub(crate) fn with_clock(self, clock: &Arc<MemberClock>) -> Self {
+        Lease { clock: Some(Arc::clone(clock)), ..self }
     }
 
     /// A lease that never expires, for a standalone node.
@@ -26,7 +35,20 @@ impl Lease {
         Lease::until(u64::MAX, 0)
     }
 
-    /// Whether the node may still act as an owner.
+    /// Whether the node may run turns and timers.
+    pub fn may_act_at(&self, now_ms: u64) -> bool {
+        self.is_valid_at(now_ms) && self.is_clock_trusted()
+    }
+
+    pub fn is_clock_trusted(&self) -> bool {
+        self.clock.as_ref().is_none_or(|clock| clock.is_trusted())
+    }
+
+    pub fn clock_status(&self) -> ClockStatus {
+        self.clock.as_ref().map_or(ClockStatus::ALONE, |clock| clock.status())
+    }
+
+    /// Whether the node's shards are still its own.
     pub fn is_valid_at(&self, now_ms: u64) -> bool {
         now_ms.saturating_add(self.drift_margin_ms) < self.until_ms.load(Ordering::Acquire)
     }

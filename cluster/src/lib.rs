@@ -1,6 +1,6 @@
 //! Shard ownership: nodes, shards, epochs and leases. Keys are opaque numbers.
 //!
-//! Reading order: basic types ([`id`], [`membership`], [`release`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`],
+//! Reading order: basic types ([`id`], [`membership`], [`release`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`clock`], [`handoff`],
 //! [`health`], the replicated state machine ([`command`], [`state`], [`raft`]), member logic and its thread ([`driver`], [`member`]), the local
 //! view ([`view`], [`router`], [`handle`]), and standalone mode ([`solo`]).
 
@@ -10,6 +10,7 @@ pub mod release;
 pub mod ring;
 pub mod placement;
 pub mod lease;
+pub mod clock;
 pub mod handoff;
 pub mod health;
 pub mod command;

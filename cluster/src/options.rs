@@ -1,9 +1,11 @@
 //! Cluster configuration.
 
+use crate::clock::MemberClock;
 use crate::id::{ClusterId, Epoch, NodeId, ShardCount};
 use crate::lease::LeaseConfig;
 use crate::placement::policy::Policy;
 use crate::release::Release;
+use std::sync::Arc;
 
 /// Options of a standalone node.
 #[derive(Clone, Debug)]
@@ -39,6 +41,8 @@ pub struct MemberOptions {
     pub auto_rejoin: bool,
     /// A unique random number, used as the id of a new directory.
     pub random: u64,
+    /// The wall clock, which the member compares with the others'.
+    pub clock: Arc<MemberClock>,
     /// Intervals and timeouts.
     pub timings: Timings,
     /// How shards are spread and moved.

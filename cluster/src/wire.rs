@@ -85,4 +85,8 @@ pub(crate) enum Body {
         result: Result<RequestApplied, Refusal>,
         applied: u64,
     },
+    /// Asks for the receiver's wall clock, if its release supports that. Since `ClusterVersion::V3`.
+    ReadClock { round: u64 },
+    /// The reply to [`Body::ReadClock`]. Since `ClusterVersion::V3`.
+    ClockReading { incarnation: Incarnation, round: u64, wall_ms: i64 },
 }

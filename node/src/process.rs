@@ -34,6 +34,7 @@ use actix_web::dev::ServerHandle;
 use actix_web::rt;
 use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
+use cluster::clock::ClockVerdict;
 use first_playbook::{check_directory, resume_playbook};
 use membership::Membership;
 use node_delivery::gateway::Gateway;
@@ -80,7 +81,7 @@ pub struct Node {
 
 impl Node {
     /// Starts a node: it answers HTTP when this returns, and is ready once it has a playbook. Must be called within an actix system.
-    pub async fn start(options: NodeOptions, environment: Environment) -> Result<Node, NodeError> {
+    pub async fn start(options: NodeOptions, mut environment: Environment) -> Result<Node, NodeError> {
         let is_member = options.is_member() || options.peer.is_some() && environment.store.is_some();
         // A provided store is shared, so validate a member's options as if it were the CQL store.
         let store_kind = if is_member { StoreKind::Scylla } else { options.store };
@@ -118,6 +119,7 @@ impl Node {
             None => NodeStore::open(&options, &wait).await?,
         };
         let store = node_runtime::store::tracked::track_writes(node_store.as_dyn());
+        let member_clock = is_member.then(|| environment.compare_clock_in_cluster());
         let clock = Arc::clone(&environment.clock);
         let mut states = States::default();
 
@@ -144,19 +146,19 @@ impl Node {
             })?;
         }
 
-        let (ClaimedShards { ownership, renewal }, member) = if is_member {
+        let (ClaimedShards { ownership, renewal }, member) = if let Some(member_clock) = member_clock {
             // A provided network has no ports.
             if environment.network.is_none() {
                 plaintext_peers::check_new_cluster(&options, &node_store).await?;
             }
             let member =
-                Membership::start(&options, &node_store, &environment, &jobs, finalized, &wait).await?;
+                Membership::start(&options, &node_store, &environment, member_clock, &jobs, finalized, &wait)
+                    .await?;
             (ClaimedShards { ownership: member.handle().clone(), renewal: None }, Some(member))
         } else {
             (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None)
         };
 
-        retention::set_cutoffs(&*store, &options, clock()).await.map_err(|error| node_store.error(error))?;
         let node = Arc::new(node_state(
             &options,
             &ownership,
@@ -289,6 +291,10 @@ async fn load_state(
     member: Option<&Membership>,
     wait: &StartWait,
 ) -> Result<(), NodeError> {
+    // Cutoffs never move back, so a clock that nobody has seen leaves them to the retention job.
+    if core.node.clock_status().verdict != ClockVerdict::Pending {
+        retention::set_cutoffs(&*core.store, &core.options, (core.clock)()).await?;
+    }
     if member.is_none() {
         mark_staging(&*core.store, &core.options).await?;
     }

@@ -4,6 +4,7 @@ use crate::actors::{Actors, Clocks, Keeps, Setup};
 use crate::disk::SimDisk;
 use crate::scenario::{MS, Scenario};
 use actors::serving::options::Uptime;
+use cluster::clock::{MemberClock, WallMs};
 use cluster::driver::Driver;
 use cluster::handoff::changes;
 use cluster::placement::policy::Policy;
@@ -12,7 +13,7 @@ use cluster::{
 };
 use playbook::Timestamp;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use tests::rng::Rng;
 
 /// A wall clock starts here, plus a skew of its own.
@@ -48,6 +49,8 @@ pub struct Node {
     pub name: NodeId,
     pub disk: SimDisk,
     pub clock: Clock,
+    /// What a fault adds to its wall clock.
+    pub clock_jumps_ms: Arc<AtomicI64>,
     pub process: Option<Process>,
     /// Counts its processes.
     pub starts: u64,
@@ -82,6 +85,7 @@ impl Node {
                 wall_ahead_ms: WALL_CLOCK_START_MS + rng.below(WALL_CLOCK_SKEW_MS),
                 began_us: 0,
             },
+            clock_jumps_ms: Arc::default(),
             process: None,
             starts: 0,
             disks: 1,
@@ -107,6 +111,7 @@ impl Node {
         self.stands_still_until_us = 0;
         self.disk.revive();
         let others = (0..scenario.node_count.min(4)).filter(|other| *other != number);
+        let (member_clock, wall) = self.wall_clocks(setup, time);
         let release = cluster::Release { version: scenario.cluster_version, ..cluster::Release::first() };
         let options = MemberOptions {
             node: self.name.clone(),
@@ -124,6 +129,7 @@ impl Node {
                 others.map(|other| other.to_string()).collect()
             },
             random: (number as u64 + 1) * 1_000_003 + self.disks * 7_919 + scenario.seed,
+            clock: member_clock,
             timings: scenario.timings,
             policy: Policy {
                 handovers_max: scenario.handovers_max,
@@ -137,14 +143,29 @@ impl Node {
         let view = driver.view();
         let clock = self.clock;
         let uptime = Arc::clone(time);
-        let wall = Arc::clone(time);
         let clocks = Clocks {
             uptime: Uptime::new(move || clock.now_ms(uptime.load(Ordering::Relaxed))),
-            wall: Arc::new(move || Timestamp::from_ms(clock.wall_ms(wall.load(Ordering::Relaxed)) as i64)),
+            wall: Arc::new(move || Timestamp::from_ms(wall())),
         };
         let mut actors = Actors::start(view.clone(), Arc::clone(&lease), setup, clocks, keeps);
         actors.start_timers();
         self.process = Some(Process { driver, lease, view, actors, seen: None });
+    }
+
+    /// The wall clock that a process compares, and the one that its actors read.
+    fn wall_clocks(&self, setup: &Setup, time: &Arc<AtomicU64>) -> (Arc<MemberClock>, WallMs) {
+        let clock = self.clock;
+        let time = Arc::clone(time);
+        let right: WallMs = Arc::new(move || clock.wall_ms(time.load(Ordering::Relaxed)) as i64);
+        let without_jumps = Arc::clone(&right);
+        let jumps_ms = Arc::clone(&self.clock_jumps_ms);
+        let actual: WallMs = Arc::new(move || without_jumps() + jumps_ms.load(Ordering::Relaxed));
+        if setup.defects.no_clock_comparison {
+            return (Arc::new(MemberClock::new(right, Arc::default())), actual);
+        }
+
+        // The actors get no correction, so that only the verdict keeps them from exceeding a cap.
+        (Arc::new(MemberClock::new(Arc::clone(&actual), Arc::clone(&self.clock_jumps_ms))), actual)
     }
 
     /// Gives it an empty disk.

@@ -92,6 +92,8 @@ pub struct Defects {
     pub superseded_spans_count: bool,
     /// Marks are readings of the node's wall clock instead of epoch and sequence.
     pub marks_by_clock: bool,
+    /// A node acts on its wall clock, however wrong that is.
+    pub no_clock_comparison: bool,
 }
 
 impl Scenario {

@@ -5,6 +5,7 @@ mod eviction;
 mod faults;
 mod health;
 mod membership;
+mod wrong_clock;
 
 use crate::actors::{CallOutcome, Keeps, Setup, hash_of};
 use crate::callers::{Call, Caller, Reply};

@@ -4,6 +4,8 @@
 
 use super::Driver;
 use super::node_record::ClusterRecord;
+use crate::clock::ClockVerdict;
+use crate::health::Health;
 use crate::id::{ClusterId, Epoch, PeerId, ShardCount, ShardId};
 use crate::placement::Placement;
 use crate::raft::{DiskError, Replica};
@@ -129,7 +131,8 @@ impl Driver {
         self.follower.renewed_with = leader;
         self.follower.renew_at_ms = self.now_ms + self.options.timings.renew_retry_ms;
         let sent_at_ms = self.now_ms;
-        let health = self.health.clone();
+        let has_wrong_clock = self.options.clock.status().verdict == ClockVerdict::Failed;
+        let health = Health { has_wrong_clock, ..self.health.clone() };
         if let Some(address) = self.leader_address() {
             self.send(&address, Body::Renew { sent_at_ms, health });
         }

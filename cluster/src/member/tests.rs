@@ -53,6 +53,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         join: join.iter().map(|name| format!("{name}:1")).collect(),
         auto_rejoin: false,
         random: xxhash_rust::xxh3::xxh3_64(name.as_bytes()),
+        clock: Arc::new(crate::clock::MemberClock::new(Arc::new(|| 0), Arc::default())),
         timings,
         policy: Policy::default(),
         disabled_rules: DisabledSafetyRules::default(),

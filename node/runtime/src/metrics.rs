@@ -30,6 +30,9 @@ storage::declare_metrics! {
     gauge MEMBERS = "node_cluster_members", "members, running or not";
     gauge UNHEALTHY = "node_cluster_unhealthy_members", "running members that can't serve, evicted or not";
     gauge EVICTED = "node_evicted", "1 while the node is evicted, and so gives up its shards";
+    gauge CLOCK_SKEW = "node_clock_skew_seconds" in Seconds,
+        "how far a member's clock is ahead of the majority's, or without one, of the furthest member's";
+    gauge CLOCK_WRONG = "node_clock_wrong", "1 while a member serves no customers because of its clock";
     gauge DATA_DIR_FREE = "node_data_dir_free_bytes" in Bytes, "free disk space for a member's Raft log";
     gauge CERTIFICATE = "node_certificate_days_left",
         "days until peer_tls_certificate expires; negative afterwards";
@@ -122,6 +125,9 @@ pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path
     gauge!(MEMBERS).set(members.count() as f64);
     gauge!(UNHEALTHY).set(view.reachability.sick.len() as f64);
     gauge!(EVICTED).set(f64::from(u8::from(view.state.members.is_evicted(&view.node))));
+    let clock = ownership.lease().clock_status();
+    gauge!(CLOCK_SKEW).set(clock.skew_ms as f64 / 1_000.0);
+    gauge!(CLOCK_WRONG).set(f64::from(u8::from(clock.verdict == cluster::clock::ClockVerdict::Failed)));
     if let Ok(disk) = rustix::fs::statvfs(data_dir) {
         gauge!(DATA_DIR_FREE).set(disk.f_bavail.saturating_mul(disk.f_frsize) as f64);
     }

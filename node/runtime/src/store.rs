@@ -36,9 +36,6 @@ use tracing::warn;
 /// The record with the API tokens. It is copied along with the customers, so that a copy of a store requires tokens too.
 pub const ACCESS_KEY: &str = "access";
 
-/// Clock skew above this suggests that the clocks are not synchronised.
-const CLOCK_SKEW_MAX_MS: u64 = 5_000;
-
 /// The pause before a step of the start is repeated.
 const START_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -160,7 +157,7 @@ impl NodeStore {
     /// Starts the jobs that maintain the store: purging expired rows, and checking that the disk takes writes or keeping the shared fact
     /// log readable.
     pub fn start_jobs(&self, jobs: &Jobs, router: &Arc<Router>, options: &NodeOptions, clock: &Clock) {
-        retention::start_job(jobs, self, options.clone(), Arc::clone(clock));
+        retention::start_job(jobs, &router.node, self, options.clone(), Arc::clone(clock));
         fact_log::start_jobs(jobs, &self.as_dyn(), router, clock);
         crate::consumer::lag::start_job(jobs, self.as_dyn(), Arc::clone(router), Arc::clone(clock));
         let (Some(store), router) = (self.embedded(), Arc::clone(router)) else { return };
@@ -227,8 +224,8 @@ async fn compare_clocks(store: &Scylla) {
 
 /// How far the server's clock is ahead of the two local readings around it, if the skew warrants a warning.
 fn clock_difference_ms(before_ms: i64, server_ms: i64, after_ms: i64) -> Option<i64> {
-    let skew_ms = if server_ms < before_ms { server_ms - before_ms } else { (server_ms - after_ms).max(0) };
-    (skew_ms.unsigned_abs() > CLOCK_SKEW_MAX_MS).then_some(skew_ms)
+    let skew_ms = cluster::clock::skew_ms(before_ms, server_ms, after_ms);
+    cluster::clock::disagrees(skew_ms).then_some(-skew_ms)
 }
 
 #[cfg(test)]

@@ -46,6 +46,11 @@ pub enum NotReady {
          their peer addresses; it is ready again once the link has been stable for a while"
     )]
     Evicted(cluster::NodeId),
+    #[error("this node is comparing its clock with the other members', which takes a few seconds at most")]
+    ClockUnchecked,
+    /// The clock has failed its comparison with the majority's.
+    #[error("{0}")]
+    WrongClock(String),
     /// Another node has claimed the shards.
     #[error(
         "another node has claimed the shards of this keyspace, which supports one standalone node: stop \
@@ -91,8 +96,10 @@ impl NotReady {
             | NotReady::JoiningWithoutMajority(_) => CallError::NotAdmitted,
             NotReady::CutOff(_) | NotReady::WithoutLeader | NotReady::Evicted(_) => CallError::CutOff,
             NotReady::ClaimLost | NotReady::StoreUnavailable => CallError::StoreUnavailable,
-            NotReady::StoreRejectsWrites(reason) => TurnError::Unavailable(reason.clone()).into(),
-            NotReady::Starting | NotReady::Waiting(_) => CallError::Starting,
+            NotReady::StoreRejectsWrites(reason) | NotReady::WrongClock(reason) => {
+                TurnError::Unavailable(reason.clone()).into()
+            }
+            NotReady::Starting | NotReady::Waiting(_) | NotReady::ClockUnchecked => CallError::Starting,
             NotReady::PlaybookPending(_) | NotReady::PlaybookFailed(_) | NotReady::NoPlaybook => {
                 CallError::NoPlaybook
             }
