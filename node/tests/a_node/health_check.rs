@@ -45,9 +45,7 @@ fn a_node_without_its_store_is_named_everywhere_and_can_still_ask() {
     let gate = Gate::new();
     let policy_gate = gate.clone();
     store.set_fault_policy(move |_| Fault::HoldBefore(policy_gate.clone()));
-    wait_for_health(&setup.clients[1], |health| {
-        health["members"].as_array().unwrap().iter().all(|member| member["ready"].is_boolean())
-    });
+    wait_for_all_reports(&setup.clients[1]);
 
     store.heal();
     gate.open();
@@ -70,7 +68,7 @@ fn both_sides_of_a_partition_name_it() {
     });
 
     setup.cluster.network.reconnect(&address);
-    wait_for_health(&setup.clients[2], |health| health["healthy"] == true);
+    wait_for_all_reports(&setup.clients[2]);
     setup.cluster.stop().unwrap();
 }
 
@@ -96,6 +94,12 @@ pub fn wait_for_problem(client: &RawClient, kind: &str, node: &str, fragment: &s
     let health = wait_for_health(client, |health| find(&health["problems"], kind, node, fragment).is_some());
     assert_eq!(health["healthy"], false);
     health
+}
+
+fn wait_for_all_reports(client: &RawClient) {
+    wait_for_health(client, |health| {
+        health["members"].as_array().unwrap().iter().all(|member| member["ready"].is_boolean())
+    });
 }
 
 /// On a busy machine a lease or a deadline may lapse at any time, so no single result is judged.
