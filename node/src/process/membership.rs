@@ -6,6 +6,7 @@
 use crate::playbook_failure;
 use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
+use cluster::clock::{ClockVerdict, MemberClock};
 use cluster::command::OperatorRequest;
 use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
@@ -50,6 +51,9 @@ const MEMBER_FILE: &str = "member.msgpack";
 const FRAME_BYTES_MIN: usize = 16 << 20;
 /// How often a joining node reports why it is not admitted yet, while the view is unchanged.
 const ADMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a start waits for the first comparison of clocks, and how often it checks. It is usually complete before the admission.
+const CLOCK_WAIT_MAX: Duration = Duration::from_secs(10);
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A stopping node keeps serving for at least this long, so that load balancers notice that it is not ready.
 const UNREADY_MIN: Duration = Duration::from_secs(1);
 /// A node that is unreachable for this long is not expected to take shards. Longer than a reconnect takes.
@@ -89,6 +93,7 @@ impl Membership {
         options: &NodeOptions,
         store: &NodeStore,
         environment: &Environment,
+        member_clock: Arc<MemberClock>,
         jobs: &Jobs,
         finalized: Option<Release>,
         wait: &StartWait,
@@ -142,6 +147,7 @@ impl Membership {
             join: claim.join,
             auto_rejoin: options.auto_rejoin,
             random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
+            clock: member_clock,
             timings: Timings::default(),
             policy: Policy::default(),
             disabled_rules: DisabledSafetyRules::default(),
@@ -163,10 +169,16 @@ impl Membership {
         &self.handle
     }
 
-    /// Waits until the cluster has admitted this node, and records in the store that the cluster exists.
+    /// Waits until the cluster has admitted this node and its clock is compared, and records in the store that the cluster exists.
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
         self.await_admission(store.scylla().map(|store| KeyspaceWatch::new(store, self.cluster)), wait)
             .await?;
+        let deadline = Instant::now() + CLOCK_WAIT_MAX;
+        while self.handle.lease().clock_status().verdict == ClockVerdict::Pending && Instant::now() < deadline
+        {
+            sleep(CLOCK_POLL_INTERVAL).await;
+        }
+
         let Some(store) = store.scylla() else { return Ok(()) };
         if let Err(error) = store.record_bootstrapped().await {
             warn!(%error, "could not record the cluster's creation in the store; the next node to start \

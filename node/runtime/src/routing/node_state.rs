@@ -7,6 +7,7 @@ use actors::serving::load::NodeLoad;
 use actors::serving::options::Uptime;
 use actors::serving::region::{Region, ResidentCounts};
 use cluster::Placement;
+use cluster::clock::ClockStatus;
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{JoinState, View};
@@ -161,6 +162,9 @@ impl NodeState {
                 NotReady::CutOff(down_voter_names(&view))
             });
         }
+        if !self.ownership.lease().is_clock_trusted() {
+            return Err(self.clock_status().warning().map_or(NotReady::ClockUnchecked, NotReady::WrongClock));
+        }
         if !is_set(&self.is_store_reachable) {
             return Err(NotReady::StoreUnavailable);
         }
@@ -209,6 +213,11 @@ impl NodeState {
     /// Records whether the store is reachable. This affects readiness only: calls still go to the store.
     pub fn set_store_reachable(&self, is_reachable: bool) {
         self.is_store_reachable.store(is_reachable, Ordering::Release);
+    }
+
+    /// How this node's clock compares with the other members'.
+    pub fn clock_status(&self) -> ClockStatus {
+        self.ownership.lease().clock_status()
     }
 
     /// Records that another node has claimed the shards. This is permanent.
