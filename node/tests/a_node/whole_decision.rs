@@ -49,10 +49,10 @@ fn every_offer_is_listed_with_its_score_or_counted_as_removed() {
     for expected in [
         "7 more Offer n9",
         "Offer n4 : chosen. It is in place 12 of 13.",
-        "Priority 1 Offer n15",
-        "10 % 150.00 × 1 × 1 15.00 2 Offer n14",
+        "Priority 1. Offer n15",
+        "10 % 150.00 × 1 × 1 15.00 2. Offer n14",
         "10 % 30.00 × 1 × 1 3.00 The best list",
-        "Removed of 17 offers, stage by stage Not eligible 2 Outranked by other offers 2 Best offer",
+        "Of 17 offers, each stage removed Not eligible 2 Outranked by other offers 2 Best offer",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
     }

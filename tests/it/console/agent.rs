@@ -71,7 +71,7 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.check_page("customer");
 
     browser.press("Show the whole decision");
-    browser.see("Removed of 4 offers");
+    browser.see("Of 4 offers, each stage removed");
     browser.check_page("customer-decision");
 
     browser.fill("Offer that the customer asks for", "senior");

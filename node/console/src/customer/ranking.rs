@@ -56,8 +56,8 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let items = &preview.decision.items;
     let offer = |item: &ItemAnswer| {
         let reasons = preview.speaks_for.get(&item.offer).map(|reasons| reasons.join("; "));
-        Cell::text(context.formatter.offer_title(&item.offer, item.title.as_deref()))
-            .note(capitalize(&reasons.unwrap_or_default()))
+        let title = context.formatter.offer_title(&item.offer, item.title.as_deref());
+        Cell::text(format!("{}. {title}", item.rank)).note(capitalize(&reasons.unwrap_or_default()))
     };
     let number = |value: f64| Cell::number(value, format_decimal(value, 2));
     let weight = |value: f64| Cell::number(value, format!("×\u{a0}{}", format_number(value)));
@@ -70,7 +70,7 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
         .title("The whole decision")
         .without_download()
         .empty(ui::empty("Nothing to offer now", "", ""))
-        .column("Place", |item| Cell::count(item.rank as u64))
+        .key(|item| format!("{:02}", item.rank))
         .column("Offer", offer)
         .column("Propensity", |item| factor(item, "propensity", Cell::percent(item.propensity)))
         .column("Value", |item| factor(item, "value", number(item.value)));
@@ -97,6 +97,6 @@ fn exclusions(candidates: &[CandidateAnswer]) -> Markup {
 
     let bar = |(code, count): (&str, u64)| (capitalize(&reason(code)), count as f64, format_count(count));
     let bars = Vec::from_iter(counts.into_iter().map(bar));
-    let title = format!("Removed of {}, stage by stage", pluralize(candidates.len() as u64, "offer"));
+    let title = format!("Of {}, each stage removed", pluralize(candidates.len() as u64, "offer"));
     html! { @if !bars.is_empty() { (ui::card(&title, ui::bars(&bars))) } }
 }
