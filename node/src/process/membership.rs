@@ -8,6 +8,7 @@ use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
 use cluster::clock::{ClockVerdict, MemberClock};
 use cluster::command::OperatorRequest;
+use cluster::health::StoreHealth;
 use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
 use cluster::options::{DisabledSafetyRules, Timings};
@@ -66,6 +67,8 @@ const PLAYBOOK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the store is probed with a write.
 const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause after a first failed probe, which changes nothing until a second confirms it.
+const STORE_RECHECK_PAUSE: Duration = Duration::from_millis(500);
 
 /// This node's participation in a cluster.
 pub(crate) struct Membership {
@@ -437,7 +440,7 @@ async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
 async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
     let handle = state.ownership();
     let node = handle.node().to_string();
-    let mut was_healthy = true;
+    let mut has_failed = false;
     let mut recorded_epoch = 0;
     loop {
         let epoch = handle.placement().owners().map(|(_, _, epoch)| epoch.0).max().unwrap_or(0);
@@ -447,24 +450,36 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
             }
             store.write_heartbeat(&node).await
         };
-        let is_healthy = match timeout(STORE_CHECK_INTERVAL, probe).await {
-            Ok(Ok(())) => {
+        let timed_out = |_| storage::StoreError::MaybeApplied("the heartbeat timed out".into());
+        let result = timeout(STORE_CHECK_INTERVAL, probe).await.map_err(timed_out).flatten();
+
+        let was_healthy = state.store_health() == StoreHealth::Healthy;
+        match result {
+            Ok(()) => {
+                if !was_healthy {
+                    info!("the store is responding again");
+                }
+                has_failed = false;
                 recorded_epoch = epoch;
-                true
+                state.set_store_health(StoreHealth::Healthy);
             }
-            Ok(Err(error)) => {
+            Err(_) if !has_failed => {
+                has_failed = true;
+                sleep(STORE_RECHECK_PAUSE).await;
+                continue;
+            }
+            Err(error) => {
                 if was_healthy {
                     warn!(%error, "the store does not answer");
                 }
-                false
+                let is_reachable = store.reaches_a_server(STORE_CHECK_INTERVAL).await;
+                state.set_store_health(if is_reachable {
+                    StoreHealth::Failing
+                } else {
+                    StoreHealth::Unreachable
+                });
             }
-            Err(_) => false,
-        };
-        if is_healthy && !was_healthy {
-            info!("the store is responding again");
         }
-        was_healthy = is_healthy;
-        state.set_store_reachable(is_healthy);
         sleep(STORE_CHECK_INTERVAL).await;
     }
 }

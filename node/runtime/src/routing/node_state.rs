@@ -8,6 +8,7 @@ use actors::serving::options::Uptime;
 use actors::serving::region::{Region, ResidentCounts};
 use cluster::Placement;
 use cluster::clock::ClockStatus;
+use cluster::health::StoreHealth;
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{JoinState, View};
@@ -41,7 +42,7 @@ pub struct NodeState {
     holds: RwLock<Arc<Holds>>,
     has_started: AtomicBool,
     needs_lease: AtomicBool,
-    is_store_reachable: AtomicBool,
+    store_health: RwLock<StoreHealth>,
     has_lost_claim: AtomicBool,
     /// The reason that the store rejects writes, if it does.
     store_failure: RwLock<Option<String>>,
@@ -62,7 +63,7 @@ impl NodeState {
             holds: RwLock::default(),
             has_started: AtomicBool::new(false),
             needs_lease: AtomicBool::new(false),
-            is_store_reachable: AtomicBool::new(true),
+            store_health: RwLock::default(),
             has_lost_claim: AtomicBool::new(false),
             store_failure: RwLock::default(),
             playbook_failure: RwLock::default(),
@@ -165,7 +166,7 @@ impl NodeState {
         if !self.ownership.lease().is_clock_trusted() {
             return Err(self.clock_status().warning().map_or(NotReady::ClockUnchecked, NotReady::WrongClock));
         }
-        if !is_set(&self.is_store_reachable) {
+        if self.store_health() != StoreHealth::Healthy {
             return Err(NotReady::StoreUnavailable);
         }
         if let Some(peer) = view.cut_off_from() {
@@ -210,9 +211,19 @@ impl NodeState {
         self.ownership.lease().is_valid_at(self.uptime.ms())
     }
 
-    /// Records whether the store is reachable. This affects readiness only: calls still go to the store.
+    /// What the heartbeats say about the store. A single failed one does not change it.
+    pub fn store_health(&self) -> StoreHealth {
+        *self.store_health.read()
+    }
+
+    /// Records the result of the heartbeats. Calls still go to the store, whatever it is.
+    pub fn set_store_health(&self, health: StoreHealth) {
+        *self.store_health.write() = health;
+    }
+
+    /// Like [`Self::set_store_health`], for a caller that does not know the cause of a failure.
     pub fn set_store_reachable(&self, is_reachable: bool) {
-        self.is_store_reachable.store(is_reachable, Ordering::Release);
+        self.set_store_health(if is_reachable { StoreHealth::Healthy } else { StoreHealth::Failing });
     }
 
     /// How this node's clock compares with the other members'.

@@ -219,12 +219,14 @@ impl ClaimRenewal {
     }
 
     async fn run(&mut self, node: &NodeState, job: &JobContext) {
+        let mut has_failed = false;
         while timeout(RENEW_INTERVAL, job.stopping()).await.is_err() {
             let requested_at_ms = self.uptime.ms();
             match self.store.renew(&mut self.claim).await {
                 Ok(true) => {
                     node.ownership().lease().renew(requested_at_ms + LEASE_MS);
                     node.set_store_reachable(true);
+                    has_failed = false;
                 }
                 Ok(false) => {
                     node.ownership().lease().revoke();
@@ -236,7 +238,9 @@ impl ClaimRenewal {
                     return;
                 }
                 Err(error) => {
-                    node.set_store_reachable(false);
+                    // One slow server fails one renewal, and the next goes to another.
+                    node.set_store_reachable(!has_failed);
+                    has_failed = true;
                     warn!(%error, "the store does not answer");
                 }
             }
