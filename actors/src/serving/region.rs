@@ -187,7 +187,7 @@ impl Region {
             let mut next_change = pin!(self.shared.placement_changed.notified());
             next_change.as_mut().enable();
             if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
-                return Ok(self.enqueue(&running, permit, call).await);
+                return Ok(self.enqueue(&running, permit, call, received_at).await);
             }
 
             let changed = tokio::time::timeout_at(call.deadline, next_change).await;
