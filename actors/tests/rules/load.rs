@@ -113,7 +113,7 @@ impl Subscriber for Log {
     fn event(&self, event: &Event<'_>) {
         let mut line = String::new();
         event.record(&mut |field: &Field, value: &dyn Debug| {
-            write!(line, " {field}={value:?}").expect("a string")
+            write!(line, " {field}={value:?}").expect("a string");
         });
         self.0.lock().expect("not poisoned").push(line.trim_start().to_owned());
     }

@@ -317,7 +317,7 @@ impl LogStore for Process {
 
     async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError> {
         self.hedged_request(move |world| {
-            world.truncated.entry((log, None)).or_default().push((term, after.0))
+            world.truncated.entry((log, None)).or_default().push((term, after.0));
         })
         .await
     }

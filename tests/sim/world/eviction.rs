@@ -217,7 +217,7 @@ async fn endure(world: &mut World<'_>, hardship: Hardship, seconds: u64) {
             Hardship::NoQuorum => world.outages.extend([0, 1].map(Outage::Replica)),
             Hardship::OverloadOfOne => world.nodes[first].slow_writes_until_us = end_us,
             Hardship::OverloadOfAll => {
-                world.nodes.iter_mut().for_each(|node| node.slow_writes_until_us = end_us)
+                world.nodes.iter_mut().for_each(|node| node.slow_writes_until_us = end_us);
             }
             _ if !world.outages.is_empty() => world.outages.clear(),
             Hardship::FlappingBetweenFollowers => world.outages.extend(both_ways(first, second)),
