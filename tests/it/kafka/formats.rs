@@ -40,7 +40,12 @@ fn csv_parquet_json_debezium_and_avro_leave_the_same_customers() {
     let scratch = tempfile::tempdir().unwrap();
     let csv = scratch.path().join("customers.csv");
     fs::write(&csv, CSV).unwrap();
-    for file in [csv.as_path(), &Path::new(DATA).join("customers.parquet")] {
+
+    // An import writes its progress beside the file.
+    let parquet = scratch.path().join("customers.parquet");
+    fs::copy(Path::new(DATA).join("customers.parquet"), &parquet).unwrap();
+
+    for file in [&csv, &parquet] {
         assert_eq!(import(file), expected, "{}", file.display());
     }
 
