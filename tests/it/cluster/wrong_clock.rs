@@ -22,7 +22,7 @@ const REASON: &str = "ahead of the majority's";
 
 #[test]
 #[ignore = "needs cql, faketime, --long"]
-fn a_node_that_is_two_days_ahead_exceeds_no_cap() {
+fn a_process_that_is_two_days_ahead_exceeds_no_cap() {
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("capped");
