@@ -141,9 +141,12 @@ fn a_patch_is_written_as_a_whole_or_not_at_all() {
 fn an_older_batch_never_overwrites_a_newer_value() {
     let mut ann = Subject::new(playbook());
     ann.tag("age", Value::Int(41));
-    ann.wait(-DAY_MS);
-    ann.tag("age", Value::Int(40));
-    ann.wait(DAY_MS);
+    ann.apply(&Command::PatchTags(TagPatch {
+        source: "test".into(),
+        as_of: Some(ann.now.plus_ms(-DAY_MS)),
+        set: vec![("age".into(), Value::Int(40))],
+        unset: vec![],
+    }));
     assert_eq!(tag(&mut ann, "age"), Some(Value::Int(41)));
 }
 
