@@ -3,6 +3,7 @@
 use super::fleet::{Fleet, cluster_state, member};
 use crate::feeds::playbook;
 use crate::harness::{rapport, until};
+use node::Environment;
 use node_runtime::store::offline::block_on;
 use serde_json::{Value as Json, json};
 use std::fs;
@@ -44,18 +45,24 @@ fn one_erasure_reaches_the_files_of_running_and_stopped_members() {
     let [pending] = &queue(&fleet)[..] else { panic!("one erasure is pending") };
     assert!(!pending.contains("subscriber") && !pending.contains("nickname"), "{pending}");
     // On a shared volume, the others go on writing: here, for a new customer with the same id.
-    let later_line = format!("{}\n", json!({"customer": erased, "at": "2999-01-01T00:00:00Z"}));
+    let later = (Environment::system().clock)().plus_ms(60_000).to_string();
+    let later_line = format!("{}\n", json!({"customer": erased, "at": later}));
+    // A wrong clock may have dated this line, which can therefore be older than the erasure.
+    let future_dated_line = json!({"customer": erased, "at": "2999-01-01T00:00:00Z"});
     let shared = fleet.home(2).path().join("data/volume/journal.ndjson");
     fs::write(
         &shared,
-        format!("{}\n{later_line}", json!({"customer": "nickname", "at": "2001-01-01T00:00:00Z"})),
+        format!(
+            "{}\n{future_dated_line}\n{later_line}",
+            json!({"customer": "nickname", "at": "2001-01-01T00:00:00Z"})
+        ),
     )
     .unwrap();
     fleet.start(2);
     until("n3 to apply its queue", || queue(&fleet).is_empty().then_some(()));
     assert!(!subjects(&fleet, 2).contains(erased) && subjects(&fleet, 2).contains(stays));
     let text = fs::read_to_string(shared).unwrap();
-    assert!(!text.contains("nickname") && text.ends_with(&later_line), "{text}");
+    assert!(!text.contains("nickname") && !text.contains("2999-") && text.ends_with(&later_line), "{text}");
 
     fleet.settle();
     stop_third(&mut fleet);
