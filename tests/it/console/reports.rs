@@ -161,7 +161,9 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     assert_eq!(numbers(&csv, "Cost (EUR)"), [f64::from(site.accepted * 2), 0.0]);
     assert_eq!(numbers(&csv, "Opt-outs"), [1.0, 0.0]);
 
+    browser.go("Offers");
     browser.press("=Pack <b>");
+    browser.press("Full report");
     browser.see("Not measured");
     let shown = browser.text();
     assert!(!shown.contains("Better") && !shown.contains("Net incremental value"), "{shown}");
