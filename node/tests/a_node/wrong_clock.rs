@@ -125,6 +125,11 @@ fn a_node_that_is_two_days_ahead_exceeds_no_cap_and_still_forwards_opt_outs() {
     let capped = fixture.customer_of("n2");
     assert!(fixture.is_text_granted(0, &capped, "first") && fixture.is_text_granted(0, &capped, "second"));
 
+    // Unlike the system's clock, a test clock does not announce its jump, so a text in flight could expire before the next comparison.
+    until("both texts are recorded as sent", || {
+        let view = fixture.client(0).get(&format!("/v1/customers/{capped}")).json();
+        view["contacts"].as_array()?.iter().all(|contact| contact["state"] == "sent").then_some(())
+    });
     own_clock.advance(HOUR * 48);
     fixture.wait_until_unready(2, "172800 s ahead of the majority's");
     let wrong = fixture.client(2);
@@ -174,7 +179,7 @@ fn a_node_that_is_two_days_ahead_exceeds_no_cap_and_still_forwards_opt_outs() {
         let ids = gateway.taken.iter().map(|text| text["contact_id"].to_string());
         std::collections::BTreeSet::from_iter(ids).len()
     };
-    assert!((1..=2).contains(&texts()), "{} texts", texts());
+    assert_eq!(texts(), 2);
 
     fixture.site.clock.advance(HOUR * 48);
     until("the node is ready again", || (fixture.client(2).get("/readyz").status == 200).then_some(()));
