@@ -1,0 +1,30 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    # .ci/run installs its tools as root on Debian. The init process reaps the servers that tests kill.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --shm-size 1g
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - name: Let Git read a checkout that another user owns
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run

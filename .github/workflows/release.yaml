@@ -1,0 +1,44 @@
+# For a tag such as v0.4.0: drafts a release with the binary and the Debian package, and pushes the image.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: write
+  packages: write
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v4
+
+      - name: Check the tag
+        run: |
+          version="${GITHUB_REF_NAME#v}"
+          grep -qxF "version = \"$version\"" Cargo.toml || { echo "Cargo.toml has another version than $version" >&2 && exit 1; }
+          echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}:$version" >>"$GITHUB_ENV"
+
+      - name: Build the image
+        run: docker build --file deploy/Dockerfile --build-arg RAPPORT_COMMIT="$GITHUB_SHA" --tag "$IMAGE" .
+
+      # One build serves all three, and its binary runs on Debian 12, which is older than the runner.
+      - name: Package the image's binary
+        run: |
+          mkdir assets
+          docker cp "$(docker create "$IMAGE"):/usr/local/bin/rapport" rapport
+          tar --create --gzip --file "assets/rapport-$GITHUB_REF_NAME-linux-$(uname -m).tar.gz" rapport LICENSE playbooks
+          deploy/debian/build ./rapport assets
+          cd assets
+          sha256sum rapport* >SHA256SUMS
+
+      - name: Publish
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker push "$IMAGE"
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md for changes and upgrade steps." assets/*
