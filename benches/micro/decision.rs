@@ -1,7 +1,7 @@
 //! The cost of a full decision over tens of thousands of offers, compared with linear scans.
 //!
-//! Size: 20,000 offers with 30 affinities and 3 predicates each, customers with 600 tags, one core. Four catalogues: weighted
-//! tags are uniform or Zipf-distributed, and rules are wide (about 25 % of offers pass) or narrow (under 1 %).
+//! Size: 20,000 offers with 30 affinities and 3 predicates each, customers with 600 tags, one core. Six catalogues: weighted
+//! tags are uniform, Zipf-distributed or the same for everybody (dense), and rules are wide (about 25 % of offers pass) or narrow (under 1 %).
 //!
 //! * "Whole" is a decision turn for a resident customer: decode, decide, explain 13 offers.
 //! * "Whole, just read" also validates the snapshot, as after a read from the store.
@@ -10,6 +10,9 @@
 //! Baselines in the same run, without decoding or explaining: a scan that filters by rules and then scores with hash look-ups,
 //! and one that scores first. Budget: 20 (uniform, wide), 7 (Zipf, wide) and 4 times (narrow) faster than rules first; 40,000
 //! offers take at most twice as long as 20,000; time scales with the matches.
+//!
+//! `-- vectors` only compares the vector levels, and the sums by rows with the memory's bandwidth: a plain pass over as many bytes as the
+//! rows of all offers take.
 //!
 //! Figures are medians of rounds in which each method decides for every customer. The first half of each pass only warms the
 //! caches, as on a busy node. Compare ratios: times on shared machines mean little. `-- rungs` measures only what learned models
@@ -26,7 +29,7 @@ use benches as _;
 use catalogue::{Catalogue, RuleWidth, TagDistribution};
 use criterion::{BenchmarkId, Criterion};
 use engine::decision::ranking::full_scan::FullScan;
-use engine::decision::ranking::kernel::{Kernel, SumStrategy};
+use engine::decision::ranking::kernel::{Kernel, SumStrategy, VectorLevel};
 use engine::decision::{DecisionEnv, decide, decide_with};
 use engine::state::Customer;
 use learning::tiers::Scorer;
@@ -36,16 +39,22 @@ use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const WORKLOADS: [(&str, TagDistribution, RuleWidth); 4] = [
+const WORKLOADS: [(&str, TagDistribution, RuleWidth); 6] = [
     ("even tags, wide rules", TagDistribution::Uniform, RuleWidth::Wide),
     ("even tags, narrow rules", TagDistribution::Uniform, RuleWidth::Narrow),
     ("Zipf tags, wide rules", TagDistribution::Zipf, RuleWidth::Wide),
     ("Zipf tags, narrow rules", TagDistribution::Zipf, RuleWidth::Narrow),
+    ("dense tags, wide rules", TagDistribution::Dense, RuleWidth::Wide),
+    ("dense tags, narrow rules", TagDistribution::Dense, RuleWidth::Narrow),
 ];
 
 fn main() {
     let quick = std::env::args().any(|argument| argument == "--test");
     let offers = if quick { 400 } else { 20_000 };
+    compare_vector_levels(offers, quick);
+    if std::env::args().any(|argument| argument == "vectors") {
+        return;
+    }
     compare_tiers(offers, quick);
     if std::env::args().any(|argument| argument == "rungs") {
         return;
@@ -60,6 +69,35 @@ fn main() {
     }
     print_scaling_curve(if quick { &[100, 400] } else { &[1_000, 5_000, 20_000, 40_000, 100_000] }, quick);
     criterion.final_summary();
+}
+
+/// Decides by rows at each vector level, beside a plain pass over the rows.
+fn compare_vector_levels(offers: usize, quick: bool) {
+    for (name, distribution, width) in [WORKLOADS[2], WORKLOADS[4]] {
+        let catalogue = Catalogue::new(offers, distribution, width);
+        let Catalogue { playbook, request, moment, .. } = &catalogue;
+        let customers = &catalogue.customers();
+        let levels = VectorLevel::supported();
+        let deciders = Vec::from_iter(levels.iter().map(|level| {
+            move |customer_ix: usize| {
+                let mut kernel = Kernel::with_strategy(SumStrategy::Rows, *level);
+                black_box(decide_with(&mut kernel, &customers[customer_ix], playbook, request, moment));
+            }
+        }));
+        let words = vec![1u64; playbook.index.values.rows.bytes() / size_of::<u64>()];
+        let read_all = |_| {
+            black_box(black_box(&words).iter().fold(0, |all, word| all ^ word));
+        };
+
+        let mut methods = Vec::from_iter(deciders.iter().map(|decide| decide as &dyn Fn(usize)));
+        methods.push(&read_all);
+        let medians = interleaved(&methods, customers.len(), customers.len(), if quick { 1 } else { 20 });
+        let bytes_per_second = size_of_val(&*words) as f64 / medians[levels.len()].as_secs_f64();
+        println!("{name}: a plain pass reads {:.1} GB/s", bytes_per_second / 1e9);
+        for (level, median) in levels.iter().zip(&medians) {
+            println!("  {:>9.1} us  {level:?}", median.as_secs_f64() * 1e6);
+        }
+    }
 }
 
 /// Compares outbound decisions using all model tiers with those using only the first.
@@ -113,7 +151,13 @@ fn refresh_and_decide(catalogue: &Catalogue, mut customer: Customer) {
 
 fn decide_with_form(catalogue: &Catalogue, customer: &Customer, form: SumStrategy) {
     let Catalogue { playbook, request, moment, .. } = catalogue;
-    black_box(decide_with(&mut Kernel::with_strategy(form), customer, playbook, request, moment));
+    black_box(decide_with(
+        &mut Kernel::with_strategy(form, VectorLevel::default()),
+        customer,
+        playbook,
+        request,
+        moment,
+    ));
 }
 
 fn run_workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {

@@ -10,6 +10,7 @@ mod limits;
 pub mod rules;
 pub mod quantised;
 pub mod affinity;
+pub mod rows;
 pub mod values;
 pub mod ties;
 
@@ -84,7 +85,7 @@ impl OfferIndex {
         slots.load_max_ages(&playbook.tags);
         let templates = select_offers(offers, may_have_placeholders);
         let scopes = Scopes::new(offers, &playbook.context_weights);
-        let values = ValueIndex::new(offers, &affinity.slack);
+        let values = ValueIndex::new(offers, &affinity);
         OfferIndex {
             offer_count: offers.len(),
             validity_classes: Classes::from_key(offers, &rules.unindexed, |offer| {

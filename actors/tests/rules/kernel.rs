@@ -4,7 +4,7 @@ use crate::catalogue::{SeededRng, advance_history, compiled, customer, playbook_
 use crate::fixture::{Subject, playbook_of, request};
 use crate::history::{TODAY, buy};
 use engine::decision::ranking::full_scan::FullScan;
-use engine::decision::ranking::kernel::{Kernel, SumStrategy};
+use engine::decision::ranking::kernel::{Kernel, SumStrategy, VectorLevel};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
 use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
@@ -20,7 +20,9 @@ use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
-use playbook::{Objective, Playbook, TagValue, Timestamp};
+use playbook::index::OfferIndex;
+use playbook::index::rows::ROW_FEATURES;
+use playbook::{Affinity, Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,11 +55,14 @@ fn decided(
     )
 }
 
-/// The first difference between the reference scan and any form of the kernel.
+/// The first difference between the reference scan and any form of the kernel. Postings are summed alike at every vector level.
 pub fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
     let (bytes, rest, scanned) = decided(&mut FullScan, subject, request);
-    for form in [SumStrategy::Rows, SumStrategy::Postings, SumStrategy::Cheaper] {
-        let (other_bytes, other_rest, other) = decided(&mut Kernel::with_strategy(form), subject, request);
+    let by_rows = VectorLevel::supported().into_iter().map(|level| (SumStrategy::Rows, level));
+    let others = [SumStrategy::Postings, SumStrategy::Cheaper].map(|form| (form, VectorLevel::default()));
+    for form in by_rows.chain(others) {
+        let mut kernel = Kernel::with_strategy(form.0, form.1);
+        let (other_bytes, other_rest, other) = decided(&mut kernel, subject, request);
         if bytes != other_bytes || rest != other_rest {
             return Err(format!("{form:?}\nwalk   {:#?}\nkernel {:#?}", scanned.decision, other.decision));
         }
@@ -276,6 +281,63 @@ fn the_kernel_matches_the_scan_where_most_offers_tie() {
             .unwrap_or_else(|text| panic!("{n}: {text}"));
         assert_eq!(decided.decision.items.len(), 13);
     }
+}
+
+/// The offers differ by less than quantised weights and `f32` sums resolve. Their rows have from one to three blocks, in different orders.
+#[test]
+fn the_kernel_matches_the_scan_on_near_ties() {
+    let tags = Vec::from_iter((0..20).map(|n| format!("{{id: t{n}, type: number}}"))).join(", ");
+    // With the large weights, probabilities are at their minimum or maximum.
+    for (seed, scale, spread) in
+        [(0, 0.1, 1e-12), (1, -0.3, 1e-7), (2, 1.0, 1e-4), (3, -50.0, 1e-5), (4, 50.0, 1e-9)]
+    {
+        let mut rng = SeededRng::seeded(seed);
+        let mut perturb = |number: f64| number * (1.0 + spread * rng.below(100) as f64);
+        let mut offers = Vec::new();
+        for n in 0..150 {
+            let length = [7, 8, 9, 20][n % 4];
+            let terms = (0..length).map(|term| {
+                let weight = perturb(scale / length as f64);
+                format!("{{tag: t{}, weight: {weight}, center: 0, scale: 1}}", (n + term) % 20)
+            });
+            let terms = Vec::from_iter(terms).join(", ");
+            offers.push(format!("{{id: o{n}, value: {{clv: {}}}, affinity: [{terms}]}}", perturb(10.0)));
+        }
+
+        let mut subject =
+            Subject::consenting(playbook_of(&format!("tags: [{tags}]\noffers: [{}]", offers.join(", "))));
+        for n in 0..20 {
+            subject.tag(&format!("t{n}"), Value::Number(perturb(1.3)));
+        }
+        let decided = difference(&subject, &request("app", Direction::Inbound))
+            .unwrap_or_else(|text| panic!("seed {seed}: {text}"));
+        assert_eq!(decided.decision.items.len(), 13);
+    }
+}
+
+#[test]
+fn the_kernel_matches_the_scan_with_more_features_than_rows_hold() {
+    let offers = (0..100).map(|n| format!("{{id: o{n}, value: {{clv: {}}}}}", 10 + n % 3));
+    let offers = Vec::from_iter(offers).join(", ");
+    let mut playbook =
+        compiled(&format!("tags: [{{id: a, type: number}}, {{id: b, type: number}}]\noffers: [{offers}]"));
+
+    // Features are numbered by tag: those of `a` fill the rows' range but for 50, and those of `b` cross its end.
+    let mut tags = ["a", "b"].map(|id| playbook.tag(id).expect("declared").number);
+    tags.sort_unstable();
+    let threshold = |tag, n: usize, weight| Affinity::AtLeast { tag, weight, threshold: n as f64 };
+    let mut rng = SeededRng::seeded(0);
+    let mut affinities =
+        Vec::from_iter((0..100).map(|n| vec![threshold(tags[1], n, rng.below(300) as f64 / 100.0)]));
+    affinities[0].extend((0..ROW_FEATURES - 50).map(|n| threshold(tags[0], 1_000 + n, 1e-3)));
+    playbook.index = OfferIndex::new(&playbook, &affinities);
+
+    let mut subject = Subject::consenting(Arc::new(playbook));
+    subject.tag("a", Value::Number(500.0));
+    subject.tag("b", Value::Number(500.0));
+    let decided =
+        difference(&subject, &request("app", Direction::Inbound)).unwrap_or_else(|text| panic!("{text}"));
+    assert!(decided.decision.items.iter().all(|item| item.reasons.len() == 1));
 }
 
 #[test]

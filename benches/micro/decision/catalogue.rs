@@ -38,6 +38,8 @@ const RULES: u64 = 3_000;
 pub enum TagDistribution {
     Uniform,
     Zipf,
+    /// All customers have the same tags, and affinities refer evenly to those.
+    Dense,
 }
 
 /// How many offers pass their rules.
@@ -102,6 +104,7 @@ impl Rng {
     fn tag(&mut self, distribution: TagDistribution) -> u64 {
         match distribution {
             TagDistribution::Uniform => self.below(TAGS),
+            TagDistribution::Dense => self.below(TAGS_PER_CUSTOMER as u64 - CORE_TAGS),
             TagDistribution::Zipf => (((TAGS as f64).powf(self.unit())) as u64 - 1).min(TAGS - 1),
         }
     }

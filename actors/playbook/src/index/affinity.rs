@@ -1,10 +1,11 @@
 //! The affinities of all offers as a sparse matrix, stored by row (offer to features) and as postings (feature to offers).
 //!
 //! A *feature* is a curve over a tag, a test of a tag or a purchase, and is shared between offers. It has one strength per customer, and
-//! an offer's term is weight times strength. Both forms hold quantised weights, so sums must allow for the rounding error. Exact
-//! weights are stored alongside the rows.
+//! an offer's term is weight times strength. The rows here hold exact weights. Postings and [`super::rows`] hold quantised ones, so their
+//! sums must allow for the rounding error.
 
 use super::quantised::{BitSplit, PackedTerms};
+use super::rows::{ROW_FEATURES, quantise, step_size};
 use super::slots::TagSlots;
 use crate::affinity::{PROBABILITY_MIN, Term, feature_strength, logit, tag_as_f64};
 use crate::base::sort::SharedSort;
@@ -28,9 +29,9 @@ pub struct AffinityIndex {
     distinct: Box<[Feature]>,
     /// The feature of each product whose purchase has a weight.
     products: HashMap<Name, u32>,
-    /// Per offer: the features that it uses.
-    pub rows: PostingLists,
-    /// The exact weight of each entry of `rows`.
+    /// By offer: where its terms start in `row_features` and `row_weights`. A last entry marks the end.
+    row_starts: Box<[u32]>,
+    row_features: Box<[u32]>,
     row_weights: Box<[f64]>,
     /// Per feature: the offers that use it, in playbook order.
     pub postings: PostingLists,
@@ -76,12 +77,6 @@ impl PostingLists {
         for word in words {
             sums[self.split.index(*word) as usize] += self.split.steps(*word) * strength;
         }
-    }
-
-    /// The total number of terms in all lists.
-    #[inline]
-    pub fn term_count(&self) -> usize {
-        self.words.len()
     }
 
     #[inline]
@@ -239,17 +234,16 @@ impl AffinityIndex {
 
         let (posting_starts, transposed) = transpose(&starts, &terms, features.len());
         let postings = PostingLists::new(offers.len(), posting_starts, &transposed);
-        let row_weights = terms.iter().map(|(_, weight)| *weight).collect();
-        let rows = PostingLists::new(features.len(), starts, &terms);
-        let slack = slack(&features, &rows, &postings, &terms);
+        let slack = slack(&features, &starts, &postings, &terms);
         let (distinct_of, distinct) = distinct(&features);
         AffinityIndex {
             features: features.into(),
             distinct_of,
             distinct,
             products,
-            rows,
-            row_weights,
+            row_starts: starts.into(),
+            row_features: terms.iter().map(|(feature, _)| *feature).collect(),
+            row_weights: terms.iter().map(|(_, weight)| *weight).collect(),
             postings,
             slack,
         }
@@ -279,10 +273,10 @@ impl AffinityIndex {
     }
 
     /// An offer's features with their exact weights, in declaration order.
+    #[inline]
     pub fn exact_row(&self, offer: u32) -> impl Iterator<Item = (u32, f64)> {
-        let range = self.rows.range(offer);
-        let terms = self.rows.words[range.clone()].iter().zip(&self.row_weights[range]);
-        terms.map(|(word, weight)| (self.rows.split.index(*word), *weight))
+        let range = self.row_starts[offer as usize] as usize..self.row_starts[offer as usize + 1] as usize;
+        self.row_features[range.clone()].iter().copied().zip(self.row_weights[range].iter().copied())
     }
 
     /// Reconstructs an offer's declared affinities.
@@ -307,7 +301,7 @@ impl AffinityIndex {
         (self.features.len() + self.distinct.len()) * size_of::<Feature>()
             + self.distinct_of.len() * 4
             + self.products.len() * size_of::<(Name, u32)>()
-            + self.rows.bytes()
+            + (self.row_starts.len() + self.row_features.len()) * 4
             + self.row_weights.len() * size_of::<f64>()
             + self.postings.bytes()
             + self.slack.len() * 4
@@ -360,33 +354,42 @@ fn transpose(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<
     (starts, postings)
 }
 
-/// By offer: the worst-case rounding error of its sum, by rows or postings, for any customer.
+/// By offer: the worst-case rounding error of its sum, by rows or postings, for any customer and any order of the additions.
 fn slack(
     features: &[Feature],
-    rows: &PostingLists,
+    row_starts: &[u32],
     postings: &PostingLists,
     terms: &[(u32, f64)],
 ) -> Box<[f32]> {
     // A feature's postings are sorted by offer, so one cursor per feature finds each offer's entry.
     let mut next = postings.starts.to_vec();
-    let offer_slack = |offer: u32| {
+    let offer_slack = |range: &[u32]| {
+        let row = &terms[range[0] as usize..range[1] as usize];
+        let step = step_size(row.iter().map(|(_, weight)| *weight));
+
         // An upper bound on the magnitude of any prior's log-odds, learned or not.
         let mut magnitude = logit(PROBABILITY_MIN).abs();
         let mut by_rows = 0.0;
         let mut by_postings = 0.0;
-        let range = rows.range(offer);
-        for (position, (feature, weight)) in range.clone().zip(&terms[range.clone()]) {
-            let strength = features[*feature as usize].strength_max();
-            magnitude += weight.abs() * strength;
-            by_rows += (weight - rows.quantised_weight(offer, position)).abs() * strength;
-            let posting = &mut next[*feature as usize];
-            by_postings += (weight - postings.quantised_weight(*feature, *posting as usize)).abs() * strength;
+        for &(feature, weight) in row {
+            let posting = &mut next[feature as usize];
+            let in_postings = postings.quantised_weight(feature, *posting as usize);
             *posting += 1;
+            let in_rows = if (feature as usize) < ROW_FEATURES {
+                f64::from(quantise(weight, step)) * f64::from(step)
+            } else {
+                in_postings
+            };
+
+            let strength = features[feature as usize].strength_max();
+            magnitude += weight.abs() * strength;
+            by_rows += (weight - in_rows).abs() * strength;
+            by_postings += (weight - in_postings).abs() * strength;
         }
-        let rounding_error = (range.len() + 4) as f64 * F32_ROUNDING_ERROR * magnitude;
+        let rounding_error = (row.len() + 4) as f64 * F32_ROUNDING_ERROR * magnitude;
         (SLACK_MIN + rounding_error + f64::max(by_rows, by_postings)) as f32
     };
-    (0..rows.steps.len() as u32).map(offer_slack).collect()
+    row_starts.windows(2).map(offer_slack).collect()
 }
 
 #[cfg(test)]
@@ -420,35 +423,28 @@ mod tests {
         format!("{affinities:?}")
     }
 
-    /// An offer's sum by rows and by postings, as the kernel adds it up, and exactly.
-    fn sums(
-        offer: u32,
-        rows: &PostingLists,
-        postings: &PostingLists,
-        terms: &[(u32, f64)],
-        strengths: &[f64],
-    ) -> [f64; 3] {
-        let quantised_weight = |lists: &PostingLists, ix: u32, number: u32| {
-            let PackedTerms { words, step } = lists.list(ix);
-            let found = words.iter().filter(|word| lists.split.index(**word) == number);
-            found.map(|word| f64::from(lists.split.steps(*word)) * f64::from(step)).sum::<f64>()
-        };
-        let features = (0..).zip(strengths);
-        let by_rows =
-            features.clone().map(|(feature, strength)| quantised_weight(rows, offer, feature) * strength);
-        let by_postings =
-            features.map(|(feature, strength)| quantised_weight(postings, feature, offer) * strength);
-        let exact =
-            terms[rows.range(offer)].iter().map(|(feature, weight)| weight * strengths[*feature as usize]);
+    /// An offer's sum by rows and by postings, with quantised weights, and exactly.
+    fn sums(offer: u32, row: &[(u32, f64)], postings: &PostingLists, strengths: &[f64]) -> [f64; 3] {
+        let step = step_size(row.iter().map(|(_, weight)| *weight));
+        let by_rows = row.iter().map(|(feature, weight)| {
+            f64::from(quantise(*weight, step)) * f64::from(step) * strengths[*feature as usize]
+        });
+        let by_postings = (0..).zip(strengths).map(|(feature, strength)| {
+            let PackedTerms { words, step } = postings.list(feature);
+            let found = words.iter().filter(|word| postings.split.index(**word) == offer);
+            found.map(|word| f64::from(postings.split.steps(*word)) * f64::from(step) * strength).sum::<f64>()
+        });
+        let exact = row.iter().map(|(feature, weight)| weight * strengths[*feature as usize]);
         [by_rows.sum(), by_postings.sum(), exact.sum()]
     }
 
     proptest! {
-        /// Even with 8-bit weights, rounding must not drop a top candidate.
+        /// Whether rows are the coarser form or postings, with 8-bit weights, rounding must not drop a top candidate.
         #[test]
         fn quantised_sums_stay_within_their_error_bound(
             offers in prop::collection::vec(prop::collection::vec((0..3u32, -1000.0..1000.0f64), 0..6), 1..20),
             shares in prop::collection::vec(-1.0..1.0f64, 3),
+            offer_count in prop_oneof![Just(32usize), Just(1 << 24)],
         ) {
             let transform = FeatureTransform::Curve { center: 0.0, scale: 1.0, mean_logit: 0.5 };
             let features = [0, 1, 2].map(|tag| Feature { tag: Some(TagNumber(tag)), transform: transform.clone() });
@@ -457,10 +453,10 @@ mod tests {
             let starts = offers.iter().scan(0, |end, terms| { *end += terms.len() as u32; Some(*end) });
             let starts: Vec<u32> = std::iter::once(0).chain(starts).collect();
             let (posting_starts, postings) = transpose(&starts, &terms, features.len());
-            let (rows, postings) = (PostingLists::new(1 << 24, starts, &terms), PostingLists::new(1 << 24, posting_starts, &postings));
-            let slack = slack(&features, &rows, &postings, &terms);
-            for (offer, slack) in (0..).zip(&slack) {
-                let [by_rows, by_postings, exact] = sums(offer, &rows, &postings, &terms, &strengths);
+            let postings = PostingLists::new(offer_count, posting_starts, &postings);
+            let slack = slack(&features, &starts, &postings, &terms);
+            for ((offer, slack), row) in (0..).zip(&slack).zip(&offers) {
+                let [by_rows, by_postings, exact] = sums(offer, row, &postings, &strengths);
                 prop_assert!((by_rows - exact).abs() <= f64::from(*slack), "{by_rows} for {exact}, slack {slack}");
                 prop_assert!((by_postings - exact).abs() <= f64::from(*slack), "{by_postings} for {exact}, slack {slack}");
             }

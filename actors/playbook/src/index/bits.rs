@@ -1,4 +1,6 @@
 //! Sets of offers: bitsets, or sorted lists when sparse.
+//!
+//! What is always inlined here and in the index of rules is compiled for each level of vector instructions of the ranker that calls it.
 
 /// A set of offers, one bit each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,7 +53,7 @@ impl Bits {
         self.0[offer as usize / 64] & (1 << (offer % 64)) != 0
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn union_with(&mut self, other: &Bits) {
         for (word, other) in self.0.iter_mut().zip(&other.0) {
             *word |= other;
@@ -59,7 +61,7 @@ impl Bits {
     }
 
     /// Removes the members of `other`, and returns how many were removed.
-    #[inline]
+    #[inline(always)]
     pub fn subtract(&mut self, other: &Bits) -> usize {
         let mut removed = 0;
         for (word, other) in self.0.iter_mut().zip(&other.0) {
@@ -95,11 +97,13 @@ impl Bits {
     }
 
     /// The offers in the set, in the order of the playbook.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = u32> {
         set_bits(self.0.iter().copied())
     }
 
     /// The offers that are in both sets, in the order of the playbook.
+    #[inline]
     pub fn iter_common(&self, other: &Bits) -> impl Iterator<Item = u32> {
         set_bits(self.0.iter().zip(&other.0).map(|(word, other)| word & other))
     }
@@ -119,13 +123,18 @@ impl Bits {
     }
 }
 
-fn set_bits(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
-    words.enumerate().flat_map(|(word_ix, mut remaining)| {
-        std::iter::from_fn(move || {
-            let bit = (remaining != 0).then(|| remaining.trailing_zeros())?;
-            remaining &= remaining - 1;
-            Some(word_ix as u32 * 64 + bit)
-        })
+#[inline]
+fn set_bits(mut words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
+    let mut word = 0;
+    let mut word_end = 0;
+    std::iter::from_fn(move || {
+        while word == 0 {
+            word = words.next()?;
+            word_end += u64::BITS;
+        }
+        let offer = word_end - u64::BITS + u64::trailing_zeros(word);
+        word &= word - 1;
+        Some(offer)
     })
 }
 
@@ -163,7 +172,7 @@ impl OfferSet {
     }
 
     /// Inserts all members into `set`.
-    #[inline]
+    #[inline(always)]
     pub fn add_to(&self, set: &mut Bits, offer_count: usize) {
         match self {
             OfferSet::All => set.fill(offer_count),

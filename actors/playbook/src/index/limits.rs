@@ -95,6 +95,7 @@ impl RangeIndex {
     }
 
     /// Adds the offers whose limit the number violates. NaN violates none.
+    #[inline(always)]
     pub fn add_failing(&self, number: f64, fail: &mut Bits) {
         let mut upper = 0;
         let mut lower = 0;

@@ -46,12 +46,6 @@ impl BitSplit {
         word & ((1 << self.index_bits) - 1)
     }
 
-    /// The number of representable indices, a power of two.
-    #[inline]
-    pub fn index_count(self) -> usize {
-        1 << self.index_bits
-    }
-
     /// The weight in a word, in steps.
     #[inline]
     pub fn steps(self, word: u32) -> f32 {

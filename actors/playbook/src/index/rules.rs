@@ -58,6 +58,7 @@ pub struct PredicateGroup {
 
 impl PredicateGroup {
     /// Adds offers whose predicates are false for this value to `fail`, and those with an unknown result to `unknown`.
+    #[inline(always)]
     pub fn apply(&self, value: &TagValue, fail: &mut Bits, unknown: &mut Bits, offers: usize) {
         if !self.limits.is_empty() {
             // Rounding integers beyond 2^53 is harmless, since all indexed limits are smaller.

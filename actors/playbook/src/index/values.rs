@@ -1,8 +1,9 @@
 //! The customer-independent parts of each offer's value (V) and lever (L), and the formulas to evaluate per decision.
 
+use super::affinity::AffinityIndex;
 use super::bits::Bits;
+use super::rows::Rows;
 use super::rules::reads_offer_fields;
-use crate::base::sort::SharedSort;
 use crate::fields::reads_plan_fields;
 use crate::offer::Offer;
 use std::collections::HashMap;
@@ -11,9 +12,6 @@ use std::collections::HashMap;
 const VALUE_MAX: f64 = 1e30;
 /// Values below this are left to exact arithmetic, which may underflow.
 const VALUE_MIN: f64 = 1e-30;
-
-/// The number of value bands that the offers are divided into.
-const BANDS: usize = 16;
 
 /// A factor, classified so that the product can be bounded without computing it.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -52,8 +50,6 @@ impl Factor {
 /// V x L by offer.
 #[derive(Debug, Default)]
 pub struct ValueIndex {
-    /// An upper bound on ln(V x L) if V is constant, and otherwise on ln(L). Includes the offer's rounding slack.
-    pub ceilings: Box<[f32]>,
     /// Offers whose constant value is so large or small that it needs exact arithmetic.
     pub extreme: Bits,
     /// Offers whose value is constant and not positive.
@@ -64,35 +60,13 @@ pub struct ValueIndex {
     pub formulas: u32,
     /// The formula number of each `varying` offer.
     pub formula_of: HashMap<u32, u32>,
-    /// All offers in bands of equal size, the highest ceilings first.
-    pub bands: Box<[Band]>,
-}
-
-/// Offers of similar value.
-#[derive(Debug)]
-pub struct Band {
-    /// No offer of this band or a later one has a higher ceiling.
-    pub ceiling: f32,
-    pub offers: Bits,
-}
-
-fn bands(ceilings: &[f32]) -> Box<[Band]> {
-    // A NaN ceiling must not prune its offer.
-    let ceiling =
-        |offer: u32| Some(ceilings[offer as usize]).filter(|bound| !bound.is_nan()).unwrap_or(f32::INFINITY);
-    let mut order: Vec<u32> = (0..ceilings.len() as u32).collect();
-    order.shared_sort_by(|a, b| ceiling(*b).total_cmp(&ceiling(*a)));
-    let band = |members: &[u32]| {
-        let mut offers = Bits::empty(ceilings.len());
-        members.iter().for_each(|offer| offers.insert(*offer));
-        Band { ceiling: ceiling(members[0]), offers }
-    };
-    order.chunks(ceilings.len().div_ceil(BANDS).max(1)).map(band).collect()
+    /// All offers, the most valuable first.
+    pub rows: Rows,
 }
 
 impl ValueIndex {
     /// Reads the offers' values and levers.
-    pub fn new(offers: &[Offer], slack: &[f32]) -> ValueIndex {
+    pub fn new(offers: &[Offer], affinity: &AffinityIndex) -> ValueIndex {
         let [mut extreme, mut non_positive, mut varying] = [(); 3].map(|()| Bits::empty(offers.len()));
         let mut numbers: HashMap<&str, u32> = HashMap::new();
         let mut formulas = 0;
@@ -100,7 +74,7 @@ impl ValueIndex {
         let mut ceilings = Vec::with_capacity(offers.len());
         for (ix, offer) in offers.iter().enumerate() {
             let ix = ix as u32;
-            let lever = Factor::classify(offer.lever_factor()).ceiling() + slack[ix as usize];
+            let lever = Factor::classify(offer.lever_factor()).ceiling() + affinity.slack[ix as usize];
             let constant = match &offer.value {
                 None => Some(0.0),
                 Some(formula) => formula.constant(),
@@ -136,8 +110,7 @@ impl ValueIndex {
             }
         }
         ValueIndex {
-            bands: bands(&ceilings),
-            ceilings: ceilings.into(),
+            rows: Rows::new(&ceilings, affinity),
             extreme,
             non_positive,
             varying,
@@ -148,6 +121,6 @@ impl ValueIndex {
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        self.ceilings.len() * 4 + self.bands.len() * self.ceilings.len() / 8 + self.formula_of.len() * 16
+        self.rows.bytes() + self.formula_of.len() * 16
     }
 }

@@ -4,7 +4,8 @@
 //! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
 //! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
 //! 4. `learned`: approximates what priors, history and a linear tier add to them.
-//! 5. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged. `ties` thins out identical offers.
+//! 5. `candidates`: upper bounds leave a few dozen offers. `ties` thins out identical ones.
+//! 6. `best`: scores those exactly, and arranges them.
 //!
 //! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
 
@@ -12,8 +13,10 @@ mod tag_scan;
 mod screen;
 mod sums;
 mod learned;
+mod candidates;
 mod ties;
 mod best;
+mod vector_level;
 
 use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::{Lead, ScoredOffer};
@@ -21,13 +24,15 @@ use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
-use best::Candidate;
+use candidates::Candidate;
 use playbook::affinity::Term;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
+use playbook::index::rows::ROW_FEATURES;
 use playbook::index::values::Factor;
 use std::cell::RefCell;
+pub use vector_level::VectorLevel;
 
 thread_local! {
     static SCRATCH: RefCell<Scratch> = RefCell::default();
@@ -55,14 +60,17 @@ pub struct Kernel {
 /// Working buffers. Only their capacity outlives a decision.
 #[derive(Debug, Default)]
 struct Scratch {
+    level: VectorLevel,
     /// Per predicate group: whether the customer has a fresh value for its tag.
     has_value: Vec<bool>,
     /// By feature: its strength; zero for all but the active ones.
     strengths: Vec<f64>,
     /// The features whose strength is set.
     active: Vec<ActiveFeature>,
-    /// `strengths` as `f32`, which halves the memory traffic. Filled only when summing by rows.
-    strengths_f32: Vec<f32>,
+    /// Whether this decision sums by rows.
+    sums_rows: bool,
+    /// `strengths` as `f32`, if it does. There is one for every feature number that a row can hold, so reading needs no bounds check.
+    row_strengths: Vec<f32>,
     /// Per layer: the offers whose rule is false.
     fail: [Bits; 3],
     /// Per layer: the offers whose rule cannot be evaluated.
@@ -75,13 +83,15 @@ struct Scratch {
     marked: Bits,
     /// The cached result of each value formula.
     values: Vec<ValueBound>,
-    /// Per offer: the approximate sum of its terms, without the prior.
-    sums: Vec<f32>,
+    /// Per offer: the approximate sum of the terms that were added by postings. Empty if there are none.
+    posting_sums: Vec<f32>,
+    /// By position: the approximate sum of a row in `summed`.
+    row_sums: Vec<f32>,
     /// Per offer: its approximate log-odds without affinities. Empty if these are just the priors.
     offsets: Vec<f32>,
     /// Bounds the error of `offsets`.
     offset_slack: f32,
-    /// Offers whose sum has been computed.
+    /// The positions of the rows that have been summed.
     summed: Bits,
     /// By class of context weights: upper bound of the logarithm of C.
     context: Vec<f32>,
@@ -132,12 +142,12 @@ impl ValueBound {
 impl Kernel {
     /// Creates a kernel that uses this thread's scratch buffers.
     pub fn for_current_thread() -> Kernel {
-        Kernel::with_strategy(SumStrategy::Cheaper)
+        Kernel::with_strategy(SumStrategy::Cheaper, VectorLevel::default())
     }
 
-    /// Creates a kernel with a fixed strategy, for comparing the strategies.
-    pub fn with_strategy(strategy: SumStrategy) -> Kernel {
-        Kernel { scratch: SCRATCH.take(), strategy }
+    /// Creates a kernel with a fixed strategy and vector level, for comparing them.
+    pub fn with_strategy(strategy: SumStrategy, level: VectorLevel) -> Kernel {
+        Kernel { scratch: Scratch { level, ..SCRATCH.take() }, strategy }
     }
 }
 
@@ -215,7 +225,11 @@ impl Scratch {
         let features = index.affinity.features.len();
         self.clear_strengths();
         self.strengths.resize(features, 0.0);
-        self.strengths_f32.resize(index.affinity.rows.split.index_count(), 0.0);
+        if self.row_strengths.is_empty() {
+            self.row_strengths = vec![0.0; ROW_FEATURES];
+        }
+        self.row_sums.resize(offers, 0.0);
+        self.summed.reset(offers);
         for (layer, _) in index.rules.used_layers.iter().enumerate().filter(|(_, is_used)| **is_used) {
             self.fail[layer].reset(offers);
             self.unknown[layer].reset(offers);
@@ -232,6 +246,8 @@ impl Scratch {
         self.scored.reserve(offers);
         self.floors.clear();
         self.floors.reserve(offers);
+        self.posting_sums.clear();
+        self.posting_sums.reserve(offers);
         self.active.reserve(features);
     }
 
@@ -239,7 +255,9 @@ impl Scratch {
     fn clear_strengths(&mut self) {
         for ActiveFeature { feature, .. } in self.active.drain(..) {
             self.strengths[feature as usize] = 0.0;
-            self.strengths_f32[feature as usize] = 0.0;
+            if let Some(strength) = self.row_strengths.get_mut(feature as usize) {
+                *strength = 0.0;
+            }
         }
     }
 }

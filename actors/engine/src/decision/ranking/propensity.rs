@@ -14,8 +14,8 @@ use playbook::index::affinity::AffinityIndex;
 use playbook::offer::Offer;
 use smallvec::SmallVec;
 
-/// The natural logarithm of the smallest probability, rounded down.
-pub const PROPENSITY_LOGARITHM_MIN: f32 = -13.82;
+/// The natural logarithm of the smallest probability, rounded up, since it serves as an upper bound.
+pub const PROPENSITY_LOGARITHM_MIN: f32 = -13.81;
 
 /// The input to a propensity model: one offer, customer and context.
 #[derive(Clone, Copy, Debug)]

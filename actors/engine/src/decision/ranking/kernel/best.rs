@@ -1,19 +1,18 @@
 //! Exact top-k selection, pruned by bounds.
 //!
-//! Each offer has a lower and an upper bound on its log priority. An offer whose upper bound is below k lower bounds is not in
-//! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
+//! The candidates are scored exactly; if family and cap limits exhaust them, the search widens.
 
+use super::Scratch;
+use super::candidates::find_candidates;
 use super::learned::{affinity_terms, exact_logit};
 use super::screen::remove_by_contact_class;
-use super::sums::{ROW_BATCH_SIZE, sum_rows};
-use super::{Scratch, ties};
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{
     Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, includes, rescore,
     score,
 };
-use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
+use crate::decision::ranking::propensity::probability;
 use crate::decision::reasons::withheld::WithheldCounts;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::index::OfferIndex;
@@ -26,14 +25,6 @@ use smallvec::SmallVec;
 const SPARE_CANDIDATES: usize = 6;
 /// The factor by which the search widens when limits exhaust a round's candidates.
 const WIDENING_FACTOR: usize = 4;
-
-/// An offer that may be among the best.
-#[derive(Clone, Copy, Debug)]
-pub struct Candidate {
-    pub offer: u32,
-    /// Upper bound of the logarithm of its priority.
-    pub ceiling: f32,
-}
 
 /// Computes C for every class of offers, if any weight is active.
 pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
@@ -182,111 +173,6 @@ fn push_best<'a>(
         top_k *= WIDENING_FACTOR;
     }
     scratch.scored = scored;
-}
-
-/// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.
-///
-/// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
-/// is skipped without computing its sum.
-fn find_candidates(
-    cx: &DecisionContext<'_>,
-    index: &OfferIndex,
-    scratch: &mut Scratch,
-    remaining: &Bits,
-    top_k: usize,
-) -> bool {
-    let priors = cx.priors();
-    let are_factors_static =
-        scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
-    scratch.candidates.clear();
-    scratch.floors.clear();
-    let mut floor = f32::NEG_INFINITY;
-    // The last factor and log-odds with their ceiling, which identical offers share.
-    let mut last = (f32::NAN, f32::NAN, f32::NAN);
-    let mut batch = SmallVec::<[(u32, f32, f32); ROW_BATCH_SIZE]>::new();
-    for band in &index.values.bands {
-        if are_factors_static && band.ceiling < floor {
-            break;
-        }
-        let mut offers = band.offers.iter_common(remaining).peekable();
-        while offers.peek().is_some() {
-            batch.clear();
-            // No branch depends on these loads, so their cache misses overlap.
-            for offer in offers.by_ref().take(ROW_BATCH_SIZE) {
-                let offset = scratch
-                    .offsets
-                    .get(offer as usize)
-                    .copied()
-                    .unwrap_or_else(|| priors[offer as usize] as f32);
-                batch.push((offer, factor_ceiling(cx, index, scratch, offer), offset));
-            }
-            batch.retain(|(_, factor, _)| *factor >= floor || factor.is_nan());
-            sum_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
-            for &(offer, factor, offset) in &batch {
-                let logit = scratch.sums[offer as usize] + offset + scratch.offset_slack;
-                // p <= exp(logit), which gives a cheap upper bound.
-                if factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0) < floor {
-                    continue;
-                }
-                if (factor, logit) != (last.0, last.1) {
-                    last = (factor, logit, factor + probability(f64::from(logit)).ln() as f32);
-                }
-                let ceiling = last.2;
-                if ceiling < floor {
-                    continue;
-                }
-                scratch.candidates.push(Candidate { offer, ceiling });
-                let bound = ceiling - 2.0 * (index.affinity.slack[offer as usize] + scratch.offset_slack);
-                if bound > floor && ceiling.is_finite() {
-                    floor = add_floor(&mut scratch.floors, bound, top_k);
-                }
-            }
-        }
-    }
-    // A NaN bound must not prune its offer.
-    scratch.candidates.retain(|candidate| candidate.ceiling >= floor || candidate.ceiling.is_nan());
-    ties::thin_out(cx, index, scratch, top_k);
-    scratch.candidates.len() == remaining.len()
-}
-
-/// Upper bound of the logarithm of C x V x L.
-fn factor_ceiling(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
-    let ix = offer as usize;
-    let mut factor = index.values.ceilings[ix];
-    if !scratch.context.is_empty() {
-        factor += scratch.context[index.scopes.class_of()[ix] as usize];
-    }
-    if !cx.levers().is_empty() {
-        factor += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
-    }
-    if index.values.formulas > 0 && index.values.varying.contains(offer) {
-        factor += scratch.values[index.values.formula_of[&offer] as usize].ceiling();
-    }
-    factor
-}
-
-/// Keeps the best `top_k` lower bounds. Returns the smallest, or negative infinity while there are fewer.
-fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
-    let position = floors.partition_point(|other| *other >= bound);
-    if position < top_k {
-        floors.truncate(top_k - 1);
-        floors.insert(position, bound);
-    }
-    floors.get(top_k - 1).copied().unwrap_or(f32::NEG_INFINITY)
-}
-
-/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
-fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
-    let base = offer.lever_factor();
-    let effective = cx.lever(offer);
-    if base == effective {
-        return 0.0;
-    }
-    match (Factor::classify(base), Factor::classify(effective)) {
-        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
-        (_, Factor::NotPositive) => f32::NEG_INFINITY,
-        _ => f32::INFINITY,
-    }
 }
 
 /// Removes offers whose family or cap is full, since they can no longer be listed. Offers of `kind: nothing` stay: they need no slot, and

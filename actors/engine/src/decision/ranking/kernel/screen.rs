@@ -5,6 +5,7 @@ use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::value;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
+use fearless_simd::dispatch;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
@@ -37,9 +38,9 @@ pub fn screen(
         check_marked(cx, scratch, withheld, |offer| cx.passes_rules(offer).err());
     } else {
         for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
-            let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
+            let [failed, unknown] = [&scratch.fail, &scratch.unknown]
+                .map(|excluded| dispatch!(scratch.level.0, _ => scratch.survivors.subtract(&excluded[layer as usize])));
             withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
-            let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
             withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
         }
     }

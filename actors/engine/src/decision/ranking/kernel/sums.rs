@@ -1,93 +1,97 @@
 //! Approximate log-odds of many offers, computed in one of two ways.
 //!
-//! By rows, each survivor sums over all its features. By postings, each of the customer's features adds to every offer that uses
-//! it. Few survivors favour rows; few matches favour postings.
+//! By rows, each survivor sums over all its features, with vector instructions. By postings, each of the customer's features adds to every
+//! offer that uses it. Few survivors favour rows; few matches favour postings.
+//!
+//! The last bits of these sums depend on the processor. They only prune, within an error bound that holds for any order of the additions, so
+//! decisions do not.
 
+use super::candidates::{BATCH_SIZE, Visit};
 use super::{ActiveFeature, Scratch, SumStrategy};
+use fearless_simd::prelude::*;
+use fearless_simd::{Level, dispatch, f32x8, i16x8};
 use playbook::index::OfferIndex;
-use playbook::index::affinity::PostingLists;
-use playbook::index::quantised::{BitSplit, PackedTerms};
-use smallvec::SmallVec;
+use playbook::index::rows::{ROW_FEATURES, Rows, TermBlock};
 
 /// The cost of a term in each form, in the same unit: benches/micro/decision.rs measures it. Only their ratio matters.
-const ROW_TERM_COST: f64 = 1.0;
+const ROW_TERM_COST: f64 = 0.5;
 const POSTING_COST: f64 = 1.0;
-/// Independent accumulators: an addition has a latency of about four cycles, and two start per cycle.
-const LANES: usize = 8;
-/// Rows per prefetch batch: about 12 KB, which stays in the L1 cache until it is summed.
-pub const ROW_BATCH_SIZE: usize = 64;
 /// The cost of clearing one offer's sum before postings are added.
 const CLEAR_COST: f64 = 0.03;
 
-/// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`sum_rows`].
+/// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`add_row_sums`].
 pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, strategy: SumStrategy, is_control: bool) {
-    scratch.sums.resize(index.offer_count, 0.0);
-    if strategy == SumStrategy::Rows
-        || strategy == SumStrategy::Cheaper && is_cheaper_by_rows(index, scratch, is_control)
-    {
-        scratch.summed.reset(index.offer_count);
-        for ActiveFeature { feature, strength } in &scratch.active {
-            scratch.strengths_f32[*feature as usize] = *strength;
+    scratch.sums_rows = strategy == SumStrategy::Rows
+        || strategy == SumStrategy::Cheaper && is_cheaper_by_rows(index, scratch, is_control);
+
+    for &ActiveFeature { feature, strength } in &scratch.active {
+        if scratch.sums_rows && (feature as usize) < ROW_FEATURES {
+            scratch.row_strengths[feature as usize] = strength;
+        } else {
+            scratch.posting_sums.resize(index.offer_count, 0.0);
+            index.affinity.postings.add_to(feature, strength, &mut scratch.posting_sums);
         }
-    } else {
-        scratch.summed.fill(index.offer_count);
-        sum_postings(index, scratch);
     }
 }
 
 fn is_cheaper_by_rows(index: &OfferIndex, scratch: &Scratch, is_control: bool) -> bool {
     let row_count = if is_control { scratch.held_out.len() } else { scratch.survivors.len() };
-    let row_length = index.affinity.rows.term_count() as f64 / index.offer_count.max(1) as f64;
+    let row_length = index.values.rows.term_count() as f64 / index.offer_count.max(1) as f64;
     let by_rows = row_count as f64 * row_length * ROW_TERM_COST;
     let mut by_postings = index.offer_count as f64 * CLEAR_COST;
     // Stop early: a few common features usually decide the comparison, and each further one is a cache miss.
-    by_rows <= by_postings
-        || scratch.active.iter().any(|active| {
-            by_postings += index.affinity.postings.list(active.feature).words.len() as f64 * POSTING_COST;
-            by_rows <= by_postings
-        })
+    scratch.active.iter().any(|active| {
+        by_postings += index.affinity.postings.list(active.feature).words.len() as f64 * POSTING_COST;
+        by_rows <= by_postings
+    })
 }
 
-/// Computes the missing sums, without priors, for at most [`ROW_BATCH_SIZE`] offers.
-pub fn sum_rows(index: &OfferIndex, scratch: &mut Scratch, offers: impl Iterator<Item = u32>) {
-    let rows = &index.affinity.rows;
-    let missing: SmallVec<[u32; ROW_BATCH_SIZE]> =
-        offers.filter(|offer| !scratch.summed.contains(*offer)).collect();
-    prefetch_rows(rows, &missing);
-    for &offer in &missing {
-        scratch.sums[offer as usize] = sum_row(rows.list(offer), rows.split, &scratch.strengths_f32);
-        scratch.summed.insert(offer);
+/// Adds the sums of their rows to the log-odds of at most [`BATCH_SIZE`] offers. A decision sums each row once.
+pub fn add_row_sums(rows: &Rows, scratch: &mut Scratch, visits: &mut [Visit]) {
+    if !scratch.sums_rows {
+        return;
     }
-}
 
-/// Prefetches rows, which are mostly cold in a node, so that their cache misses overlap. The hardware prefetcher loads the rest
-/// of a long row.
-fn prefetch_rows(rows: &PostingLists, offers: &[u32]) {
-    let touch_row = |offer: &u32| match rows.list(*offer).words {
-        [] => 0,
-        words => words[0] ^ words[words.len() / 2] ^ words[words.len() - 1],
-    };
-    std::hint::black_box(offers.iter().map(touch_row).fold(0, u32::wrapping_add));
-}
-
-/// Uses several accumulators to hide the latency of additions.
-fn sum_row(row: PackedTerms<'_>, split: BitSplit, strengths: &[f32]) -> f32 {
-    // One bounds check for the row instead of one for each term.
-    let strengths = &strengths[..split.index_count()];
-    let term = |word: &u32| split.steps(*word) * strengths[*word as usize & (strengths.len() - 1)];
-    let (blocks, rest) = row.words.as_chunks::<LANES>();
-    let mut sums = [0.0; LANES];
-    for block in blocks {
-        for (sum, packed) in sums.iter_mut().zip(block) {
-            *sum += term(packed);
+    // Rows are mostly cold in a node. Reading a little of each first lets their cache misses overlap; the hardware prefetcher loads the
+    // rest of a long row.
+    let mut missing = [0; BATCH_SIZE];
+    let mut count = 0;
+    let mut touched = 0;
+    for visit in visits.iter().filter(|visit| !scratch.summed.contains(visit.position)) {
+        missing[count] = visit.position;
+        count += 1;
+        let blocks = rows.blocks(rows.at(visit.position));
+        if let Some(last) = blocks.last() {
+            touched ^= blocks[0].features[0] ^ blocks[blocks.len() / 2].features[0] ^ last.features[0];
         }
     }
-    (sums.iter().sum::<f32>() + rest.iter().map(term).sum::<f32>()) * row.step
+    std::hint::black_box(touched);
+
+    let strengths = scratch.row_strengths.first_chunk().expect("sized by `reset`");
+    sum_rows(scratch.level.0, rows, &missing[..count], strengths, &mut scratch.row_sums);
+    for visit in visits {
+        scratch.summed.insert(visit.position);
+        visit.logit += scratch.row_sums[visit.position as usize];
+    }
 }
 
-fn sum_postings(index: &OfferIndex, scratch: &mut Scratch) {
-    scratch.sums.fill(0.0);
-    for ActiveFeature { feature, strength } in &scratch.active {
-        index.affinity.postings.add_to(*feature, *strength, &mut scratch.sums);
+fn sum_rows(level: Level, rows: &Rows, positions: &[u32], strengths: &[f32; ROW_FEATURES], sums: &mut [f32]) {
+    dispatch!(level, simd => {
+        for &position in positions {
+            let row = rows.at(position);
+            sums[position as usize] = sum_blocks(simd, rows.blocks(row), strengths) * row.step;
+        }
+    });
+}
+
+/// Always inlined, so that it is compiled with the instructions of the caller's level.
+#[inline(always)]
+fn sum_blocks<S: Simd>(simd: S, blocks: &[TermBlock], strengths: &[f32; ROW_FEATURES]) -> f32 {
+    let mut sums = f32x8::splat(simd, 0.0);
+    for block in blocks {
+        let gathered = f32x8::simd_from(simd, block.features.map(|feature| strengths[usize::from(feature)]));
+        let (low, high) = simd.widen_i16x8(i16x8::simd_from(simd, block.weights));
+        sums = simd.cvt_f32_i32x8(simd.combine_i32x4(low, high)).mul_add(gathered, sums);
     }
+    simd.reduce_sum_f32x8(sums)
 }

@@ -4,6 +4,7 @@ use super::{ActiveFeature, Scratch};
 use crate::decision::context::DecisionContext;
 use crate::effects::Basis;
 use crate::state::is_stale;
+use fearless_simd::dispatch;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;
 
@@ -22,12 +23,9 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
                 scratch.has_value[number as usize] = true;
                 let group = &index.rules.groups[number as usize];
                 let layer = group.layer as usize;
-                group.apply(
-                    &entry.value,
-                    &mut scratch.fail[layer],
-                    &mut scratch.unknown[layer],
-                    index.offer_count,
-                );
+                let fail = &mut scratch.fail[layer];
+                let unknown = &mut scratch.unknown[layer];
+                dispatch!(scratch.level.0, _ => group.apply(&entry.value, fail, unknown, index.offer_count));
             }
             for feature in slot.features.clone() {
                 if let Some(strength) = index.affinity.strength(feature, &entry.value) {

@@ -41,10 +41,11 @@ fn capacities() -> Vec<usize> {
         let lists = [
             scratch.has_value.capacity(),
             scratch.strengths.capacity(),
-            scratch.strengths_f32.capacity(),
+            scratch.row_strengths.capacity(),
             scratch.active.capacity(),
             scratch.values.capacity(),
-            scratch.sums.capacity(),
+            scratch.row_sums.capacity(),
+            scratch.posting_sums.capacity(),
             scratch.context.capacity(),
             scratch.candidates.capacity(),
             scratch.scored.capacity(),

@@ -1,7 +1,7 @@
 //! Bounds can't separate offers whose scores are equal. Of each set of identical ones, only those that win the tie need a score.
 
 use super::Scratch;
-use super::best::Candidate;
+use super::candidates::Candidate;
 use crate::decision::context::DecisionContext;
 use playbook::arms::seeded_tie_break;
 use playbook::index::OfferIndex;

@@ -1,0 +1,176 @@
+//! Finds the few offers that may be among the best.
+//!
+//! Each offer has a lower and an upper bound on its log priority. An offer whose upper bound is below k lower bounds is not in the top k.
+
+use super::sums::add_row_sums;
+use super::{Scratch, ties};
+use crate::decision::context::DecisionContext;
+use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
+use playbook::index::OfferIndex;
+use playbook::index::bits::Bits;
+use playbook::index::rows::Row;
+use playbook::index::values::Factor;
+use playbook::offer::Offer;
+use std::f32::consts::LN_2;
+
+/// Offers that are bounded together. Their rows take about 8 KB, which stays in the L1 cache until it is summed.
+pub const BATCH_SIZE: usize = 64;
+
+/// An offer that may be among the best.
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate {
+    pub offer: u32,
+    /// Upper bound of the logarithm of its priority.
+    pub ceiling: f32,
+}
+
+/// An offer whose bounds are being computed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Visit {
+    /// The position of its row.
+    pub position: u32,
+    offer: u32,
+    /// Upper bound of the logarithm of C x V x L.
+    factor: f32,
+    /// Its approximate log-odds.
+    pub logit: f32,
+}
+
+/// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.
+///
+/// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
+/// is skipped without computing its sum.
+pub fn find_candidates(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &Bits,
+    top_k: usize,
+) -> bool {
+    let rows = &index.values.rows;
+    let mut positions = std::mem::take(&mut scratch.marked);
+    positions.reset(index.offer_count);
+    let mut remaining_count = 0;
+    for offer in remaining.iter() {
+        positions.insert(rows.position(offer));
+        remaining_count += 1;
+    }
+
+    let priors = cx.priors();
+    let are_factors_static =
+        scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
+    scratch.candidates.clear();
+    scratch.floors.clear();
+    let mut floor = f32::NEG_INFINITY;
+    let mut unvisited = positions.iter();
+    let mut batch = [Visit::default(); BATCH_SIZE];
+    for _ in (0..remaining_count).step_by(BATCH_SIZE) {
+        // No branch depends on these loads, so their cache misses overlap.
+        let mut count = 0;
+        for position in unvisited.by_ref().take(BATCH_SIZE) {
+            let Row { offer, ceiling, .. } = *rows.at(position);
+            let ix = offer as usize;
+            let factor =
+                if are_factors_static { ceiling } else { ceiling + factor_shift(cx, index, scratch, offer) };
+            let offset = scratch.offsets.get(ix).copied().unwrap_or_else(|| priors[ix] as f32);
+            let logit = offset + scratch.posting_sums.get(ix).unwrap_or(&0.0) + scratch.offset_slack;
+            batch[count] = Visit { position, offer, factor, logit };
+            count += usize::from(!is_below(factor, floor));
+        }
+
+        add_row_sums(rows, scratch, &mut batch[..count]);
+        floor = add_candidates(index, scratch, &batch[..count], floor, top_k);
+        if are_factors_static && count < BATCH_SIZE {
+            break;
+        }
+    }
+    drop(unvisited);
+    scratch.marked = positions;
+
+    scratch.candidates.retain(|candidate| !is_below(candidate.ceiling, floor));
+    ties::thin_out(cx, index, scratch, top_k);
+    scratch.candidates.len() == remaining_count
+}
+
+/// Adds the offers that reach the floor to `candidates`, and returns the new floor.
+fn add_candidates(
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    visits: &[Visit],
+    mut floor: f32,
+    top_k: usize,
+) -> f32 {
+    // The last factor and log-odds with their ceiling, which identical offers share.
+    let mut last = (f32::NAN, f32::NAN, f32::NAN);
+    for &Visit { offer, factor, logit, .. } in visits {
+        if is_below(factor + propensity_ceiling(logit), floor) {
+            continue;
+        }
+        if (factor, logit) != (last.0, last.1) {
+            last = (factor, logit, factor + probability(f64::from(logit)).ln() as f32);
+        }
+        let ceiling = last.2;
+        if is_below(ceiling, floor) {
+            continue;
+        }
+
+        scratch.candidates.push(Candidate { offer, ceiling });
+        let bound = ceiling - 2.0 * (index.affinity.slack[offer as usize] + scratch.offset_slack);
+        if bound > floor && ceiling.is_finite() {
+            floor = add_floor(&mut scratch.floors, bound, top_k);
+        }
+    }
+    floor
+}
+
+/// False for a NaN bound, which must not prune its offer.
+fn is_below(ceiling: f32, floor: f32) -> bool {
+    ceiling < floor
+}
+
+/// A cheap upper bound of the logarithm of a probability. That function of the log-odds is concave, so it lies below its asymptotes and
+/// its tangent at zero.
+fn propensity_ceiling(logit: f32) -> f32 {
+    let tangent = 0.5 * logit - LN_2;
+    (if tangent < logit { tangent } else { logit }).clamp(PROPENSITY_LOGARITHM_MIN, 0.0)
+}
+
+/// What context weights, levers and a value formula add to an offer's ceiling in this decision.
+fn factor_shift(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
+    let ix = offer as usize;
+    let mut shift = 0.0;
+    if !scratch.context.is_empty() {
+        shift += scratch.context[index.scopes.class_of()[ix] as usize];
+    }
+    if !cx.levers().is_empty() {
+        shift += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
+    }
+    if index.values.formulas > 0 && index.values.varying.contains(offer) {
+        shift += scratch.values[index.values.formula_of[&offer] as usize].ceiling();
+    }
+    shift
+}
+
+/// Keeps the best `top_k` lower bounds. Returns the smallest, or negative infinity while there are fewer.
+fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
+    let position = floors.partition_point(|other| *other >= bound);
+    if position < top_k {
+        floors.truncate(top_k - 1);
+        floors.insert(position, bound);
+    }
+    floors.get(top_k - 1).copied().unwrap_or(f32::NEG_INFINITY)
+}
+
+/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
+fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
+    let base = offer.lever_factor();
+    let effective = cx.lever(offer);
+    if base == effective {
+        return 0.0;
+    }
+    match (Factor::classify(base), Factor::classify(effective)) {
+        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
+        (_, Factor::NotPositive) => f32::NEG_INFINITY,
+        _ => f32::INFINITY,
+    }
+}

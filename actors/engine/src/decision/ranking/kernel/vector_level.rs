@@ -1,0 +1,30 @@
+//! The choice of vector instructions, which is made at run time.
+
+use fearless_simd::Level;
+
+/// A set of vector instructions that this processor supports. The default is the best one.
+#[derive(Clone, Copy, Debug)]
+pub struct VectorLevel(pub(super) Level);
+
+impl Default for VectorLevel {
+    fn default() -> Self {
+        VectorLevel(Level::new())
+    }
+}
+
+impl VectorLevel {
+    /// All levels that this processor supports, the best last.
+    pub fn supported() -> Vec<VectorLevel> {
+        let best = Level::new();
+        #[cfg(target_arch = "x86_64")]
+        let levels = [
+            best.as_sse2().map(Level::Sse2),
+            best.as_sse4_2().map(Level::Sse4_2),
+            best.as_avx2().map(Level::Avx2),
+            best.as_avx512().map(Level::Avx512),
+        ];
+        #[cfg(not(target_arch = "x86_64"))]
+        let levels = [Some(best)];
+        levels.into_iter().flatten().map(VectorLevel).collect()
+    }
+}

@@ -1,0 +1,108 @@
+//! The offers in descending order of value, each with its quantised affinities, as the ranker reads them.
+//!
+//! The ranker visits offers in this order and stops when the rest can't win, so it reads memory in one direction. A row's terms are padded to
+//! whole blocks, which vector instructions sum without a remainder.
+
+use super::affinity::AffinityIndex;
+use crate::base::sort::SharedSort;
+
+/// Rows hold the terms of features below this number. Any others are summed by postings.
+pub const ROW_FEATURES: usize = 1 << u16::BITS;
+pub const BLOCK_TERMS: usize = 8;
+
+#[derive(Debug, Default)]
+pub struct Rows {
+    rows: Box<[Row]>,
+    /// By offer: the position of its row.
+    positions: Box<[u32]>,
+    blocks: Box<[TermBlock]>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Row {
+    pub offer: u32,
+    /// An upper bound on ln(V x L) if V is constant, and otherwise on ln(L). Includes the offer's rounding slack.
+    pub ceiling: f32,
+    /// The weight of one quantisation step.
+    pub step: f32,
+    blocks_start: u32,
+    blocks_end: u32,
+}
+
+/// Half a cache line of terms. Unused ones have no weight.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C, align(32))]
+pub struct TermBlock {
+    pub features: [u16; BLOCK_TERMS],
+    /// In steps.
+    pub weights: [i16; BLOCK_TERMS],
+}
+
+impl Rows {
+    /// `ceilings` are by offer. A NaN must not prune its offer, so it comes first.
+    pub(super) fn new(ceilings: &[f32], affinity: &AffinityIndex) -> Rows {
+        let key = |offer: u32| {
+            Some(ceilings[offer as usize]).filter(|bound| !bound.is_nan()).unwrap_or(f32::INFINITY)
+        };
+        let mut order: Vec<u32> = (0..ceilings.len() as u32).collect();
+        order.shared_sort_by(|a, b| key(*b).total_cmp(&key(*a)));
+
+        let mut rows = Vec::with_capacity(order.len());
+        let mut positions = vec![0; order.len()];
+        let mut blocks = Vec::new();
+        for offer in order {
+            let step = step_size(affinity.exact_row(offer).map(|(_, weight)| weight));
+            let blocks_start = blocks.len() as u32;
+            let terms = affinity.exact_row(offer).filter(|(feature, _)| (*feature as usize) < ROW_FEATURES);
+            for (ix, (feature, weight)) in terms.enumerate() {
+                if ix % BLOCK_TERMS == 0 {
+                    blocks.push(TermBlock::default());
+                }
+                let block = &mut blocks[blocks_start as usize + ix / BLOCK_TERMS];
+                block.features[ix % BLOCK_TERMS] = feature as u16;
+                block.weights[ix % BLOCK_TERMS] = quantise(weight, step);
+            }
+
+            positions[offer as usize] = rows.len() as u32;
+            let ceiling = ceilings[offer as usize];
+            rows.push(Row { offer, ceiling, step, blocks_start, blocks_end: blocks.len() as u32 });
+        }
+        Rows { rows: rows.into(), positions: positions.into(), blocks: blocks.into() }
+    }
+
+    #[inline]
+    pub fn position(&self, offer: u32) -> u32 {
+        self.positions[offer as usize]
+    }
+
+    #[inline]
+    pub fn at(&self, position: u32) -> &Row {
+        &self.rows[position as usize]
+    }
+
+    #[inline]
+    pub fn blocks(&self, row: &Row) -> &[TermBlock] {
+        &self.blocks[row.blocks_start as usize..row.blocks_end as usize]
+    }
+
+    /// The terms of all rows, padding included.
+    #[inline]
+    pub fn term_count(&self) -> usize {
+        self.blocks.len() * BLOCK_TERMS
+    }
+
+    /// Bytes on the heap.
+    pub fn bytes(&self) -> usize {
+        size_of_val(&*self.rows) + size_of_val(&*self.positions) + size_of_val(&*self.blocks)
+    }
+}
+
+/// The smallest step that can represent all weights of a row.
+pub(super) fn step_size(weights: impl Iterator<Item = f64>) -> f32 {
+    (weights.fold(0.0, |largest, weight| weight.abs().max(largest)) / f64::from(i16::MAX)) as f32
+}
+
+/// The nearest whole number of steps. The conversion saturates, and gives 0 for NaN.
+pub(super) fn quantise(weight: f64, step: f32) -> i16 {
+    (weight / f64::from(step)).round() as i16
+}
