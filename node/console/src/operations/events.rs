@@ -45,6 +45,7 @@ fn tables(context: &PageContext, response: &RecentEventsAnswer) -> Markup {
     codes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let rejections = Table::new("rejections", &codes)
         .title("Rejected since the nodes started")
+        .without_download()
         .column("Error", |(code, _)| Cell::text(code))
         .column("What to do", |(code, _)| Cell::markup(remedy(code), with_code_spans(remedy(code))))
         .column("Events", |(_, count)| Cell::count(*count));

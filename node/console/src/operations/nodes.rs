@@ -19,6 +19,7 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
     let node_label = format!("On node {}", cluster.node);
     let gateway_table = Table::new("gateways", gateways)
         .title("Gateways")
+        .without_download()
         .column("Channel", |gateway| {
             Cell::text(capitalize(&channel(&gateway.channel)))
                 .note(gateway.last_error.as_deref().unwrap_or_default())
@@ -34,6 +35,7 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
         .empty(ui::empty("No gateways", "The playbook has no channel that sends messages.", ""));
     let node_table = Table::new("nodes", members)
         .title("Nodes")
+        .without_download()
         .column("Node", |member| {
             let is_leader = cluster.agreed.leader.as_ref() == Some(&member.node);
             Cell::text(&member.node).note(if is_leader { "Leader" } else { "" })
