@@ -92,6 +92,12 @@ pub struct PreviewedMessage {
     pub content: Json,
     /// The placeholders whose values are not known. A real message is not sent without them.
     pub missing: Vec<String>,
+    /// Whether the offer has no text for the channel, so that its title is used.
+    #[serde(default)]
+    pub title_only: bool,
+    /// Whether the volume and price of a price plan are examples, because no customer was named.
+    #[serde(default)]
+    pub example_plan: bool,
     /// Whether the channel sends messages, rather than showing offers in inbound interactions.
     pub is_sent: bool,
     /// The length of an SMS as networks count it, before links are shortened; null for other channels.

@@ -19,6 +19,13 @@ impl Reply {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("no JSON ({error}): {self}"))
     }
 
+    /// The words of an HTML page, separated by single spaces.
+    pub fn page_text(&self) -> String {
+        let page = String::from_utf8_lossy(&self.body);
+        let texts = page.split('<').filter_map(|part| part.split_once('>'));
+        Vec::from_iter(texts.flat_map(|(_, text)| text.split_whitespace())).join(" ")
+    }
+
     /// Asserts status 200 and returns the body as JSON.
     pub fn ok(&self) -> Json {
         assert_eq!(self.status, 200, "{self}");

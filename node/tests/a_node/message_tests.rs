@@ -109,3 +109,41 @@ fn a_marketer_reaches_test_recipients_and_nobody_else() {
     assert_eq!(admin("GET", LIST, Json::Null).json()["recipients"], json!({}));
     node.stop().unwrap();
 }
+
+#[test]
+fn a_price_plan_is_previewed_with_an_example_and_only_where_it_has_a_text() {
+    let playbook = r#"
+tenant: {currency: EUR}
+tags: [{id: usage_gb, type: number}]
+channels: {sms: {kind: file, path: sms.ndjson}, app: {kind: inbound}}
+price_plans:
+  - {id: sized, unit: GB, volume: {formula: t.usage_gb, step: 1, min: 2, max: 20}, price: {formula: "5 + c.volume / 2"}, lasts: 30d}
+offers:
+  - id: own-size
+    value: {clv: 1}
+    price_plan: sized
+    content: {sms: {text: "{{ plan.volume }} {{ plan.unit }} for {{ plan.price }}."}}
+"#;
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = start_with(dir.path(), playbook);
+
+    let page = client.get("/console/offers/id/own-size").page_text();
+    for expected in
+        ["11 GB for 10.50.", "are examples", "Price Calculated for each customer", "No text for App."]
+    {
+        assert!(page.contains(expected), "{expected}: {page}");
+    }
+    assert!(!page.contains("[plan") && !page.contains("Add a fallback"), "{page}");
+    assert_eq!(page.matches("Add variant").count(), 1, "{page}");
+
+    // A real customer never gets made-up terms.
+    client.json("PATCH", "/v1/customers/ann/tags", &json!({"source": "crm", "set": {"usage_gb": 99}}));
+    let request = json!({"offer": "own-size", "channel": "sms", "customer": "ann"});
+    let message = client.json("POST", "/v1/message-previews", &request).json()["messages"][0].take();
+    assert_eq!(
+        (&message["example_plan"], &message["missing"][0]),
+        (&json!(false), &json!("plan.volume")),
+        "{message}"
+    );
+    node.stop().unwrap();
+}

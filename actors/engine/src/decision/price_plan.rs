@@ -10,7 +10,7 @@ use crate::state::PlanTerms;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
-use playbook::price_plans::{PricePlan, to_major_units};
+use playbook::price_plans::{BoundedNumber, MINOR_UNITS_MAX, PricePlan, to_major_units};
 use playbook::rules::explain::REDACTED_VALUE;
 use playbook::{Formula, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
@@ -96,9 +96,38 @@ pub fn terms(offer: &Offer, inputs: &DecisionInputs<'_>, decision_id: &str) -> O
     {
         return Some(existing.clone());
     }
-    let quote = quote(plan, inputs).ok()?;
+    Some(new_terms(offer, plan, quote(plan, inputs).ok()?, inputs, decision_id))
+}
+
+/// Made-up terms for a preview without a customer: a volume within the plan's bounds, and its price.
+pub fn example_terms(offer: &Offer, inputs: &DecisionInputs<'_>) -> Option<PlanTerms> {
+    let plan = offer.price_plan()?;
+    let volume = plan.volume.to_major_units(example_minor_units(&plan.volume));
+    let price = plan.price.formula.value(&UsageInputs { inputs, volume: Some(volume) });
+    let price_minor =
+        price.filter(|price| price.is_finite()).and_then(|price| plan.price.round_to_minor_units(price));
+    let price_minor = price_minor.unwrap_or_else(|| example_minor_units(&plan.price));
+
+    Some(new_terms(offer, plan, Quote { volume, price_minor }, inputs, ""))
+}
+
+/// The middle of the bounds, or ten units if there is no upper one.
+fn example_minor_units(number: &BoundedNumber) -> i64 {
+    let middle = number.to_major_units(number.min.midpoint(number.max));
+    let amount = if number.max == MINOR_UNITS_MAX { 10.0 } else { middle };
+
+    number.round_to_minor_units(amount).unwrap_or(number.min)
+}
+
+fn new_terms(
+    offer: &Offer,
+    plan: &PricePlan,
+    quote: Quote,
+    inputs: &DecisionInputs<'_>,
+    decision_id: &str,
+) -> PlanTerms {
     let instance = xxhash_rust::xxh3::xxh3_128(format!("{decision_id}\n{}", offer.id).as_bytes());
-    Some(PlanTerms {
+    PlanTerms {
         instance: format!("p-{instance:032x}").into(),
         plan: Name::clone(&plan.id),
         offer: Name::clone(&offer.id),
@@ -112,7 +141,7 @@ pub fn terms(offer: &Offer, inputs: &DecisionInputs<'_>, decision_id: &str) -> O
         valid_from: inputs.now,
         valid_to: inputs.now.plus_ms(plan.duration_ms),
         accept_until: inputs.now.plus_ms(plan.accept_within_ms),
-    })
+    }
 }
 
 /// The inputs of a usage formula. A tag that lacks a month counts as missing, since no data does not prove no usage. A plan's price formula

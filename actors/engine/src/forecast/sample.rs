@@ -6,7 +6,7 @@ use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::full_scan::FullScan;
 use crate::decision::reasons::explanation::explain;
 use crate::decision::reasons::reason::NO_TEXT;
-use crate::decision::{DecisionEnv, ListedOffer, decide, script};
+use crate::decision::{DecisionEnv, ListedOffer, decide, price_plan, script};
 use crate::effects::Basis;
 use crate::inputs::Turn;
 use crate::rendering::localiser::Localiser;
@@ -38,11 +38,24 @@ impl Customer {
             ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
-        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None, None);
-        let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.localiser);
+
+        let offer = &playbook.offers[ix];
+        let inputs = cx.inputs.with_offer(offer);
+        let needs_example = !self.is_known() && price_plan::terms(offer, &inputs, "").is_none();
+        let example = price_plan::example_terms(offer, &inputs).filter(|_| needs_example);
+
+        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, example.as_ref(), None);
+        let preview = script::preview(&cx, offer, item.plan.as_ref(), arm, &writer.localiser);
+        let has_text = preview.is_some();
         let (content, missing) =
             preview.filter(|(_, missing)| !missing.is_empty()).unwrap_or((item.content, Vec::new()));
-        Some(MessageSample { content, script: item.script, missing })
+        Some(MessageSample {
+            content,
+            script: item.script,
+            missing,
+            has_text,
+            has_example_plan: example.is_some(),
+        })
     }
 
     /// The reason code and explanation if the message could not be sent now. Ignores competing offers.

@@ -116,7 +116,7 @@ impl Customer {
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
             missing.retain(|name| name.starts_with("t."));
-            MessageSample { content, script: String::new(), missing }
+            MessageSample { content, script: String::new(), missing, has_text: true, has_example_plan: false }
         };
         let default_sample =
             sample(renderer.localiser.content(&default_contents, &message.variants, &request.channel)?);
@@ -300,6 +300,10 @@ pub struct MessageSample {
     pub script: String,
     /// The placeholders whose values are missing.
     pub missing: Vec<String>,
+    /// False if the offer's title stands in for a text.
+    pub has_text: bool,
+    /// Whether a price plan's terms are made up, because there is no customer to compute them for.
+    pub has_example_plan: bool,
 }
 
 pub(crate) fn no_profiling() -> (InternedStr, String) {

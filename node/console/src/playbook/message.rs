@@ -15,6 +15,7 @@ use node_api::message_test::{
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
+use playbook::fields::TARGET;
 use playbook::locale::shown_decimals;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
@@ -103,11 +104,13 @@ fn previews(
     testable_offer: Option<&str>,
 ) -> Markup {
     let body = |message: &PreviewedMessage| {
+        // Without a target the offer is not made at all, so its text needs no fallback.
+        let missing = Vec::from_iter(message.missing.iter().filter(|name| *name != TARGET));
         html! {
             @if let Some(not_sent) = &message.not_sent {
                 (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (capitalize(&not_sent.detail)) }))
-            } @else if message.is_sent && !message.missing.is_empty() {
-                @let names = message.missing.iter().map(|name| context.formatter.tag(name.trim_start_matches("t.")));
+            } @else if message.is_sent && !missing.is_empty() {
+                @let names = missing.iter().map(|name| context.formatter.tag(name.trim_start_matches("t.")));
                 (ui::notice(Tone::Warn, format!("Not sent to customers without: {}. Add a fallback.", Vec::from_iter(names).join(", "))))
             }
             (device::show(context, &message.channel, &message.content, images))
@@ -123,10 +126,19 @@ fn previews(
             @if let Some(offer) = testable_offer { (variant_link(offer, &message.channel)) }
         }
     };
+
+    let (title_only, shown): (Vec<_>, Vec<_>) =
+        response.messages.iter().partition(|message| message.title_only && response.messages.len() > 1);
+    let without_text = Vec::from_iter(title_only.into_iter().map(heading));
+
     html! {
         @for warning in &response.warnings { (ui::notice(Tone::Warn, capitalize(warning))) }
         div.previews {
-            @for message in &response.messages { (entry(&message.channel, message.language.as_deref(), &body(message))) }
+            @for message in &shown { (entry(&message.channel, message.language.as_deref(), &body(message))) }
+        }
+        @if !without_text.is_empty() { p.note { "No text for " (without_text.join(", ")) ". The offer's title is used there." } }
+        @if shown.iter().any(|message| message.example_plan) {
+            p.note { "The volume and the price are examples. Each customer gets their own." }
         }
         @if images == RemoteImages::Blocked { p.note { "A customer's preview loads no remote images." } }
     }

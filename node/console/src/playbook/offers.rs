@@ -199,10 +199,16 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
     let control = ControlGroup::Offer(&offer.id)
         .find_exclusive(playbook, (context.core.clock)())
         .map(|group| percent(f64::from(group.buckets) / 10_000.0));
+    let price = match (offer.price, offer.price_plan()) {
+        (_, Some(_)) => "Calculated for each customer".to_owned(),
+        (Some(price), None) => context.formatter.money(price),
+        (None, None) => "None".to_owned(),
+    };
     let properties = [
+        ("Price", html! { (price) }),
         (
-            "Price",
-            html! { (offer.price.map_or_else(|| "None".to_owned(), |price| context.formatter.money(price))) },
+            "Priority",
+            html! { @if offer.lever == 0.0 { "Normal" } @else { (format!("{:+}\u{a0}%", offer.lever)) } },
         ),
         ("Starts", time_or(offer.valid.from(), "Open")),
         ("Ends", time_or(offer.valid.to(), "Open")),

@@ -125,7 +125,7 @@ fn render_previews(
     let mut warnings = BTreeSet::new();
     for (language, channel) in combinations.into_iter().take(PREVIEWED_MAX) {
         let request = renderer.request(channel, language.as_deref());
-        let MessageSample { content, missing, .. } =
+        let MessageSample { content, missing, has_text, has_example_plan, .. } =
             renderer.render(&params.offer, params.arm.as_deref(), &request)?;
         let has_link = has_unsigned_link(content.at("html").unwrap_or(&content));
         let unsigned_link_reason =
@@ -155,6 +155,8 @@ fn render_previews(
             language,
             content: value::to_json(&content),
             missing,
+            title_only: !has_text,
+            example_plan: has_example_plan,
             is_sent: playbook.adapter(channel).is_some(),
             characters: playbook.is_sms(channel).then(characters),
             parts,
