@@ -1,6 +1,7 @@
 //! The list of named audiences, and an audience's page with its size and uses.
 
 pub mod reach;
+pub mod discovery;
 mod editor;
 mod upload;
 mod members;
@@ -33,6 +34,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/new", web::get().to(editor::open))
         .route("/audiences/new", web::post().to(editor::save))
         .route("/audiences/count", web::get().to(exact::show))
+        .route("/audiences/discover", web::get().to(discovery::show))
+        .route("/audiences/discover/summary", web::get().to(discovery::summary))
         .route("/audiences/lookalikes", web::get().to(lookalikes::show))
         .route("/audiences/id/{id}", web::get().to(show))
         .route("/audiences/id/{id}/{part:size|reach}", web::get().to(fragment))
@@ -100,6 +103,7 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let uses = used_by::load(&context, UsedSection::Audiences, None).await?;
     let use_count = |audience: &AudienceAnswer| uses.get(&audience.id).map_or(0, |uses| uses.count);
     let new = html! {
+        @if context.formatter.playbook().is_some() { (ui::link_button(discovery::PATH, "Discover audiences", "")) }
         @if context.may(Right::Draft) { (ui::link_button(&format!("{CONSOLE_PREFIX}/audiences/new"), "New audience", "primary")) }
     };
     let mut table = Table::new("audiences", &audiences)

@@ -103,6 +103,29 @@ fn discovered_groups_are_segments_of_permitted_features() {
 }
 
 #[test]
+fn the_console_shows_whom_an_offer_suits_and_who_is_underserved() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = start_with(dir.path(), PLAYBOOK);
+    let page = |path: &str| client.get(&format!("/console/{path}")).page_text();
+    assert!(page("audiences/discover?find=yes").contains("No customer has consented to profiling"));
+    import_customers(&client);
+
+    for (path, expected) in [
+        ("offers/id/tv", "Whom it suits"),
+        ("audiences/discover/summary?offer=tv", "lan is postpaid"),
+        ("audiences/discover/summary?offer=top-up", "too few buyers"),
+        ("audiences/discover?offer=tv", "only restate the purchase: has tv"),
+        ("audiences/discover?offer=care", "may not be profiled"),
+        ("audiences/discover?offer=&find=yes", "Plan is prepaid Customers About"),
+    ] {
+        let page = page(path);
+        assert!(page.contains(expected) && !page.contains("is known"), "{expected}: {page}");
+    }
+    assert!(!page("offers/id/care").contains("Whom it suits"));
+    node.stop().unwrap();
+}
+
+#[test]
 fn an_invalid_target_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);

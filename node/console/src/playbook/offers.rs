@@ -4,6 +4,7 @@ use super::control_group::ControlGroup;
 use super::inputs::{language_name, placement_label};
 use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
+use crate::audience::discovery;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize, percent, pluralize};
 use crate::layout::MenuItem;
@@ -184,9 +185,9 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
                         } } }
                     }))
                 }
-                (lift)
+                (page_results.details)
             }
-            div { (details(context, playbook, offer)) (used_by_card) }
+            div { (details(context, playbook, offer)) (discovery::offer_card(context, offer)) (used_by_card) }
         }
     };
     Ok(context.page(&offer.title, MenuItem::Offers, &body))

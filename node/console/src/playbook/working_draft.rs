@@ -46,7 +46,7 @@ pub(crate) fn playbook(request: &HttpRequest) -> Option<Arc<Playbook>> {
     Some(Arc::clone(&request.extensions().get::<EditedPlaybook>()?.0))
 }
 
-pub(super) fn get(context: &PageContext) -> Option<Rc<Draft>> {
+pub(crate) fn get(context: &PageContext) -> Option<Rc<Draft>> {
     context.request.extensions().get().cloned()
 }
 

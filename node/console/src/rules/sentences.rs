@@ -18,14 +18,17 @@ impl RuleVocabulary<'_> {
 
     fn condition(&self, tree: &RuleTree) -> String {
         let list = |children: &[RuleTree], separator: &str| {
-            let children =
-                self.operands_to_rows(children, separator == " and ").into_iter().map(|child| match child {
-                    Ok(row) => self.describe_row(&row),
-                    Err(group @ (RuleTree::All(_) | RuleTree::Any(_))) => {
-                        format!("({})", self.condition(group))
-                    }
-                    Err(other) => self.condition(other),
-                });
+            let mut children = self.operands_to_rows(children, separator == " and ");
+            if separator == " and " {
+                remove_implied_guards(&mut children);
+            }
+            let children = children.into_iter().map(|child| match child {
+                Ok(row) => self.describe_row(&row),
+                Err(group @ (RuleTree::All(_) | RuleTree::Any(_))) => {
+                    format!("({})", self.condition(group))
+                }
+                Err(other) => self.condition(other),
+            });
             children.collect::<Vec<_>>().join(separator)
         };
         match (self.row(tree), tree) {
@@ -112,6 +115,21 @@ impl RuleVocabulary<'_> {
             _ => String::new(),
         }
     }
+}
+
+/// "Age is known and age is at least 18" says no more than its second half.
+fn remove_implied_guards(conjunction: &mut Vec<Result<Row, &RuleTree>>) {
+    conjunction.dedup_by(|next, previous| match (next, previous) {
+        (Ok(next), Ok(guard))
+            if guard.operator == "has"
+                && guard.subject == next.subject
+                && !next.operator.starts_with('!') =>
+        {
+            std::mem::swap(next, guard);
+            true
+        }
+        _ => false,
+    });
 }
 
 fn describe_tag_row(tag: &Tag, row: &Row, label: &str) -> String {
