@@ -9,6 +9,7 @@ mod campaign_jobs;
 mod composer;
 mod drafts;
 mod first_run;
+mod goals;
 mod journeys;
 mod offers;
 mod operator;

@@ -586,3 +586,5 @@ mod extras_tests;
 mod price_plan_tests;
 #[cfg(test)]
 mod damage_tests;
+#[cfg(test)]
+mod goal_tests;

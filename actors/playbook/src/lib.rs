@@ -30,6 +30,7 @@ pub mod removed_offers;
 pub mod vouchers;
 pub mod use_cases;
 pub mod outcomes;
+pub mod goals;
 pub mod alias_kinds;
 pub mod addresses;
 pub mod address_forms;

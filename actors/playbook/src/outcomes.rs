@@ -2,6 +2,7 @@
 
 use crate::base::decision_request::Direction;
 use crate::base::value::Name;
+use crate::goals::Goal;
 use crate::rules::{Formula, Rule};
 use crate::statistics::difference::DesiredDirection;
 use std::collections::{BTreeMap, HashMap};
@@ -15,6 +16,10 @@ pub struct ResultRules {
     pub use_case_of: HashMap<Name, Name>,
     /// The use case of each journey that has one.
     pub use_case_of_journey: HashMap<Name, Name>,
+    /// The goals that offers declare with `outcome`.
+    pub goal_of_offer: HashMap<Name, Goal>,
+    /// The goals that journeys declare with `outcome`.
+    pub goal_of_journey: HashMap<Name, Goal>,
     /// The cost of a contact, by channel, in the tenant's currency.
     pub contact_costs: BTreeMap<Name, f64>,
     /// The segments by which reports are broken down, sorted by id.

@@ -9,6 +9,7 @@ pub mod rows;
 mod rounding;
 pub mod report;
 pub mod summary;
+mod goal;
 pub mod query;
 pub mod kpis;
 pub mod funnel;

@@ -89,6 +89,11 @@ pub struct CampaignBody {
     /// service and regulatory messages. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
+    /// Its goal in reports: one of the playbook's `outcomes`, or `accepted`. Default: derived from what it sends. Since
+    /// `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub outcome: Option<Name>,
 }
 
 /// A request to estimate a campaign's reach.
@@ -259,6 +264,7 @@ impl CampaignBody {
         let CampaignBody { segment, audience, channel, journey, purpose, offers, use_case, .. } =
             self.clone();
         limits::check_optional_name("title", self.title.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("outcome", self.outcome.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("journey", journey.as_deref(), NAME_BYTES_MAX)?;
         if self.budget_amount.is_some_and(|amount| amount <= 0.0 || self.budget.is_some()) {
             return Err(FieldError::new(
@@ -428,6 +434,9 @@ pub struct CampaignAnswer {
     /// The share of the eligible customers in its own control group.
     #[serde(default)]
     pub control_share: f64,
+    /// The goal that was set for it. Its report also has a derived one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<Name>,
     /// Messages of all campaigns that are queued for the channel's gateway, as seen by this node.
     pub waiting: usize,
     /// Its problems under the active playbook, until it has ended. Advice on its settings is returned only when it is started.

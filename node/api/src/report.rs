@@ -46,6 +46,12 @@ pub struct ResultsAnswer {
     pub to: Option<String>,
     /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
+    /// The day of the latest exposure, from which the last outcome windows run. Absent if the figures are rounded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_exposure: Option<String>,
+    /// The goal of an offer, a journey or a campaign run. Absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub goal: Option<GoalAnswer>,
     /// The experiment's hypothesis.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hypothesis: Option<Name>,
@@ -96,6 +102,42 @@ pub struct ResultsAnswer {
     pub segments: BTreeMap<String, Vec<GroupAnswer>>,
     /// A summary of the results, in sentences.
     pub told: Vec<String>,
+}
+
+/// An item's goal, and how many customers outside its control groups reached it. `groups` has the comparison.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct GoalAnswer {
+    /// The kind of goal.
+    pub kind: GoalKind,
+    /// Its key in each group's `outcomes`, `responses` or `goals`.
+    pub id: String,
+    /// Customers who reached it.
+    pub count: u64,
+    /// Customers who were exposed.
+    pub customers: u64,
+}
+
+/// What counts as reaching a goal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum GoalKind {
+    /// One of the playbook's `outcomes`.
+    Outcome,
+    /// Accepting an offer.
+    Accepted,
+    /// One of a journey's own goals.
+    Journey,
+}
+
+impl GoalAnswer {
+    /// A group's figures for this goal. `None` for a journey's goal that nobody has reached.
+    pub fn result_in<'a>(&self, group: &'a GroupAnswer) -> Option<&'a OutcomeAnswer> {
+        match self.kind {
+            GoalKind::Outcome => group.outcomes.get(&self.id),
+            GoalKind::Accepted => group.responses.get(&self.id),
+            GoalKind::Journey => group.goals.get(&self.id),
+        }
+    }
 }
 
 /// A warning about a whole report. The API carries it as a sentence of [`ResultsAnswer::told`].

@@ -41,6 +41,7 @@ use playbook::base::decision_request::OfferFilter;
 use playbook::base::hold::Hold;
 use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
 use playbook::offer::Offer;
 use playbook::{Playbook, Timestamp};
@@ -353,6 +354,9 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
     if body.rate.is_some_and(|rate| !(1..=RATE_MAX).contains(&rate)) {
         return Err(invalid(format!("rate must be 1 to {RATE_MAX}")));
     }
+    if let Some(id) = &body.outcome {
+        check_outcome(id, playbook)?;
+    }
     if body.budget == Some(0) {
         return Err(invalid("budget must be 1 or more; omit it for none".to_owned()));
     }
@@ -391,7 +395,21 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
         control_buckets: body.control_buckets()?,
         hours: body.hours.iter().flatten().map(hours).collect::<Result<_, _>>()?,
         days: body.days.iter().flatten().map(day).collect::<Result<_, _>>()?,
+        outcome: body.outcome.clone(),
     })
+}
+
+fn check_outcome(id: &str, playbook: &Playbook) -> Result<(), FieldError> {
+    let reason = if !ClusterVersion::V3.is_active() {
+        "it needs cluster version 3; omit it, or finish the upgrade with `rapport cluster finalize`"
+            .to_owned()
+    } else if playbook.results.goal(id).is_none() {
+        let ids = Vec::from_iter(playbook.results.goal_ids()).join(", ");
+        format!("the playbook has no outcome {id}; choose one of {ids}")
+    } else {
+        return Ok(());
+    };
+    Err(FieldError::new("bad_campaign", format!("outcome: {reason}")))
 }
 
 pub(crate) fn warnings(
@@ -529,6 +547,7 @@ async fn to_response(
         messages,
         legacy,
         control_share: f64::from(run.settings.control_buckets.unwrap_or(0)) / BUCKETS as f64,
+        outcome: run.settings.outcome,
         waiting,
         warnings,
     };

@@ -81,6 +81,9 @@ pub struct RunSettings {
     pub hours: Vec<(u16, u16)>,
     /// The weekdays on which `hours` begin, with Monday as 0. Empty means every day.
     pub days: Vec<u8>,
+    /// Its goal in reports. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<Name>,
 }
 
 impl RunSettings {
@@ -102,6 +105,7 @@ impl RunSettings {
             control_buckets: self.control_buckets.or(before.control_buckets).filter(|buckets| *buckets > 0),
             hours: if self.hours.is_empty() { before.hours.clone() } else { self.hours },
             days: if self.days.is_empty() { before.days.clone() } else { self.days },
+            outcome: self.outcome.or_else(|| before.outcome.clone()),
         }
     }
 

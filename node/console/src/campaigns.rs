@@ -18,8 +18,8 @@ use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::uplift::{self, Uplift};
-use crate::results::{counted, recent};
+use crate::results::goal::ListResults;
+use crate::results::recent;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
@@ -62,8 +62,7 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let CampaignsAnswer { campaigns: runs, next_cursor } =
         load_page(&context, context.query().raw("cursor")).await?;
     let figures = recent::run_figures(&context, &runs).await;
-    let measured = Vec::from_iter(runs.iter().filter(|run| run.control_share > 0.0).map(|run| &*run.run));
-    let uplifts = Uplift::load_all(&context, "campaign", &measured).await;
+    let results = load_results(&context, runs.iter().filter(|run| run.counts.asked > 0)).await;
     let figures = |run: &CampaignAnswer| figures.get(&run.run).copied();
     let name = |run: &CampaignAnswer| {
         let content = plan::describe_content(&context, &plan::to_body(run));
@@ -75,19 +74,15 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     };
     let empty =
         ui::empty("No campaigns yet", "A campaign sends an offer to an audience, once or on a schedule.", "");
-    let mut table = Table::new("campaigns", &runs)
+    let table = Table::new("campaigns", &runs)
         .column("Campaign", name)
         .status("Status", |run| status(&context, run))
-        .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)));
-    // The page has no room for this column.
-    if context.query().has("csv") {
-        table = table.column("Evaluated", |run| {
+        .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)))
+        .export_column("Evaluated", |run| {
             figures(run).map_or_else(Cell::none, |_| Cell::count(run.counts.asked))
         });
-    }
-    let table = counted::columns(table, &context, figures)
-        .column("Acceptance", |run| Cell::percent(figures(run).and_then(|figures| figures.rate)));
-    let table = uplift::column(table, &context, &uplifts, |run| &run.run)
+    let table = results
+        .columns(table, &context, |run| &run.run, figures)
         .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&context, run)) })
         .search("Search campaigns")
         .empty(empty)
@@ -102,6 +97,14 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
         }
     };
     Ok(context.page("Campaigns", MenuItem::Campaigns, &body))
+}
+
+async fn load_results<'a>(
+    context: &PageContext,
+    runs: impl Iterator<Item = &'a CampaignAnswer>,
+) -> ListResults {
+    let goals = runs.map(|run| (&*run.run, plan::goal(context, &plan::to_body(run)))).collect();
+    ListResults::load(context, "campaign", goals).await
 }
 
 async fn load(context: &PageContext, run: &str) -> Result<CampaignAnswer, ApiError> {

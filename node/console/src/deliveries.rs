@@ -93,7 +93,7 @@ pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiEr
     }
     let messages = table
         .optional_count("Clicked", |step| step.messages.clicked)
-        .optional_count("Bought", |step| step.messages.accepted)
+        .optional_count("Accepted", |step| step.messages.accepted)
         .optional_count("Unsubscribed", |step| step.messages.unsubscribed)
         .render(context);
     if missed.is_empty() {

@@ -1,6 +1,7 @@
 //! Results pages: Home, reports, experiments, and the strategy with its what-if simulation.
 
 pub mod counted;
+pub mod goal;
 pub mod recent;
 pub mod uplift;
 mod activity;
@@ -13,6 +14,7 @@ mod audiences;
 mod new_experiment;
 mod period;
 mod report;
+mod revenue;
 mod strategy;
 mod what_if;
 mod tested_text;

@@ -41,6 +41,8 @@ struct Grid<'a> {
     id: String,
     row_count: usize,
     columns: Vec<(String, RowFn<'a, Cell>)>,
+    /// The positions of the columns that only the CSV file has.
+    hidden: Vec<usize>,
     status: Option<RowFn<'a, &'static str>>,
     actions: Option<RowFn<'a, Markup>>,
     search: Option<String>,
@@ -68,6 +70,19 @@ impl<'a, T> Table<'a, T> {
             return self;
         }
         self.column(title, move |row| Cell::count(count(row)))
+    }
+
+    /// A column that only the CSV file has.
+    pub fn export_column(self, title: &str, cell: impl Fn(&T) -> Cell + 'a) -> Self {
+        self.column(title, cell).shown_if_any(|_| false)
+    }
+
+    /// Shows the last column only if it matters to some row. The CSV file always has it.
+    pub fn shown_if_any(mut self, matters: impl Fn(&T) -> bool) -> Self {
+        if !self.rows.iter().any(matters) {
+            self.grid.hidden.extend(self.grid.columns.len().checked_sub(1));
+        }
+        self
     }
 
     /// A column of badges, and a filter by them.
@@ -323,11 +338,12 @@ impl Grid<'_> {
             cells.iter().any(|row| row[column].is_numeric()) || cells.iter().all(|row| row[column].is_blank())
         };
         let is_numeric: Vec<bool> = (0..self.columns.len()).map(is_numeric).collect();
+        let is_shown = |column: &usize| !self.hidden.contains(column);
         html! {
             div.scroll tabindex="0" role="group" aria-label=(self.title.as_ref().unwrap_or(&self.id)) {
                 table {
                     thead { tr {
-                        @for (column, (title, _)) in self.columns.iter().enumerate() {
+                        @for (column, (title, _)) in self.columns.iter().enumerate().filter(|(column, _)| is_shown(column)) {
                             @let is_descending = view.sort().filter(|sort| sort.0 == column).map(|sort| sort.1);
                             @let sign = if is_descending.map_or(is_numeric[column], |is_descending| !is_descending) { "-" } else { "" };
                             th.number[is_numeric[column]] scope="col"
@@ -340,7 +356,7 @@ impl Grid<'_> {
                     tbody {
                         @for (index, row) in rows.iter().zip(&cells) {
                             tr {
-                                @for (column, cell) in row.iter().enumerate() {
+                                @for (column, cell) in row.iter().enumerate().filter(|(column, _)| is_shown(column)) {
                                     td.number[is_numeric[column]].long[cell.text.len() + cell.note.len() > SHORT_CELL_BYTES]
                                         .blank[cell.is_blank()] data-label=(self.columns[column].0) { (cell) }
                                 }

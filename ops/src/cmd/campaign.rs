@@ -120,6 +120,9 @@ pub struct CampaignRunArgs {
     /// Withhold this share of the eligible customers as the run's own control group, such as 0.1
     #[arg(long, value_name = "SHARE", value_parser = parse_share)]
     pub control: Option<f64>,
+    /// Its goal in reports: an outcome of the playbook, or `accepted` [default: derived from what it sends]
+    #[arg(long, value_name = "ID")]
+    pub outcome: Option<Name>,
     /// Run only at these times of day, such as 09:00-18:00. Can be repeated
     #[arg(long, value_name = "FROM-TO")]
     pub hours: Vec<String>,
@@ -177,6 +180,7 @@ impl CampaignRunArgs {
             budget: self.budget,
             budget_amount: self.budget_amount,
             control_share: self.control,
+            outcome: self.outcome.clone(),
             best_first: self.best_first.then_some(true),
             hours: non_empty(&self.hours),
             days: non_empty(&self.days),

@@ -219,6 +219,10 @@ fn report_table(report: &ResultsAnswer) -> String {
     };
     let mut header = format!("{} {}{span}", report.kind.replace('_', " "), report.id);
     header.extend(report.counted_until.map(|at| format!("; counted until {}", at.show())));
+    header.extend(report.goal.iter().map(|goal| {
+        let [count, customers] = [goal.count, goal.customers].map(format_count);
+        format!("\ngoal: {}, reached by {count} of {customers} customers", goal.id.show())
+    }));
     header.extend(report.hypothesis.iter().map(|text| format!("\nhypothesis: {}", text.show())));
     header.extend(report.decided_by.iter().map(|text| format!("\nprimary metric: {}", text.show())));
     let conclusions: Vec<String> = report.told.iter().map(Show::show).collect();

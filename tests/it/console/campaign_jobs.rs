@@ -214,7 +214,8 @@ fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
     browser.press_in("<b>Young</b>", "Compare");
     browser.choose("Second campaign", "Older");
     browser.press("Show");
-    for words in ["<b>Young</b> is accepted more often", "Sent 5 7", "Bought 5 0", "Cost EUR 0.25 EUR 0.35"] {
+    for words in ["<b>Young</b> is accepted more often", "Sent 5 7", "Accepted 5 –", "Cost EUR 0.25 EUR 0.35"]
+    {
         browser.see(words);
     }
     browser.check_page("campaigns-compared");

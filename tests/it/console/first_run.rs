@@ -266,9 +266,9 @@ fn withheld(client: &Client, person: &Person, channel: &str) -> Json {
 }
 
 fn check_figures(browser: &Browser, page: &str, counts: [usize; 4], cost: &str) {
-    let labels = ["Sent", "Clicked", "Bought", "Unsubscribed"];
-    let mut expected =
-        Vec::from_iter(labels.iter().zip(counts).map(|(label, count)| format!("{label} {count} ")));
+    let labels = ["Sent", "Clicked", "Accepted", "Unsubscribed"];
+    let shown = labels.iter().zip(counts).filter(|(_, count)| *count > 0);
+    let mut expected = Vec::from_iter(shown.map(|(label, count)| format!("{label} {count} ")));
     expected.push(format!("Cost {cost} "));
     until(&format!("{page} to show {expected:?}"), || {
         browser.open(page);

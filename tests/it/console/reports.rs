@@ -164,7 +164,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     browser.go("Offers");
     browser.press("=Pack <b>");
     browser.press("Full report");
-    browser.see("Not measured");
+    browser.see("Goal: accepted");
     let shown = browser.text();
     assert!(!shown.contains("Better") && !shown.contains("Net incremental value"), "{shown}");
     browser.screenshot("report-folded");
@@ -270,6 +270,9 @@ fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
     assert_eq!(numbers(&outcomes, "Top up"), [1, 60, 30].map(|each| f64::from(site.accepted * each)));
     let march = site.page("/home?period=this-month");
     assert!(march.contains("Too early to tell") && !march.contains("more than they would have"), "{march}");
+
+    let net_values = numbers(&site.page("/home?period=this-month&csv=summary"), "Net incremental value");
+    assert_near(net_values[3], site.net_value);
 
     let offers = site.page("/offers?period=last-month");
     assert!(offers.contains("=Pack &lt;b&gt;") && !offers.contains("<b>"), "{offers}");

@@ -90,7 +90,7 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
     assert_eq!(browser.value("Growth"), "100");
     browser.choose("KPI", "Contracts");
     browser.choose("Another offer", "<script>Line");
-    browser.fill("Its lever", "5,5");
+    browser.fill("Its boost", "5,5");
     browser.choose("Learning objective", "Incremental value");
     browser.press("See what would change");
     assert!(browser.error_at("Incremental value").contains("learning"));

@@ -114,7 +114,7 @@ impl Audit {
             let name = &run.name;
             let expected = figures_of(books, &run.origin());
             let listed = [expected.sent as f64, expected.accepted as f64, expected.cents as f64 / 100.0];
-            let exported = ["Sent", "Bought", "Cost"].map(|column| csv_cell(&csv, name, column));
+            let exported = ["Sent", "Accepted", "Cost"].map(|column| csv_cell(&csv, name, column));
             found.compare(
                 format_args!("{name} in the CSV (sent, accepted, cost)"),
                 &exported,
@@ -313,7 +313,8 @@ fn check_page(world: &World, run: &Run, expected: Figures) {
         let (_, rest) = page.split_once(&format!(">{label}</span><strong>")).unwrap_or_default();
         number(rest.split(['<', '(']).next().unwrap())
     };
-    let [sent, accepted] = ["Sent", "Bought"].map(|label| figure(label) as u64);
+    let sent = figure("Sent") as u64;
+    let accepted = figure("Accepted").max(figure("Goal: accepted")) as u64;
     // The funnel omits this stage while responses account for all known deliveries.
     let delivered =
         if page.contains(">Delivered</span>") { figure("Delivered") as u64 } else { expected.delivered };

@@ -281,9 +281,9 @@ fn saved_event_fields(
     fields.into_iter().collect()
 }
 
-/// A hash of the journey's source.
+/// A hash of the journey's source, without its `outcome`, which only reports read.
 pub(super) fn version(journey: &raw::Journey) -> Name {
-    let canonical = msgpack::to_vec_named(journey);
+    let canonical = msgpack::to_vec_named(&raw::Journey { outcome: None, ..journey.clone() });
     format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&canonical)).into()
 }
 

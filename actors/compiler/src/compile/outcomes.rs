@@ -1,10 +1,12 @@
-//! Compiles `outcomes` and the other report settings: use case membership, contact costs and segments.
+//! Compiles `outcomes` and the other report settings: goals, use case membership, contact costs and segments.
 
 use super::accepted_by::event_type;
 use super::context::{CompileContext, optional};
 use crate::source::{Channel, Outcome as Raw, Segment, Source, Text};
+use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
+use playbook::goals::{ACCEPTED, Goal};
 use playbook::outcomes::{
     DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, ReportedSegment, ResultRules, SEGMENTS_MAX, SurveyScore,
 };
@@ -39,12 +41,61 @@ pub fn results(
     let journeys = journeys.filter_map(|journey| Some((name(&journey.id), name(journey.use_case.as_ref()?))));
     let contact_costs = contact_costs(source, cx);
     let segments = segments(source, cx);
+    let goal_of_offer = offer_goals(source, cx);
+    let goal_of_journey = journey_goals(source, cx);
     ResultRules {
         outcomes,
+        goal_of_offer,
+        goal_of_journey,
         use_case_of: offers.collect(),
         use_case_of_journey: journeys.collect(),
         contact_costs,
         segments,
+    }
+}
+
+fn offer_goals(source: &Source, cx: &mut CompileContext<'_>) -> HashMap<Name, Goal> {
+    let goals = source.offers.iter().filter_map(|offer| {
+        let outcome = offer.extras.as_ref()?.outcome.as_ref()?;
+        let label = format!("offer {}", offer.id.value);
+        Some((offer.id.value.as_str().into(), goal(outcome, &[], source, &label, cx)?))
+    });
+    goals.collect()
+}
+
+fn journey_goals(source: &Source, cx: &mut CompileContext<'_>) -> HashMap<Name, Goal> {
+    let goals = source.journeys.iter().filter_map(|journey| {
+        let outcome = journey.outcome.as_ref()?;
+        let of_exits = journey.exit_on.iter().filter_map(|exit| exit.goal.as_ref());
+        let of_steps = journey.path.iter().filter_map(|step| step.goal.as_ref());
+        let own_goals = Vec::from_iter(of_exits.chain(of_steps).map(|goal| goal.value.as_str()));
+        let label = format!("journey {}", journey.id.value);
+        Some((journey.id.value.as_str().into(), goal(outcome, &own_goals, source, &label, cx)?))
+    });
+    goals.collect()
+}
+
+/// Resolves the key `outcome`. A journey's own goal hides an outcome of the same name.
+fn goal(
+    text: &Text,
+    own_goals: &[&str],
+    source: &Source,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Goal> {
+    let id = text.value.as_str();
+    let outcomes = || source.outcomes.iter().map(|outcome| outcome.id.value.as_str());
+
+    if own_goals.contains(&id) {
+        Some(Goal::Journey(id.into()))
+    } else if outcomes().any(|outcome| outcome == id) {
+        Some(Goal::Outcome(id.into()))
+    } else if id == ACCEPTED {
+        Some(Goal::Accepted)
+    } else {
+        let candidates = own_goals.iter().copied().chain(outcomes()).chain([ACCEPTED]);
+        let fix = suggest(id, candidates, "declare it under outcomes, or write accepted");
+        cx.fail(text.at, format!("{label}: unknown outcome {id}"), fix)
     }
 }
 

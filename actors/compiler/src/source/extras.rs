@@ -41,6 +41,9 @@ sections! {
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         on_failed: Option<Box<OrderText>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        outcome: Option<Text>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -109,6 +112,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         learn: fields.flag("learn"),
         on_done: fields.inner("on_done").and_then(order_text),
         on_failed: fields.inner("on_failed").and_then(order_text),
+        outcome: fields.text("outcome"),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }

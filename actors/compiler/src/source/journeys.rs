@@ -21,6 +21,8 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")] archived: Option<Located<bool>>,
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Vec::is_empty")] exit_on: Vec<Exit>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] outcome: Option<Text>,
     }
     /// One of a journey's `exit_on`. Since `ClusterVersion::V2`.
     Exit { on: Option<Text>, when: Option<Text>, goal: Option<Text>, position: Located<()>, }
@@ -125,7 +127,20 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
         let position = Located { value: (), at: exit.position() };
         Some(Exit { on: exit.text("on"), when: exit.expression("when"), goal: exit.text("goal"), position })
     });
-    Some(Journey { id: id?, entry, path: steps, group, worth, purpose, migrate, use_case, archived, exit_on })
+    let outcome = fields.text("outcome");
+    Some(Journey {
+        id: id?,
+        entry,
+        path: steps,
+        group,
+        worth,
+        purpose,
+        migrate,
+        use_case,
+        archived,
+        exit_on,
+        outcome,
+    })
 }
 
 fn step(fields: &mut Fields<'_>) -> Option<Step> {

@@ -479,6 +479,8 @@ keys! {
         "campaign_only": Flag, since(ClusterVersion::V2) => false;
         /// `false`: buying it is no feature, reason or segment condition. The same holds if its rules read a private tag.
         "learn": Flag, since(ClusterVersion::V3) => true;
+        /// Its [goal](../results.md#goals): an entry of `outcomes`, or `accepted`.
+        "outcome": Text, since(ClusterVersion::V3);
         /// Its entry in `use_cases`.
         "use_case": Text;
         /// The response window, 90 days at most: `14d`, or `{default: 14d, app: 24h}`. Default: 14 days for outbound messages, 24 hours
@@ -1012,6 +1014,8 @@ keys! {
         "migrate": Map(&Text), title("map of steps");
         /// Its entry in `use_cases`.
         "use_case": Text;
+        /// Its [goal](../results.md#goals): one of its own, an entry of `outcomes`, or `accepted`.
+        "outcome": Text, since(ClusterVersion::V3);
         /// Closes the journey to new entries only.
         "archived": Flag => false;
     }

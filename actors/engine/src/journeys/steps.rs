@@ -392,7 +392,7 @@ impl JourneysMut<'_> {
     ) {
         if !instance.goals.contains(goal) {
             instance.goals.push(Name::clone(goal));
-            let counts = self.as_measurement().attribute_goal(&instance.journey, goal);
+            let counts = self.as_measurement().attribute_goal(instance, goal);
             effects
                 .emit(facts::from_journey(instance, JourneyEvent::Goal(goal), turn.now).with_counts(counts));
         }

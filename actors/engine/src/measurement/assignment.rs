@@ -20,6 +20,7 @@ use crate::state::{Customer, Fact, FactFields, JourneyInstance, ReportOutcome, R
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
+use playbook::base::version::ClusterVersion;
 use playbook::experiments::{Experiment, Holdout};
 use playbook::holdout_phases::{HoldoutPhase, HoldoutPhases};
 use playbook::journeys::Action;
@@ -233,7 +234,9 @@ impl MeasurementMut<'_> {
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        if playbook.results.outcomes.is_empty() {
+        // A journey's own goals are results even in a playbook without outcomes.
+        let has_own_goal = turn.version >= ClusterVersion::V3 && journey.goals().next().is_some();
+        if playbook.results.outcomes.is_empty() && !has_own_goal {
             return Vec::new();
         }
         let mut counts = self.assign_universal_holdouts(turn);
@@ -244,7 +247,9 @@ impl MeasurementMut<'_> {
             let use_case = playbook.results.use_case_of_journey.get(&journey.id);
             groups.extend(use_case.map(|id| self.assign_aggregate_group(ReportKind::UseCase, id, turn)));
         }
-        if let Some(marketing) = MarketingAction::from_action(journey, action, playbook, turn.now) {
+        if !playbook.results.outcomes.is_empty()
+            && let Some(marketing) = MarketingAction::from_action(journey, action, playbook, turn.now)
+        {
             if let Action::Offer(step) = action
                 && let Some(offer) = playbook.offer(&step.offer)
                 && self.is_first_treatment(MarketingAction::from_offer(offer, playbook, turn.now), turn)

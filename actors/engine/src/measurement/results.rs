@@ -13,7 +13,9 @@ use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
 use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership};
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
-use crate::state::{Charge, Contact, Customer, Fact, FactFields, Order, ReportOutcome, Sale};
+use crate::state::{
+    Charge, Contact, Customer, Fact, FactFields, JourneyInstance, Order, ReportOutcome, Sale,
+};
 use playbook::base::day::Day;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;
@@ -336,16 +338,24 @@ impl MeasurementMut<'_> {
         }
     }
 
-    /// Credits a reached goal to the journey's report.
-    pub(crate) fn attribute_goal(&mut self, journey: &Name, goal: &Name) -> Vec<FactFields> {
+    /// Credits a reached goal to the journey's report, and to that of the run that entered the customer.
+    pub(crate) fn attribute_goal(&mut self, instance: &JourneyInstance, goal: &Name) -> Vec<FactFields> {
         if self.experiments.results.is_empty() {
             return Vec::new();
         }
         let metric = format!("goal:{goal}").into();
-        let memberships = self.experiments_mut().results.memberships_mut();
-        let journey_memberships = memberships
-            .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
-        journey_memberships.map(|membership| membership.credit(ReportOutcome::new(&metric))).collect()
+        let credit = |membership: &mut ReportMembership| membership.credit(ReportOutcome::new(&metric));
+        let results = &mut self.experiments_mut().results;
+
+        let of_run = instance
+            .entered_by
+            .as_ref()
+            .and_then(|run_round| results.run_membership_mut(run_round))
+            .map(credit);
+        let of_journey = results
+            .memberships_mut()
+            .filter(|membership| membership.kind == ReportKind::Journey && membership.id == instance.journey);
+        of_journey.map(credit).chain(of_run).collect()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
+use crate::results::goal::summarize_goal;
 use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
 use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, read_groups};
@@ -99,6 +100,8 @@ pub async fn build_report(
         from: span.from,
         to: span.to,
         counted_until: progress.counted_until(store).await?,
+        last_exposure: daily_groups.keys().next_back().filter(|_| !rounding.is_rounded()).cloned(),
+        goal: summarize_goal(store, (kind, id), playbook, &compared).await?,
         hypothesis: experiment.and_then(|experiment| experiment.hypothesis.clone()),
         decided_by: experiment.and_then(|experiment| experiment.kpi.clone()),
         measure: experiment.map(|experiment| experiment.measure.as_str().to_owned()),
@@ -194,7 +197,7 @@ kind.as_str().replace('_', " ")
         caveats.push(Caveat::NeedsOwnHoldout.as_str().to_owned());
     }
     if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
-        let caveat = "The playbook declares no outcomes, so only responses in experiments are counted.";
+        let caveat = "The playbook declares no outcomes, so only journeys' goals and responses in experiments are counted.";
         caveats.push(caveat.to_owned());
     }
     caveats

@@ -270,7 +270,9 @@ impl ReportSubject<'_> {
             Action::Offer(step) => step.accept == step.reject && step.accept == step.ignore.then,
             _ => true,
         };
-        let journey = self.playbook.and_then(|playbook| playbook.journeys.get(self.id));
+        // A run's control group never enters the journey.
+        let playbook = self.playbook.filter(|_| self.kind == ReportKind::Journey);
+        let journey = playbook.and_then(|playbook| playbook.journeys.get(self.id));
         journey.is_some_and(|journey| journey.steps.iter().all(|step| has_single_successor(&step.action)))
     }
 
@@ -455,7 +457,7 @@ fn cost_of(counts: &GroupCounts) -> f64 {
     0.0 - worth_of(counts, &|name| !is_outcome(name))
 }
 
-fn is_treated(group: &str) -> bool {
+pub(super) fn is_treated(group: &str) -> bool {
     group == OPTIMISED || UNCOMPARED.contains(&group)
 }
 

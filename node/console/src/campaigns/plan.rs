@@ -14,8 +14,10 @@ use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;
 use node_api::time::Time;
 use playbook::arms::BUCKETS;
+use playbook::base::decision_request::OfferFilter;
 use playbook::channels::PREFERRED;
 use playbook::experiments::Holdout;
+use playbook::goals::{Goal, RunContent};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 
@@ -164,6 +166,11 @@ impl Plan {
             form.fail("control", "Hold out at most half of the customers.");
         }
         self.body.control_share = (share > 0.0).then_some(share);
+
+        self.body.outcome = optional_field(form, "outcome");
+        if self.body.outcome.as_ref().is_some_and(|id| playbook.results.goal(id).is_none()) {
+            form.fail("outcome", "This outcome no longer exists. Choose another.");
+        }
     }
 
     /// Whether it sends service messages, which reach every control group.
@@ -173,6 +180,17 @@ impl Plan {
             None => self.body.purpose.as_deref().is_some_and(is_service),
         }
     }
+}
+
+pub fn goal(context: &PageContext, body: &CampaignBody) -> Option<Goal> {
+    let offers = body.offers.clone().map(OfferFilter::Offers);
+    let offers = offers.or_else(|| body.use_case.clone().map(OfferFilter::UseCase));
+    context.formatter.playbook()?.run_goal(RunContent {
+        outcome: body.outcome.as_deref(),
+        journey: body.journey.as_deref(),
+        offers: offers.as_ref(),
+        purpose: body.purpose.as_deref().unwrap_or("marketing"),
+    })
 }
 
 /// The control groups that get nothing from a campaign.
@@ -281,6 +299,7 @@ pub fn to_body(run: &CampaignAnswer) -> CampaignBody {
         days: list(&run.days),
         after: None,
         notice: run.notice,
+        outcome: run.outcome.clone(),
         control_share: Some(run.control_share).filter(|share| *share > 0.0),
     }
 }
@@ -306,6 +325,7 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
         ("budget", &body.budget.map(|parts| parts.to_string()).unwrap_or_default()),
         ("amount", &body.budget_amount.map(numbers::to_input_value).unwrap_or_default()),
         ("control", &body.control_share.unwrap_or(0.0).to_string()),
+        ("outcome", body.outcome.as_deref().unwrap_or_default()),
         ("notice", if body.notice { "true" } else { "" }),
         ("best_first", if body.best_first == Some(true) { "true" } else { "" }),
     ]);
@@ -352,6 +372,7 @@ pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str
         ("Audience", body.audience.as_ref().map(|id| audience::title(context, id)).or(all_customers)),
         ("Conditions", body.segment.as_ref().map(|rule| rules::sentence(context, rule))),
         ("Sends", Some(describe_content(context, body))),
+        ("Goal", goal(context, body).map(|goal| capitalize(&humanize(goal.id())))),
         ("Channel", body.channel.as_ref().map(|channel_id| capitalize(&channel(channel_id)))),
         (
             "Purpose",

@@ -8,7 +8,8 @@ use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::results::counted::{self, Figures};
-use crate::results::{recent, uplift};
+use crate::results::goal::PageResults;
+use crate::results::recent;
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
@@ -30,9 +31,9 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let run = load(&context, &id).await?;
     let open_drafts =
         if run.state != "ended" || run.resumable { drafts::load(&context).await? } else { Vec::new() };
-    let (mut totals, lift) = join(
+    let (mut totals, results) = join(
         recent::run_figures(&context, std::slice::from_ref(&run)),
-        uplift::card(&context, "campaign", &id),
+        PageResults::load(&context, "campaign", &id),
     )
     .await;
     let totals = totals.remove(&run.run).unwrap_or_else(|| Figures::from_messages(&run.messages));
@@ -77,6 +78,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
                 (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))
             }
             @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
+            (results.headline)
             (figures(&context, &run, &totals, waiting))
             div.columns {
                 div {
@@ -84,8 +86,8 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
                         (ui::card("", ui::empty("No results yet", "The funnel and the effect appear once customers have been evaluated.", "")))
                     } @else {
                         (deliveries::unsent_card(&run.messages))
-                        @if !run.legacy && totals.sent > 0 { (ui::card("Funnel", counted::funnel(&context, &run.channel, &run.messages))) }
-                        (lift)
+                        @if !run.legacy && totals.sent > 0 { (counted::funnel(&context, &run.channel, &run.messages)) }
+                        (results.details)
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
@@ -131,7 +133,7 @@ fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waitin
         @if run.journey.is_some() { div { (format_count(counts.entered)) " entered the journey" } }
         div { (format_count(counts.asked)) " evaluated, " (format_count(counts.nothing + counts.refused + counts.failed)) " excluded" }
     };
-    totals.tiles(context, sent_note, budget)
+    totals.tiles(context, plan::goal(context, &plan::to_body(run)).as_ref(), sent_note, budget)
 }
 
 fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {

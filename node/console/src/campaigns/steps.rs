@@ -11,6 +11,7 @@ use crate::rules::RuleField;
 use crate::ui;
 use compiler::compile::DAYS;
 use maud::{Markup, html};
+use node_api::campaign::CampaignBody;
 use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
 
@@ -144,5 +145,14 @@ pub(super) fn control_step(context: &PageContext, form: &Form, playbook: &Playbo
         @if plan.is_service(playbook) { p.quiet { "Service messages reach everybody." } }
         @else { (form.field("control", "Control group of this campaign").hint(hint).radios(sizes)) }
     };
-    ui::card("Who is left out, to measure the effect?", fields)
+
+    let mut goals = crate::results::goal::choices(playbook, []);
+    if let Some(derived) = plan::goal(context, &CampaignBody { outcome: None, ..plan.body.clone() }) {
+        goals[0].1 = format!("Automatic: {}", humanize(derived.id()));
+    }
+    let goal_hint = "The headline of its results. Outcomes are declared under Settings.";
+    html! {
+        (ui::card("What counts as a success?", form.field("outcome", "Goal").hint(goal_hint).select(goals)))
+        (ui::card("Who is left out, to measure the effect?", fields))
+    }
 }

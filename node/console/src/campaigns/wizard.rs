@@ -28,7 +28,7 @@ pub(super) const REVIEW: usize = 4;
 /// The page for writing a message, which is an optional part of the step [`CONTENT`].
 pub(super) const MESSAGE: usize = 5;
 const STEPS: [&str; REVIEW + 1] =
-    ["Audience", "Offer and channel", "Schedule and budget", "Control group", "Review"];
+    ["Audience", "Offer and channel", "Schedule and budget", "Goal and control group", "Review"];
 /// The default size of a campaign's own control group.
 const CONTROL_SHARE: f64 = 0.1;
 

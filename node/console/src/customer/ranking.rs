@@ -35,9 +35,9 @@ pub(super) fn link(context: &PageContext) -> Markup {
 pub(super) fn section(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let decision = &preview.decision;
     let formula = if decision.items.iter().any(|item| item.effect.is_some()) {
-        "Priority is the effect, or else propensity × value, times context weight and lever."
+        "Priority is the effect, or else propensity × value, times context weight and boost."
     } else {
-        "Priority is propensity × value × context weight × lever."
+        "Priority is propensity × value × context weight × boost."
     };
 
     html! {
@@ -80,7 +80,7 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
 
     table
         .column("Context weight", |item| factor(item, "context_weight", weight(item.context_weight)))
-        .column("Lever", |item| weight(item.lever))
+        .column("Boost", |item| weight(item.lever))
         .column("Priority", |item| if item.hidden.is_empty() { number(item.priority) } else { hidden() })
         .render(context)
 }

@@ -237,6 +237,8 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             let scope = ["offer", "family", "group"].into_iter().find_map(|scope| entry[scope].as_str());
             return format!("{}: {key}", capitalize(&humanize(scope.unwrap_or("all offers"))));
         }
+        ["lever"] => "Priority boost",
+        ["outcome"] => "Goal",
         ["texts", id, ..] => return format!("Shared text {id}"),
         ["value", kpi] => return format!("Value ({})", humanize(kpi)),
         ["prior", channel_id] if *channel_id != "default" => {

@@ -17,9 +17,8 @@ use crate::formatting::{capitalize, format_count, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
 use crate::page_context::PageContext;
-use crate::results::counted;
+use crate::results::goal::{ListResults, PERIOD_NOTE, PageResults};
 use crate::results::recent::{ListKind, PeriodFigures};
-use crate::results::uplift::{self, Uplift};
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -68,8 +67,10 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let playbook = context.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
     let period = PeriodFigures::load(&context, ListKind::Journeys).await;
-    let uplifts =
-        Uplift::load_all(&context, "journey", &Vec::from_iter(rows.iter().map(|journey| &*journey.id))).await;
+    let goals = rows
+        .iter()
+        .map(|journey| (&*journey.id, playbook.and_then(|playbook| playbook.journey_goal(journey))));
+    let results = ListResults::load(&context, "journey", goals.collect()).await;
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/journeys/new"), "New journey", "primary")) } };
     let mut table = Table::new("journeys", &rows)
@@ -86,8 +87,7 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
             &new_button,
         ));
     if context.may(Right::Report) {
-        table = counted::columns(table, &context, |journey| period.get(&journey.id));
-        table = uplift::column(table, &context, &uplifts, |journey| &journey.id);
+        table = results.columns(table, &context, |journey| &journey.id, |journey| period.get(&journey.id));
     }
     if may_edit {
         table = table.actions(|journey| {
@@ -99,7 +99,12 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     }
     let header =
         Header::new("Journeys").description("Conversations over several steps.").actions(&new_button);
-    let body = html! { (header) @if !rows.is_empty() { (period.picker) } (table.render(&context)) };
+    let body = html! {
+        (header)
+        @if !rows.is_empty() { (period.picker) }
+        (table.render(&context))
+        @if !rows.is_empty() && period.is_loaded { p.quiet.small { (PERIOD_NOTE) } }
+    };
     Ok(context.page("Journeys", MenuItem::Journeys, &body))
 }
 
@@ -173,7 +178,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         }
     };
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Journeys, id)).await;
-    let lift = Box::pin(uplift::card(context, "journey", id)).await;
+    let results = Box::pin(PageResults::load(context, "journey", id)).await;
     let period = PeriodFigures::load(context, ListKind::Journeys).await;
     let hold = if context.may(Right::Hold) { pauses::journey_hold(context, id) } else { None };
 
@@ -185,10 +190,11 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                 "Paused by " bdi { (hold.by) } ": " bdi { (hold.reason) } ". It sends nothing until a publisher resumes it."
             }))
         }
+        (results.headline)
         (period.picker)
         @if let Some(figures) = period.get(id) {
             @let note = html! { @if withheld > 0 { a href="#t-messages" { (format_count(withheld)) " withheld since it began" } } };
-            (figures.tiles(context, note, None))
+            (figures.tiles(context, playbook.journey_goal(&journey).as_ref(), note, None))
         }
         div.journey.wide[!form.has("do")] {
             div.card.canvas role="group" aria-label="Steps" tabindex="0" data-load=[&counts_url] {
@@ -224,7 +230,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
             }
         }
         (messages)
-        (lift)
+        (results.details)
         (used_by_card)
     };
     Ok(context.form_page(&title, MenuItem::Journeys, &body, form))

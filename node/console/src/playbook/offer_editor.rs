@@ -384,7 +384,7 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
     let date = |key: &str| {
         if item["valid"][key].as_str().is_none_or(|day| day.len() == 10) { Kind::Date } else { Kind::Text }
     };
-    let fields: [(&[&str], Kind, &str, &str); 7] = [
+    let fields: [(&[&str], Kind, &str, &str); 9] = [
         (&["title"], Kind::Text, "", ""),
         (&["price"], Kind::Number, currency, "What the customer pays."),
         (
@@ -397,6 +397,13 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
         (&["valid", "from"], date("from"), "", "Empty: at once."),
         (&["valid", "to"], date("to"), "", "Empty: no end."),
         (&["prior", "default"], Kind::Percent, "%", "Used until responses come in. Empty: 1 %."),
+        (&["lever"], Kind::Number, "%", "20 makes it count 1.2 times in the ranking. At -100 it comes last."),
+        (
+            &["outcome"],
+            Kind::Select(crate::results::goal::choices(playbook, [])),
+            "",
+            "The headline of its results.",
+        ),
     ];
     let input = |(path, kind, unit, hint): (&[&str], Kind, &str, &str)| {
         let mut input = Input::new(item, path, kind);

@@ -23,7 +23,6 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
         ("partner_pays", "Fee per lead", "What the partner pays."),
     ]),
     ("Ranking", "How it competes with other offers", &[
-        ("lever", "Boost", "Added to its priority. At -100 it comes last."),
         ("value.*", "", ""), ("prior.*", "", ""), ("affinity.*.*", "", ""),
     ]),
     ("Product", "Its size, and how it relates to what the customer owns", &[
@@ -125,14 +124,13 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (["answer_within", ..] | [_, "lives" | "within"], _) => Kind::Duration,
         (["requires" | "follows" | "excludes" | "components"], _) | (_, Json::Array(_)) => Kind::List,
         (["journey_only" | "campaign_only"], _) | (_, Json::Bool(_)) => Kind::Flag,
-        (["partner_pays" | "lever" | "volume" | "audience_min"] | [_, "lat" | "lon" | "within_m"], _)
+        (["partner_pays" | "volume" | "audience_min"] | [_, "lat" | "lon" | "within_m"], _)
         | (_, Json::Number(_)) => Kind::Number,
         _ => Kind::Text,
     };
     let mut input = Input::new(item, &path, kind);
     input.hint = hint.to_owned();
     match name {
-        "lever" => input.unit = "%".to_owned(),
         "place.within_m" => input.unit = "m".to_owned(),
         "partner_pays" => input.unit = playbook.tenant.currency.to_string(),
         _ => {}

@@ -9,9 +9,9 @@ use crate::form::Form;
 use crate::formatting::{capitalize, humanize, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::counted::{self, Figures};
+use crate::results::counted::Figures;
+use crate::results::goal::{ListResults, PERIOD_NOTE, PageResults};
 use crate::results::recent::{ListKind, PeriodFigures};
-use crate::results::uplift::{self, Uplift};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{results, rules, used_by};
@@ -39,8 +39,9 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     let period = PeriodFigures::load(&context, ListKind::Offers).await;
     let playbook = context.formatter.playbook();
     let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &period.figures));
-    let active = Vec::from_iter(rows.iter().take_while(|row| row.1.is_some()).map(|(offer, _)| &*offer.id));
-    let uplifts = Uplift::load_all(&context, "offer", &active).await;
+    let active = rows.iter().take_while(|row| row.1.is_some());
+    let goals = active.map(|(offer, _)| (&*offer.id, playbook.map(|playbook| playbook.offer_goal(offer))));
+    let list_results = ListResults::load(&context, "offer", goals.collect()).await;
     let now_ms = context.formatter.now().timestamp().as_millisecond();
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "New offer", "primary")) } };
@@ -59,9 +60,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         table = table.column("Impressions", |(_, totals)| {
             totals.map_or_else(Cell::none, |totals| Cell::count(totals.reached))
         });
-        table = counted::columns(table, &context, |(_, totals)| totals.copied())
-            .column("Acceptance", |(_, totals)| Cell::percent(totals.and_then(|totals| totals.rate)));
-        table = uplift::column(table, &context, &uplifts, |(offer, _)| &offer.id);
+        table = list_results.columns(table, &context, |(offer, _)| &offer.id, |(_, totals)| totals.copied());
     }
     if may_edit {
         table = table.actions(|(offer, _)| {
@@ -76,7 +75,13 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     let offers = table.render(&context);
     let use_cases = Box::pin(results::use_case_table(&context)).await;
     let header = Header::new("Offers").description("What customers can be offered.").actions(&new_button);
-    let body = html! { (header) @if !rows.is_empty() { (period.picker) } (offers) (use_cases) };
+    let body = html! {
+        (header)
+        @if !rows.is_empty() { (period.picker) }
+        (offers)
+        (use_cases)
+        @if !period.figures.is_empty() { p.quiet.small { (PERIOD_NOTE) } }
+    };
     Ok(context.page("Offers", MenuItem::Offers, &body))
 }
 
@@ -92,7 +97,7 @@ fn best_first<'a>(
         has_figures[offer_ix] = true;
         rows.push((&playbook.offers[offer_ix], Some(totals)));
     }
-    rows.sort_by_key(|(_, totals)| std::cmp::Reverse(totals.map(|totals| (totals.bought, totals.reached))));
+    rows.sort_by_key(|(_, totals)| std::cmp::Reverse(totals.map(|totals| (totals.accepted, totals.reached))));
     let others = playbook.offers.iter().zip(has_figures).filter(|(_, has_figures)| !has_figures);
     rows.extend(others.map(|(offer, _)| (offer, None)));
     rows
@@ -137,7 +142,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
     let state = status(offer, context.formatter.now().timestamp().as_millisecond());
     let period = PeriodFigures::load(context, ListKind::Offers).await;
-    let lift = Box::pin(uplift::card(context, "offer", id)).await;
+    let page_results = Box::pin(PageResults::load(context, "offer", id)).await;
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;
     let messages = match offer.kind {
         OfferKind::Nothing => html! { p.quiet { "This offer stands for silence, and has no messages." } },
@@ -167,9 +172,10 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         .filter_map(|variant| Some((variant.tone.as_ref()?, variant)));
     let body = html! {
         (header.description(category(offer)).actions(actions))
+        (page_results.headline)
         (period.picker)
         @if let Some(figures) = period.get(id) {
-            (figures.tiles(context, pluralize(figures.reached, "impression") + " in all channels", None))
+            (figures.tiles(context, Some(&playbook.offer_goal(offer)), pluralize(figures.reached, "impression") + " in all channels", None))
         }
         div.columns {
             div {
@@ -207,6 +213,10 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
     };
     let properties = [
         ("Price", html! { (price) }),
+        (
+            "Priority",
+            html! { @if offer.lever == 0.0 { "Normal" } @else { (format!("{:+}\u{a0}%", offer.lever)) } },
+        ),
         (
             "Priority",
             html! { @if offer.lever == 0.0 { "Normal" } @else { (format!("{:+}\u{a0}%", offer.lever)) } },

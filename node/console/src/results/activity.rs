@@ -2,7 +2,7 @@
 
 use super::counted::{self, Figures};
 use super::period::format_day;
-use super::{label, rate};
+use super::{label, rate, revenue};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
 use crate::page_context::PageContext;
@@ -31,13 +31,22 @@ pub(super) fn buckets(
     starts.map(bucket).collect()
 }
 
-pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
-    const TITLE: &str = "Bought by day";
-    let point =
-        |(label, [accepted, _]): (String, [u64; 2])| Point { label, value: accepted as f64, interval: None };
+/// The revenue of each day from `from` to `to`, or without any the acceptances.
+pub(super) fn trend(context: &PageContext, days: &[KpiAnswer], [from, to]: [&str; 2]) -> Markup {
+    let outcomes = revenue::outcomes(context);
+    let has_revenue = days.iter().any(|day| revenue::total(&outcomes, day) != 0.0);
+    let title = if has_revenue { "Revenue by day" } else { "Accepted by day" };
+    let value =
+        |day: &KpiAnswer| if has_revenue { revenue::total(&outcomes, day) } else { day.accepted as f64 };
+
+    let dates = from.parse::<Date>().into_iter().flat_map(|first| first.series(1.day()));
     let points =
-        Vec::from_iter(buckets(days, span, 1, |day| [day.accepted, day.offered]).into_iter().map(point));
-    ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
+        dates.map(|date| date.to_string()).take_while(|date| date.as_str() <= to).map(|date| Point {
+            label: format_day(&date, "%-d %b"),
+            value: days.iter().find(|day| day.id == date).map_or(0.0, value),
+            interval: None,
+        });
+    ui::card(title, chart::columns(title, &Vec::from_iter(points), &format_number))
 }
 
 /// The acceptance rate with its interval.
@@ -52,7 +61,7 @@ pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
 /// Appends the KPI columns to a table that already has its identifying columns.
 pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext) -> Table<'a, KpiAnswer> {
     let table = table.column("Impressions", |row| Cell::count(row.funnel.impressions));
-    counted::columns(table, context, |row| Some(Figures::from_kpis(row)))
+    counted::columns(table, context, |row| Some(Figures::from_kpis(row)), |_| false)
         .column("Declined", |row| Cell::count(row.rejected))
         .column("Acceptance rate", rate_cell)
         .optional_count("Orders", |row| row.orders)

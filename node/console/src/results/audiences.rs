@@ -50,7 +50,7 @@ async fn table(context: &PageContext, period: &Period) -> Result<Markup, ApiErro
     let table = Table::new("audiences", &rows)
         .column("Audience", |row| name(row.0))
         .column("Impressions", |row| Cell::count(row.1.funnel.impressions))
-        .column("Bought", |row| Cell::count(row.1.accepted))
+        .column("Accepted", |row| Cell::count(row.1.accepted))
         .column("Acceptance rate", |row| activity::rate_cell(&row.1))
         .empty(ui::empty("No audiences in reports", HINT, ""));
     Ok(html! {

@@ -1,4 +1,6 @@
-//! What was counted for a campaign, an offer or a journey. Every page shows these figures first, with the same labels.
+//! What was counted for a campaign, an offer or a journey. Every page shows these figures with the same labels.
+//!
+//! Many messages have no link and no offer, so clicks and acceptances appear only once there are some, or where they are the goal.
 
 use crate::chart;
 use crate::formatting::{format_count, percent, pluralize};
@@ -8,8 +10,12 @@ use crate::ui;
 use engine::state::measurement::results::{OPTIMISED, UNCOMPARED};
 use maud::{Markup, Render, html};
 use node_api::origin::MessageTotals;
-use node_api::report::{KpiAnswer, ResultsAnswer};
+use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
 use playbook::channels::Destination;
+use playbook::goals::Goal;
+
+/// The stage that no SMS reports.
+const OPENED: &str = "Opened";
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Figures {
@@ -17,8 +23,7 @@ pub struct Figures {
     pub reached: u64,
     pub sent: u64,
     pub clicked: u64,
-    /// Accepted offers.
-    pub bought: u64,
+    pub accepted: u64,
     /// `None` for figures from a report, which does not count them.
     pub unsubscribed: Option<u64>,
     /// Acceptances per offer presented.
@@ -34,7 +39,7 @@ impl Figures {
             reached: messages.offered,
             sent: messages.sent,
             clicked: messages.clicked,
-            bought: messages.accepted,
+            accepted: messages.accepted,
             unsubscribed: Some(messages.unsubscribed),
             rate: messages.acceptance_rate().map(|share| share.rate),
             orders: messages.orders,
@@ -48,7 +53,7 @@ impl Figures {
             reached: row.funnel.impressions,
             sent: row.sent,
             clicked: row.clicked,
-            bought: row.accepted,
+            accepted: row.accepted,
             unsubscribed: Some(row.unsubscribed),
             rate: (row.funnel.impressions > 0).then_some(row.acceptance_rate.rate),
             orders: row.orders,
@@ -59,12 +64,11 @@ impl Figures {
 
     pub(super) fn from_report(report: &ResultsAnswer) -> Self {
         let groups = || report.groups.iter();
-        let treated = groups().filter(|group| group.id == OPTIMISED || UNCOMPARED.contains(&&*group.id));
         Figures {
-            reached: treated.map(|group| group.customers).sum(),
+            reached: treated_groups(report).map(|group| group.customers).sum(),
             sent: event_count(report, "sent"),
             clicked: event_count(report, "clicked"),
-            bought: event_count(report, "accepted"),
+            accepted: event_count(report, "accepted"),
             unsubscribed: None,
             rate: None,
             orders: groups().map(|group| group.orders).sum(),
@@ -79,7 +83,7 @@ impl Figures {
             reached: self.reached + other.reached,
             sent: self.sent + other.sent,
             clicked: self.clicked + other.clicked,
-            bought: self.bought + other.bought,
+            accepted: self.accepted + other.accepted,
             unsubscribed: Some(self.unsubscribed.unwrap_or(0) + other.unsubscribed.unwrap_or(0)),
             rate: None,
             orders: self.orders + other.orders,
@@ -88,18 +92,32 @@ impl Figures {
         }
     }
 
-    /// The figures as a row of tiles. `budget` replaces the note on the cost.
-    pub fn tiles(&self, context: &PageContext, sent_note: impl Render, budget: Option<Markup>) -> Markup {
-        let bought_note = html! {
-            div { @if let Some(rate) = self.rate { "Acceptance rate " (percent(rate)) } @else { "Accepted offers" } }
+    /// The figures as a row of tiles, led by acceptances if they are the goal. `budget` replaces the note on the cost.
+    pub fn tiles(
+        &self,
+        context: &PageContext,
+        goal: Option<&Goal>,
+        sent_note: impl Render,
+        budget: Option<Markup>,
+    ) -> Markup {
+        let is_goal = goal == Some(&Goal::Accepted);
+        let rate_note = html! { @if let Some(rate) = self.rate { "Acceptance rate " (percent(rate)) } };
+        let accepted = ui::figure(
+            if is_goal { "Goal: accepted" } else { "Accepted" },
+            format_count(self.accepted),
+            rate_note,
+        );
+        let cost_note = html! {
+            div { @if let Some(budget) = budget { (budget) } @else { "Messages, offers and orders" } }
             @if self.orders > 0 { div { (pluralize(self.orders, "order")) ", " (format_count(self.failed_orders)) " failed" } }
         };
-        let cost_note = budget.unwrap_or_else(|| html! { "Messages, offers and orders" });
+
         html! {
             div.figures.counted {
+                @if is_goal { (accepted) }
                 (ui::figure("Sent", format_count(self.sent), sent_note))
-                (ui::figure("Clicked", format_count(self.clicked), ""))
-                (ui::figure("Bought", format_count(self.bought), bought_note))
+                @if self.clicked > 0 { (ui::figure("Clicked", format_count(self.clicked), "")) }
+                @if !is_goal && self.accepted > 0 { (accepted) }
                 @if let Some(count) = self.unsubscribed { (ui::figure("Unsubscribed", format_count(count), "")) }
                 (ui::figure("Cost", context.formatter.money(self.cost), cost_note))
             }
@@ -107,27 +125,45 @@ impl Figures {
     }
 }
 
-/// Appends a column for each figure.
+/// Appends a column for each figure. `shows_acceptances` says whether another column of the row already has them.
 pub fn columns<'a, T>(
     table: Table<'a, T>,
     context: &'a PageContext,
     figures: impl Fn(&T) -> Option<Figures> + Copy + 'a,
+    shows_acceptances: impl Fn(&T) -> bool,
 ) -> Table<'a, T> {
     let count = move |select: fn(Figures) -> Option<u64>| {
         move |row: &T| figures(row).and_then(select).map_or_else(Cell::none, Cell::count)
     };
+    let dash_for_zero = move |select: fn(Figures) -> u64| {
+        move |row: &T| match figures(row).map(select) {
+            Some(0) => Cell::number(0.0, ""),
+            count => count.map_or_else(Cell::none, Cell::count),
+        }
+    };
+
     table
         .column("Sent", count(|figures| Some(figures.sent)))
-        .column("Clicked", count(|figures| Some(figures.clicked)))
-        .column("Bought", count(|figures| Some(figures.bought)))
+        .column("Clicked", dash_for_zero(|figures| figures.clicked))
+        .shown_if_any(|row| figures(row).is_some_and(|figures| figures.clicked > 0))
+        .column("Accepted", dash_for_zero(|figures| figures.accepted))
+        .shown_if_any(|row| {
+            figures(row).is_some_and(|figures| figures.accepted > 0) && !shows_acceptances(row)
+        })
         .column("Unsubscribed", count(|figures| figures.unsubscribed))
         .column("Cost", move |row| Cell::money(&context.formatter, figures(row).map(|figures| figures.cost)))
 }
 
-/// The funnel of the messages that were sent by `channel`.
+/// A card with the funnel of the messages that were sent by `channel`. Empty if nothing is known beyond their sending.
 pub fn funnel(context: &PageContext, channel: &str, messages: &MessageTotals) -> Markup {
-    let adapter = context.formatter.playbook().and_then(|playbook| playbook.adapter(channel));
-    chart::funnel(&reported_stages(adapter.and_then(|adapter| adapter.destination.as_ref()), messages))
+    let playbook = context.formatter.playbook();
+    let adapter = playbook.and_then(|playbook| playbook.adapter(channel));
+    let mut stages = reported_stages(adapter.and_then(|adapter| adapter.destination.as_ref()), messages);
+    if playbook.is_some_and(|playbook| playbook.is_sms(channel)) {
+        stages.retain(|(label, _)| *label != OPENED);
+    }
+
+    html! { @if stages.len() > 1 { (ui::card("Funnel", chart::funnel(&stages))) } }
 }
 
 /// A response proves that its message was delivered and opened, so those counts grow even without receipts. They are shown only if the
@@ -146,12 +182,17 @@ fn reported_stages(destination: Option<&Destination>, messages: &MessageTotals) 
     let stages = [
         ("Sent", sent, true),
         ("Delivered", delivered, has_receipt("delivered") || delivered > opened && !may_be_complaints),
-        ("Opened", opened, has_receipt("seen") || opened > clicked + accepted + rejected),
-        ("Clicked", clicked, has_receipt("clicked") || clicked > 0),
-        ("Bought", accepted, true),
-        ("Unsubscribed", unsubscribed, true),
+        (OPENED, opened, has_receipt("seen") || opened > clicked + accepted + rejected),
+        ("Clicked", clicked, clicked > 0),
+        ("Accepted", accepted, accepted > 0),
+        ("Unsubscribed", unsubscribed, unsubscribed > 0),
     ];
     stages.into_iter().filter(|stage| stage.2).map(|(label, count, _)| (label, count)).collect()
+}
+
+/// The groups other than control groups.
+pub(super) fn treated_groups(report: &ResultsAnswer) -> impl Iterator<Item = &GroupAnswer> {
+    report.groups.iter().filter(|group| group.id == OPTIMISED || UNCOMPARED.contains(&&*group.id))
 }
 
 /// How often a stage or a response occurred. A merge can move a customer's messages into a control group, so all groups count.

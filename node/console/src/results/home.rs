@@ -2,7 +2,7 @@
 
 use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
 use super::period::{CALENDAR, Period, format_day, format_day_range, period_name};
-use super::{activity, money, rate, signed};
+use super::{activity, label, money, rate, revenue, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{format_count, format_decimal, format_number, pluralize};
@@ -37,7 +37,9 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         overview = load(&context, &period).await;
     }
     let is_idle = |overview: &OverviewAnswer| {
-        overview.current.activity.decisions + overview.previous.activity.decisions == 0
+        [&overview.current, &overview.previous]
+            .iter()
+            .all(|period| period.activity.decisions + period.activity.sent == 0)
     };
     let is_new = requested_period.is_none() && overview.as_ref().is_ok_and(is_idle);
     let setup = if is_new {
@@ -106,7 +108,8 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
         @if overview.is_enrolling { (ui::notice(Tone::Warn, Caveat::Enrolling.as_str())) }
         (tiles(context, overview))
         (ui::card("", headline(context, overview)))
-        div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (recommendations(overview)) }
+        @let trend = activity::trend(context, &overview.days, [&current.from, &current.to]);
+        @if current.activity.funnel.impressions > 0 { div.halves { (trend) (recommendations(overview)) } } @else { (trend) }
         @if !overview.months.is_empty() {
             (collapsible(context, &["months"], "Months, with intervals", &months(context, &overview.months)))
         }
@@ -217,11 +220,20 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         div { (comparison(previous, relative(cost, earlier_cost), &money(context, earlier_cost))) }
         div { "Messages, offers and orders" }
     };
+    let outcomes = revenue::outcomes(context);
+    let [earned, earlier_earned] = [current, previous].map(|totals| revenue::total(&outcomes, totals));
+    let counted = outcomes.iter().filter(|outcome| current.outcomes.contains_key(&*outcome.id));
+    let revenue_note = html! {
+        div { (comparison(previous, relative(earned, earlier_earned), &money(context, earlier_earned))) }
+        div { @for outcome in counted { (label(&outcome.id)) ", " } "with or without marketing" }
+    };
+
     html! {
         div.figures.counted {
+            @if earned != 0.0 || earlier_earned != 0.0 { (ui::figure("Revenue", money(context, earned), revenue_note)) }
             (tile("Sent", |totals| totals.sent, ""))
-            (tile("Clicked", |totals| totals.clicked, ""))
-            (tile("Bought", |totals| totals.accepted, "Accepted offers"))
+            @if current.clicked + previous.clicked > 0 { (tile("Clicked", |totals| totals.clicked, "")) }
+            @if current.accepted + previous.accepted > 0 { (tile("Accepted", |totals| totals.accepted, "")) }
             (tile("Unsubscribed", |totals| totals.unsubscribed, &(pluralize(current.opt_outs, "opt-out") + " in all")))
             (ui::figure("Cost", context.formatter.money(cost), cost_note))
         }
@@ -250,13 +262,11 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
     ];
     let body = html! {
         (chart::funnel(&steps))
-        @if total.impressions > 0 {
-            p {
-                "Acceptance rate: " strong { (rate(share.rate)) }
-                @if change.is_some() { ", " (comparison(previous, change, &rate(earlier.rate))) }
-            }
-            p.quiet.small { "95 % interval: " (rate(share.low)) " to " (rate(share.high)) ". Responses count on the day of their impression." }
+        p {
+            "Acceptance rate: " strong { (rate(share.rate)) }
+            @if change.is_some() { ", " (comparison(previous, change, &rate(earlier.rate))) }
         }
+        p.quiet.small { "95 % interval: " (rate(share.low)) " to " (rate(share.high)) ". Responses count on the day of their impression." }
     };
     ui::card("Top recommendations", body)
 }
@@ -264,6 +274,7 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
 /// The headline figures as one table, which "Export CSV" downloads.
 fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let currency = overview.currency.as_deref().unwrap_or_default();
+    let outcomes = revenue::outcomes(context);
     let row = |period: &PeriodAnswer| {
         let total = &period.activity;
         let share = period.activity.acceptance_rate;
@@ -281,9 +292,13 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
                 churn_avoided(period).map(|estimate| vec![estimate.total, estimate.low, estimate.high]),
             ),
             ("Acceptance rate (%)".to_owned(), percents),
+            (
+                format!("Revenue ({currency})"),
+                (!outcomes.is_empty()).then(|| vec![revenue::total(&outcomes, total)]),
+            ),
             ("Sent".to_owned(), Some(without_interval(total.sent as f64))),
             ("Clicked".to_owned(), Some(without_interval(total.clicked as f64))),
-            ("Bought".to_owned(), Some(without_interval(total.accepted as f64))),
+            ("Accepted".to_owned(), Some(without_interval(total.accepted as f64))),
             ("Unsubscribed".to_owned(), Some(without_interval(total.unsubscribed as f64))),
             (format!("Cost ({currency})"), Some(without_interval(total.cost.unwrap_or(0.0)))),
             ("Opt-outs".to_owned(), Some(without_interval(total.opt_outs as f64))),
@@ -305,11 +320,16 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     // The first two figures exist only for whole periods.
     let is_comparable =
         |name: &str| !overview.is_running || !rows[..2].iter().any(|(current, _)| current.0 == name);
-    table
-        .column(&period_label(overview, &overview.previous), |(_, previous)| {
-            if is_comparable(&previous.0) { cell(&previous.1, 0) } else { Cell::none() }
-        })
-        .render(context)
+    let mut table = table.column(&period_label(overview, &overview.previous), |(_, previous)| {
+        if is_comparable(&previous.0) { cell(&previous.1, 0) } else { Cell::none() }
+    });
+    if overview.is_running {
+        table =
+            table.column(&format!("All of {}", period_name(&overview.previous.period)), |(_, previous)| {
+                if is_comparable(&previous.0) { Cell::none() } else { cell(&previous.1, 0) }
+            });
+    }
+    table.render(context)
 }
 
 fn months(context: &PageContext, months: &[ProgrammeAnswer]) -> Markup {

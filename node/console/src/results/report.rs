@@ -4,7 +4,7 @@ use super::counted::Figures;
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, format_day_range};
 use super::uplift::Uplift;
-use super::{activity, label, load_kpis, load_report, reports_header};
+use super::{activity, goal, label, load_kpis, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize, pluralize};
@@ -17,9 +17,10 @@ use engine::state::measurement::results::OPTIMISED;
 use futures_util::future::join3;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
+use node_api::report::{Caveat, GoalKind, GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
+use playbook::goals::Goal;
 
 const SHARED_CONTROL_WARNING: &str = "This control group also lacks other marketing, so the differences are not the effect of this \
                                       item alone, and must not be added up over items.";
@@ -57,7 +58,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
             (Ok(report), Ok(days), Ok(breakdown)) => {
                 @let row = segment.map_or(Some(&days.total), |id| breakdown.items.iter().find(|row| row.id == id));
                 @if let Some(figures) = row.map(Figures::from_kpis) {
-                    (figures.tiles(&context, pluralize(figures.reached, "impression") + " in all channels", None))
+                    (figures.tiles(&context, None, pluralize(figures.reached, "impression") + " in all channels", None))
                 }
                 @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
                 @if let Some(segment) = segment {
@@ -70,7 +71,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                     (activity::drifts(&context, &days))
                     (activity::outcomes(&context, &days.total))
                     (activity::by_channel(&context, breakdown.items))
-                    @if !days.items.is_empty() { (activity::trend(&days.items, [&days.from, &days.to])) }
+                    @if !days.items.is_empty() { (activity::trend(&context, &days.items, [&days.from, &days.to])) }
                     (activity::by_day(&context, &days.items))
                 }
             }
@@ -158,8 +159,11 @@ pub(super) async fn show(
             Some(Ok(uplift)) if !uplift.report.groups.is_empty() => {
                 @let report = &uplift.report;
                 (caveats(report))
-                (lifetime.as_ref().map_or_else(|| Figures::from_report(report), Figures::from_messages).tiles(&context, "", None))
-                (uplift.section(&context, &html! {}))
+                (goal::headline(&context, uplift, &html! {}))
+                @let figures = lifetime.as_ref().map_or_else(|| Figures::from_report(report), Figures::from_messages);
+                @let accepted = report.goal.as_ref().filter(|goal| goal.kind == GoalKind::Accepted).map(|_| &Goal::Accepted);
+                (figures.tiles(&context, accepted, "", None))
+                (uplift.section(&context))
                 (groups(&context, report, "Group"))
                 (comparisons(&context, uplift))
                 p.quiet.small { "Counted until " (context.formatter.timestamp(report.counted_until)) "." }
@@ -210,8 +214,11 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
         .column(noun, name)
         .column("Customers", |group| Cell::count(group.customers))
         .column("Clicked", |group| Cell::count(group.clicked))
-        .column("Bought", |group| Cell::count(group.accepted))
+        .shown_if_any(|group| group.clicked > 0)
+        .column("Accepted", |group| Cell::count(group.accepted))
+        .shown_if_any(|group| group.accepted > 0)
         .column(&value, |group| Cell::number(group.value, format_number(group.value)))
+        .shown_if_any(|group| group.value != 0.0)
         .optional_count("Orders", |group| group.orders)
         .optional_count("Failed orders", |group| group.failed_orders)
         .column("Cost", |group| Cell::money(&context.formatter, group.cost))
@@ -230,7 +237,8 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .title("By segment and audience")
         .column("Segment", |(id, _)| Cell::text(segment_name(context, id)))
         .column("Customers", |(_, group)| Cell::count(group.customers))
-        .column("Bought", |(_, group)| Cell::count(group.accepted));
+        .column("Accepted", |(_, group)| Cell::count(group.accepted))
+        .shown_if_any(|(_, group)| group.accepted > 0);
     let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);
     collapsible(context, &["segments"], "Segments and audiences, with intervals", &table)
 }

@@ -44,7 +44,7 @@ impl StrategyChange<'_> {
     pub fn describe(&self, context: &PageContext) -> String {
         let lever = |name: String, before_after: &[f64; 2]| {
             let [old, new] = before_after.map(|percent| signed(percent, usize::from(percent.fract() != 0.0)));
-            format!("Lever of {name} from {old}\u{a0}% to {new}\u{a0}%")
+            format!("Priority boost of {name} from {old}\u{a0}% to {new}\u{a0}%")
         };
         match self {
             StrategyChange::Kpi(kpi) => format!("Switch the KPI to {}", label(kpi)),
@@ -182,7 +182,7 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
     let edits = edits(&context, &form, &changes).await?;
     let fields = [("objective", "objective"), ("KPI", "kpi")];
     if edits.is_empty() {
-        form.fail("", "Change the KPI, the objective or a lever first.");
+        form.fail("", "Change the KPI, the objective or a priority first.");
     } else if is_what_if {
         let edits = working_draft::with_edits(&context, &edits);
         match context.api.post::<WhatIfAnswer>("/v1/what-ifs", &WhatIfRequest { edits }).await {
@@ -215,7 +215,10 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
     if playbook.offer(&id).is_none() {
         form.fail("new_offer", "Choose an offer of the playbook.");
     } else if !playbook.declares_offer(&id) {
-        form.fail("new_offer", "This offer is managed in the product catalogue. Use the lever of its group.");
+        form.fail(
+            "new_offer",
+            "This offer is managed in the product catalogue. Use the priority boost of its group.",
+        );
     } else if !form.required("new_lever").is_empty() {
         form.set(&format!("offer.{id}"), lever);
         ["new_offer", "new_lever"].into_iter().for_each(|name| form.set(name, ""));
@@ -271,7 +274,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
     };
 
     let levers = html! {
-        p.hint { "A lever raises or lowers the priority: 20 makes an offer count 1.2 times, and -50 half." }
+        p.hint { "A boost raises or lowers the priority: 20 makes an offer count 1.2 times, and -50 half." }
         @if !groups.is_empty() {
             h3 { "Groups" }
             div.fields.levers { @for (id, size) in &groups {
@@ -282,11 +285,11 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         div.fields.levers { @for (name, _) in form.pairs() { @if let Some(id) = name.strip_prefix("offer.") {
             (form.field(name, &context.formatter.offer(id)).unit("%").placeholder("0").number())
         } } }
-        @if unlisted > 0 { p.hint { (format_count(unlisted)) " more have a lever. Choose one below to change it." } }
+        @if unlisted > 0 { p.hint { (format_count(unlisted)) " more have a boost. Choose one below to change it." } }
         div.with-button {
             (offer_field(playbook, form.field("new_offer", "Another offer")))
-            (form.field("new_lever", "Its lever").unit("%").number())
-            button name="do" value="edit" { "Add lever" }
+            (form.field("new_lever", "Its boost").unit("%").number())
+            button name="do" value="edit" { "Add boost" }
         }
     };
 
@@ -300,7 +303,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         form method="post" action=(PATH) {
             (header.description("What decides which eligible offer comes first.").actions(&actions))
             (context.form_fields()) (change::base_field(context, Some(&form))) (form.errors())
-            fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Levers", levers)) }
+            fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Priorities", levers)) }
             div.actions { (actions) }
         }
         (weights_table(context, playbook))

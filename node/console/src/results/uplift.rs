@@ -1,29 +1,23 @@
 //! The uplift of one campaign, offer, journey or use case.
 //!
-//! Only an item's own control group shows what the item adds. A shared one also lacks other marketing, so that comparison is never
-//! presented as the item's result.
+//! Only an item's own control group shows what the item adds. A shared one also lacks other marketing, so its net value is never
+//! presented as the item's.
 
 use super::counted::{Figures, event_count};
 use super::lift::{self, Lift, Verdict};
 use super::period::Period;
-use super::recent::{REPORT_CONCURRENCY, REPORTS_MAX};
-use super::{load_report, money, report_path};
+use super::{load_report, money};
 use crate::api_client::ApiError;
-use crate::formatting::humanize;
-use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::control_group::ControlGroup;
-use crate::table::{Cell, Table};
+use crate::table::Cell;
 use crate::ui;
 use engine::measurement::results::OFFERED;
 use engine::state::measurement::results::{OPTIMISED, RUN_CONTROL};
-use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
-use node_api::report::ResultsAnswer;
-use node_web::access::rights::Right;
-use std::collections::BTreeMap;
-
-const TITLE: &str = "Uplift";
+use node_api::report::{GroupAnswer, NetValueAnswer, ResultsAnswer};
+use playbook::base::day::Day;
+use playbook::base::timestamp::DAY_MS;
 
 /// An item's report, compared with its own control group if it has one.
 pub struct Uplift {
@@ -48,105 +42,62 @@ impl Uplift {
         Ok(Uplift { report, has_own_control: own.is_some() })
     }
 
-    /// The lifetime uplifts of those items that have their own control group. An item whose report fails is left out.
-    pub async fn load_all(context: &PageContext, kind: &str, ids: &[&str]) -> BTreeMap<String, Uplift> {
-        let period = Period::default();
-        let measured = ids.iter().take(REPORTS_MAX).filter(|id| own_control(context, kind, id).is_some());
-        let calls = measured.map(|id| Uplift::load(context, kind, id, &period));
-        let results: Vec<_> = stream::iter(calls).buffer_unordered(REPORT_CONCURRENCY).collect().await;
-        let uplifts = results.into_iter().flatten().filter(|uplift| uplift.has_own_control);
-        uplifts.map(|uplift| (uplift.report.id.clone(), uplift)).collect()
-    }
-
     /// False for a campaign or journey that has sent, presented and ordered nothing. It can't have had an effect.
     pub(super) fn has_reached_anybody(&self) -> bool {
-        let Figures { sent, bought, orders, .. } = Figures::from_report(&self.report);
+        let Figures { sent, accepted, orders, .. } = Figures::from_report(&self.report);
         !["campaign", "journey"].contains(&&*self.report.kind)
-            || sent + bought + orders + event_count(&self.report, OFFERED) > 0
+            || sent + accepted + orders + event_count(&self.report, OFFERED) > 0
     }
 
-    /// The net incremental value if it is decided, or else why it is not.
-    pub fn cell(&self, context: &PageContext) -> Cell {
-        let treated = self.report.groups.iter().find(|group| group.id == OPTIMISED);
-        let treated = treated.filter(|_| self.has_own_control && self.has_reached_anybody());
-        let Some((group, net)) = treated.and_then(|group| Some((group, group.net_value.as_ref()?))) else {
-            return Cell::none();
-        };
-        match Verdict::decided(net, group.fair) {
-            Some(_) => Cell::number(lift::round_to_cents(net.total), money(context, net.total)),
-            None => Cell::text("Undecided"),
-        }
+    /// The last day of an outcome window of this length, for the customers so far.
+    pub(super) fn window_end(&self, within_ms: i64) -> Option<String> {
+        let last_exposure = Day::parse(self.report.last_exposure.as_deref()?)?;
+        let days = i32::try_from((within_ms + DAY_MS - 1) / DAY_MS).ok()?;
+        Some(last_exposure.plus(days).to_string())
     }
 
-    /// The card with the result, and the lift of each metric.
-    pub(super) fn section(&self, context: &PageContext, actions: &Markup) -> Markup {
+    /// The net incremental value, if it is decided.
+    pub(super) fn cell(&self, context: &PageContext) -> Option<Cell> {
+        self.decided_value()
+            .map(|net| Cell::number(lift::round_to_cents(net.total), money(context, net.total)))
+    }
+
+    /// The net incremental value, collapsed until it is decided, and the lift of each metric. Empty without its own control group.
+    pub(super) fn section(&self, context: &PageContext) -> Markup {
         let report = &self.report;
-        if !self.has_reached_anybody() {
-            return ui::card_with(
-                TITLE,
-                actions,
-                html! { p.quiet { "None: nothing has reached a customer." } },
-            );
-        }
-        if !self.has_own_control {
-            return ui::card_with(TITLE, actions, not_measured(context, &report.kind, &report.id));
-        }
+        let Some(treated) = self.measured_group() else { return html! {} };
+
+        // The report's flag also waits for outcomes without a worth, such as a survey.
+        let outcomes =
+            context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.outcomes);
+        let within_ms =
+            outcomes.filter(|outcome| outcome.worth.is_some()).map(|outcome| outcome.within_ms).max();
+        let today = context.formatter.now().date().to_string();
+        let is_final = within_ms.and_then(|ms| self.window_end(ms)).is_some_and(|day| day < today);
+        let mut groups = report.groups.clone();
+        groups.iter_mut().for_each(|group| group.window_closed |= is_final);
+
+        let card = ui::card("Uplift", lift::effect(context, report, &groups));
         html! {
-            (ui::card_with(TITLE, actions, lift::effect(context, report, &report.groups)))
+            @if self.decided_value().is_some() || treated.fair == Some(false) { (card) }
+            @else if treated.net_value.is_some() { details.folded { summary { "Uplift: undecided" } (card) } }
             (lift::table(context, &Lift::all(report, &report.groups), None))
         }
     }
-}
 
-/// Appends a column of uplifts, unless no item has one.
-pub fn column<'a, T>(
-    table: Table<'a, T>,
-    context: &'a PageContext,
-    uplifts: &'a BTreeMap<String, Uplift>,
-    id: fn(&T) -> &str,
-) -> Table<'a, T> {
-    if uplifts.is_empty() {
-        return table;
+    fn measured_group(&self) -> Option<&GroupAnswer> {
+        let treated = self.report.groups.iter().find(|group| group.id == OPTIMISED);
+        treated.filter(|_| self.has_own_control && self.has_reached_anybody())
     }
-    table
-        .column(TITLE, move |row| uplifts.get(id(row)).map_or_else(Cell::none, |uplift| uplift.cell(context)))
-}
 
-/// The lifetime uplift of a campaign run, offer or journey, for its page.
-pub async fn card(context: &PageContext, kind: &str, id: &str) -> Markup {
-    if !context.may(Right::Report) {
-        return html! {};
-    }
-    match Uplift::load(context, kind, id, &Period::default()).await {
-        Err(error) if error.status != 404 => error_notice("The uplift", &error),
-        Ok(uplift) if !uplift.report.groups.is_empty() => {
-            uplift.section(context, &ui::link_button(&report_path(kind, id), "Full report", "small"))
-        }
-        _ if context.formatter.playbook().is_some_and(|playbook| playbook.results.outcomes.is_empty()) => {
-            ui::card(
-                TITLE,
-                html! { p.quiet { "Not measured: no outcome, such as a purchase, is declared under Settings." } },
-            )
-        }
-        _ => ui::card(TITLE, html! { p.quiet { "No customer has been counted yet." } }),
-    }
-}
-
-fn not_measured(context: &PageContext, kind: &str, id: &str) -> Markup {
-    html! {
-        p.quiet {
-            @if kind != "campaign" && own_control(context, kind, id).is_some() {
-                "Not measured yet: nobody in its control group has been counted."
-            } @else {
-                "Not measured: this " (humanize(kind)) " has no customers in a control group of its own."
-                @if ["offer", "journey"].contains(&kind) { " Set a “Control group size” in its editor." }
-            }
-        }
+    fn decided_value(&self) -> Option<&NetValueAnswer> {
+        let group = self.measured_group()?;
+        group.net_value.as_ref().filter(|net| Verdict::decided(net, group.fair).is_some())
     }
 }
 
 /// The id that the item's own control group has in its report.
-fn own_control<'a>(context: &'a PageContext, kind: &str, id: &str) -> Option<&'a str> {
+pub(super) fn own_control<'a>(context: &'a PageContext, kind: &str, id: &str) -> Option<&'a str> {
     let playbook = context.formatter.playbook()?;
     let now = (context.core.clock)();
     let holdout = match kind {

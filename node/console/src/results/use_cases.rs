@@ -1,9 +1,9 @@
 //! The table of use cases, below the list of offers.
 
 use super::counted::Figures;
+use super::goal::ListResults;
 use super::period::{Period, RECENT};
 use super::recent::reports;
-use super::uplift::{self, Uplift};
 use super::{label, report_path};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
@@ -22,7 +22,7 @@ pub async fn use_case_table(context: &PageContext) -> Markup {
         Ok(reports) => reports,
         Err(error) => return error_notice("The use cases", &error),
     };
-    let uplifts = Uplift::load_all(context, "use_case", &ids).await;
+    let results = ListResults::load(context, "use_case", ids.iter().map(|id| (*id, None)).collect()).await;
     let figures = |id: &str| reports.get(id).map(Figures::from_report);
     let count =
         |id: &str, select: fn(Figures) -> u64| figures(id).map(select).map_or_else(Cell::none, Cell::count);
@@ -33,7 +33,8 @@ pub async fn use_case_table(context: &PageContext) -> Markup {
         .column("Customers first reached", |id| count(id, |figures| figures.reached))
         .column("Sent", |id| count(id, |figures| figures.sent))
         .column("Clicked", |id| count(id, |figures| figures.clicked))
-        .column("Bought", |id| count(id, |figures| figures.bought))
+        .shown_if_any(|id| figures(id).is_some_and(|figures| figures.clicked > 0))
+        .column("Accepted", |id| count(id, |figures| figures.accepted))
         .column("Cost", |id| Cell::money(&context.formatter, figures(id).map(|figures| figures.cost)));
-    uplift::column(table, context, &uplifts, |id| id).render(context)
+    results.uplift_column(table, context, |id| id).render(context)
 }

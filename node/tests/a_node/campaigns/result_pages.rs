@@ -29,14 +29,15 @@ fn visible(tenant: &Tenant, path: &str) -> String {
     words.join(" ")
 }
 
-/// The values of the tiles Sent, Clicked, Bought, Unsubscribed and Cost, which must be a page's first.
+/// The labels and values of a page's first tiles, up to that of the cost.
 fn tiles(tenant: &Tenant, path: &str) -> String {
     let page = html(tenant, path);
-    let tiles = page.split(r#"<span class="label">"#).skip(1).take(5).filter_map(|tile| {
+    let mut tiles = Vec::from_iter(page.split(r#"<span class="label">"#).skip(1).filter_map(|tile| {
         let (label, rest) = tile.split_once("</span><strong>")?;
         Some(format!("{label} {}", rest.split('<').next()?))
-    });
-    Vec::from_iter(tiles).join(", ")
+    }));
+    tiles.truncate(tiles.iter().position(|tile| tile.starts_with("Cost")).unwrap() + 1);
+    tiles.join(", ")
 }
 
 #[track_caller]
@@ -108,15 +109,8 @@ fn a_journey_that_withheld_every_message_shows_no_uplift() {
     let total = net["total"].as_f64().unwrap().round() as u64;
     let amount = format!("{},{:03}", total / 1_000, total % 1_000);
 
-    assert_eq!(
-        tiles(&tenant, "journeys/id/renewal"),
-        "Sent 0, Clicked 0, Bought 0, Unsubscribed 0, Cost EUR 0.00"
-    );
-    check(
-        &html(&tenant, "journeys/id/renewal"),
-        &["80 withheld", "nothing has reached a customer"],
-        &["Used by"],
-    );
+    assert_eq!(tiles(&tenant, "journeys/id/renewal"), "Sent 0, Unsubscribed 0, Cost EUR 0.00");
+    check(&html(&tenant, "journeys/id/renewal"), &["80 withheld"], &["Used by", "Uplift"]);
     for page in ["journeys", "journeys/id/renewal", "reports/journeys/id/renewal"] {
         check(&html(&tenant, page), &[], &["Better", &amount]);
     }
@@ -139,13 +133,10 @@ fn an_uplift_is_a_headline_only_with_its_own_control_group_and_a_decided_result(
     assert!(net["total"].as_f64() < Some(-2_000.0), "{net}");
     let sent = messages.len();
     for page in ["campaigns/id/noise", "reports/campaigns/id/noise"] {
-        assert_eq!(
-            tiles(&tenant, page),
-            format!("Sent {sent}, Clicked 0, Bought 21, Unsubscribed 0, Cost EUR 0.00")
-        );
-        check(&visible(&tenant, page), &["Too early to tell"], &["EUR −"]);
+        assert_eq!(tiles(&tenant, page), format!("Sent {sent}, Accepted 21, Unsubscribed 0, Cost EUR 0.00"));
+        check(&visible(&tenant, page), &[&format!("Customers 0 of {sent}"), "Inconclusive"], &["EUR −"]);
     }
-    check(&visible(&tenant, "campaigns"), &["Undecided"], &["EUR −"]);
+    check(&visible(&tenant, "campaigns"), &["Accepted"], &["Uplift", "EUR −"]);
 
     let treated = send(&tenant, 80, "effect", &json!({"control_share": 0.4}));
     let buyers = treated.iter().map(|message| message["customer"].as_str().unwrap());
@@ -156,7 +147,105 @@ fn an_uplift_is_a_headline_only_with_its_own_control_group_and_a_decided_result(
     check(&visible(&tenant, "campaigns"), &[&amount], &[]);
 
     send(&tenant, 80, "plain", &json!({}));
-    check(&visible(&tenant, "campaigns/id/plain"), &["Not measured"], &["Net incremental value"]);
+    check(
+        &visible(&tenant, "campaigns/id/plain"),
+        &["Customers 0 of 80"],
+        &["Uplift", "Net incremental value"],
+    );
+    tenant.stop();
+}
+
+#[test]
+fn a_campaigns_goal_counts_its_buyers_and_claims_no_effect_if_the_control_group_buys_as_often() {
+    let outcomes = "outcomes:
+  - {id: purchase, on: bought, amount: data.worth, worth: data.worth, within: 7d}
+  - {id: renewal, on: renewal.due, within: 90d}
+";
+    let tenant = Tenant::start(1, DAY, outcomes);
+    tenant.populate([1.0; 80]);
+    send(&tenant, 80, "placebo", &json!({"control_share": 0.5}));
+    let (control, treated): (Vec<_>, Vec<_>) =
+        customers(80).partition(|id| is_in_run_control("placebo", 5_000, id));
+    let [bought, bought_anyway] = [&treated, &control].map(|group| group.len() / 2);
+    for customer in treated[..bought].iter().chain(&control[..bought_anyway]) {
+        event(&tenant, customer, "bought", &json!({"worth": 10}));
+    }
+    tenant.catch_up();
+
+    let goal = json!({"kind": "outcome", "id": "purchase", "count": bought, "customers": treated.len()});
+    assert_eq!(tenant.client().get("/v1/reports/campaign/placebo").json()["goal"], goal);
+    let reached = format!("{bought} of {}", treated.len());
+    let reached_anyway = format!("{bought_anyway} of {}", control.len());
+    check(
+        &visible(&tenant, "campaigns"),
+        &[&format!("{reached} Purchase · control {reached_anyway}")],
+        &["Clicked", "Uplift"],
+    );
+    let revenue = format!("Revenue EUR {}.00", bought * 10);
+    check(
+        &visible(&tenant, "campaigns/id/placebo"),
+        &[&reached, &reached_anyway, &revenue, "Inconclusive", "It counts until"],
+        &["Better", "Worse", "Clicked", "Accepted"],
+    );
+    let total = (bought + bought_anyway) * 10;
+    check(&visible(&tenant, "home"), &[&format!("Revenue EUR {total} ")], &[]);
+    check(&html(&tenant, "home?csv=summary"), &[&format!("Revenue (EUR),{total},")], &[]);
+
+    // The result is final after the goal's own window, although another outcome's is still open.
+    check(&html(&tenant, "campaigns/id/placebo"), &["Too early"], &[]);
+    tenant.clock.advance(Duration::from_secs(9 * 86_400));
+    check(&html(&tenant, "campaigns/id/placebo"), &["Inconclusive"], &["Too early", "It counts until"]);
+
+    send(&tenant, 80, "renew", &json!({"outcome": "renewal"}));
+    check(&visible(&tenant, "campaigns/id/renew"), &["Goal: Renewal", "Customers 0 of 80"], &[]);
+    assert_eq!(tenant.client().get("/v1/reports/campaign/renew").json()["goal"]["id"], "renewal");
+    assert_eq!(tenant.refusal("misspelt", &json!({"outcome": "renewl"})), "bad_campaign");
+    tenant.stop();
+}
+
+#[test]
+fn a_journeys_own_goal_counts_without_outcomes_and_for_the_run_that_entered_the_customer() {
+    let with_goal = [
+        ("Renew}}, then: end}", "Renew}}, then: rest}, {id: rest, wait: {for: 3d}, then: end}"),
+        ("reentry: 1h}", "reentry: 1h}\n    exit_on: [{on: bought, goal: renewed}]"),
+    ];
+    for (outcomes, page) in [("", "journeys/id/renewal"), (OUTCOMES, "campaigns/id/enter")] {
+        let tenant = Tenant::start(1, DAY, outcomes);
+        tenant.publish_with(&with_goal);
+        tenant.populate([5.0; 5]);
+        tenant.post("/v1/campaigns", &json!({"run": "enter", "journey": "renewal"}));
+        tenant.ended("enter");
+        tenant.settle(5);
+        customers(2).for_each(|customer| event(&tenant, &customer, "bought", &json!({"worth": 10})));
+        tenant.catch_up();
+
+        check(&visible(&tenant, page), &["Goal: Renewed Full report Customers 2 of 5"], &[]);
+        tenant.stop();
+    }
+}
+
+#[test]
+fn a_campaign_shows_each_variant_that_it_sent_with_the_most_accepted_first() {
+    let experiment = "experiments:
+  - {id: words, salt: w, arms: [{id: short, share: 0.5}, {id: warm, share: 0.5, content: {sale: {sms: {text: Welcome}}}}]}
+";
+    let tenant = Tenant::start(1, DAY, experiment);
+    tenant.populate([1.0; 20]);
+    let mut warm = send(&tenant, 20, "tested", &json!({}));
+    warm.retain(|message| message["content"]["text"] == "Welcome");
+    respond(&tenant, &warm[..3], "accepted");
+    tenant.catch_up();
+
+    let winner = format!("Variant “ Warm ” : 3 of {} accepted", warm.len());
+    let loser = format!("Variant “ Short ” : 0 of {} accepted", 20 - warm.len());
+    let check_order = || {
+        let page = visible(&tenant, "campaigns/id/tested");
+        let positions = [&*winner, "Welcome", &loser, " Hi "].map(|words| page.find(words));
+        assert!(positions[0].is_some() && positions.is_sorted(), "{page}");
+    };
+    check_order();
+    tenant.publish_with(&[(experiment, "")]);
+    check_order();
     tenant.stop();
 }
 
@@ -193,27 +282,31 @@ fn a_funnel_has_the_reported_stages_and_each_unsubscribe_counts_once_for_its_mes
 
     assert_eq!(
         tiles(&tenant, "campaigns/id/first"),
-        "Sent 10, Clicked 4, Bought 2, Unsubscribed 2, Cost EUR 0.50"
+        "Goal: accepted 2, Sent 10, Clicked 4, Unsubscribed 2, Cost EUR 0.50"
     );
     assert_eq!(
         tiles(&tenant, "campaigns/id/second"),
-        "Sent 10, Clicked 0, Bought 0, Unsubscribed 2, Cost EUR 0.50"
+        "Goal: accepted 0, Sent 10, Unsubscribed 2, Cost EUR 0.50"
     );
-    for page in ["offers/id/sale", "home", "reports"] {
+    assert_eq!(
+        tiles(&tenant, "offers/id/sale"),
+        "Goal: accepted 2, Sent 20, Clicked 4, Unsubscribed 4, Cost EUR 1.00"
+    );
+    for page in ["home", "reports"] {
         assert_eq!(
             tiles(&tenant, page),
-            "Sent 20, Clicked 4, Bought 2, Unsubscribed 4, Cost EUR 1.00",
+            "Sent 20, Clicked 4, Accepted 2, Unsubscribed 4, Cost EUR 1.00",
             "{page}"
         );
     }
     let funnel =
-        "Funnel Sent 10 Clicked 4 (40 % of sent) Bought 2 (20 % of sent) Unsubscribed 2 (20 % of sent)";
+        "Funnel Sent 10 Clicked 4 (40 % of sent) Accepted 2 (20 % of sent) Unsubscribed 2 (20 % of sent)";
     check(
         &visible(&tenant, "campaigns/id/first"),
         &[funnel, "Acceptance rate 20 %"],
         &["Delivered", "Opened"],
     );
-    check(&html(&tenant, "campaigns?csv=campaigns"), &[",10,10,4,2,2,0.5,20"], &[]);
+    check(&html(&tenant, "campaigns?csv=campaigns"), &[",10,2,Accepted · 20 %,,,,10,4,2,2,0.5,20,"], &[]);
     // Home and Learning count the same impressions.
     check(&visible(&tenant, "home"), &["Impressions 20 "], &[]);
     check(&visible(&tenant, "reports/learning"), &["20 impressions"], &[]);
@@ -223,7 +316,8 @@ fn a_funnel_has_the_reported_stages_and_each_unsubscribe_counts_once_for_its_mes
     check(&visible(&tenant, "campaigns/id/second"), &["Delivered 8 (80 % of sent)"], &["Opened"]);
     respond(&tenant, &second[..3], "seen");
     tenant.catch_up();
-    check(&visible(&tenant, "campaigns/id/second"), &["Opened 3 (30 % of sent)"], &[]);
+    // No SMS reports that it was opened.
+    check(&visible(&tenant, "campaigns/id/second"), &["Delivered 8"], &["Opened"]);
     tenant.stop();
 }
 

@@ -7,13 +7,14 @@ use node_api::campaign::CampaignBody;
 pub fn starting_on(world: &World, day: u32) -> Vec<CampaignBody> {
     let every = Some("month".to_owned());
     let budget = Some(u64::from(world.customers / 12));
+    let discount = request("Loyalty discount", "sms", Some("at-risk"), Some("loyalty-discount"));
     // The first field is the start day, as a percentage of the simulated period.
     let runs = [
         (8, request("Travel Plus launch", "sms", Some("travellers"), Some("travel-plus"))),
         (12, CampaignBody { every, ..request("Newsletter under 30", "email", Some("young"), None) }),
         (16, request("Family TV launch", "email", Some("families"), Some("family-tv"))),
         (25, request("Bonus data launch", "sms", None, Some("bonus-data"))),
-        (40, request("Loyalty discount", "sms", Some("at-risk"), Some("loyalty-discount"))),
+        (40, CampaignBody { outcome: Some("churn".into()), ..discount }),
         (60, request("Earbuds for loyal customers", "sms", Some("loyal"), Some("loyalty-earbuds"))),
         (75, request("Unlimited for heavy users", "sms", Some("heavy-users"), Some("unlimited-data"))),
         (88, CampaignBody { budget, ..request("Best offer for prepaid", "push", Some("prepaid"), None) }),
@@ -38,6 +39,7 @@ fn request(title: &str, channel: &str, audience: Option<&str>, offer: Option<&st
         offers: offer.map(|offer| vec![offer.into()]),
         // An audience of a few hundred needs a large control group.
         control_share: Some(0.4),
+        outcome: Some("purchase".into()),
         rate: Some(10_000),
         ..CampaignBody::default()
     }

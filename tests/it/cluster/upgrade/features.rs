@@ -189,6 +189,26 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "outcome",
+        request: |client| {
+            publish_item(
+                client,
+                "offers",
+                "aimed",
+                &json!({"value": {"clv": 1}, "requires": ["router"], "outcome": "accepted"}),
+            )
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "outcome",
+        request: |client| {
+            let run = json!({"run": "aimed", "channel": "sms", "outcome": "accepted"});
+            client.json("POST", "/v1/campaigns?dry_run=true", &run)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

@@ -30,8 +30,8 @@ use playbook::experiments::step_key;
 use serde_json::{Value as Json, json};
 
 /// Name prefixes of the form fields of [`Panel`].
-const PANEL_FIELD_PREFIXES: [&str; 9] =
-    ["entry", "exit_on", "steps", "purpose", "group", "worth", "use_case", "ways", "languages"];
+const PANEL_FIELD_PREFIXES: [&str; 10] =
+    ["entry", "outcome", "exit_on", "steps", "purpose", "group", "worth", "use_case", "ways", "languages"];
 /// The id of the journey, and of its only step, in which a message is previewed.
 const PREVIEW: &str = "preview";
 

@@ -113,6 +113,12 @@ impl<'a> Panel<'a> {
             ("per key", "Once for each key"),
         ];
         self.add_input("entry.reentry", "Re-entry", "Not set: never.", choice(reentry_options));
+        let own_goals = steps::exits(&self.item)
+            .iter()
+            .chain(steps::all(&self.item))
+            .filter_map(|part| part["goal"].as_str());
+        let goals = crate::results::goal::choices(self.playbook, own_goals);
+        self.add_input("outcome", "Main goal", "The headline of its results.", Kind::Select(goals));
         self.add_exit_fields(form);
         self.basic_count = self.fields.len();
         let hint = "Permits re-entry: a new trigger starts over, and cancels queued messages.";

@@ -1,0 +1,301 @@
+//! The goal of an offer, a campaign or a journey: the headline of its page, and its column in lists.
+//!
+//! Acceptances come from the item's [`Figures`], and are never compared: a control group has nothing to accept. Other goals come from
+//! its report.
+
+use super::counted::{self, Figures};
+use super::lift::{Lift, SAMPLE_RATIO_WARNING};
+use super::period::{Period, format_day};
+use super::recent::{REPORT_CONCURRENCY, REPORTS_MAX};
+use super::uplift::{self, Uplift};
+use super::{label, rate, report_path, revenue};
+use crate::formatting::{format_count, percent, pluralize};
+use crate::layout::error_notice;
+use crate::page_context::PageContext;
+use crate::table::{Cell, Table};
+use crate::ui::{self, Tone};
+use engine::state::measurement::results::OPTIMISED;
+use futures_util::{StreamExt, stream};
+use maud::{Markup, html};
+use node_api::report::{GoalAnswer, GoalKind, GroupAnswer, ResultWord, ShareAnswer};
+use node_web::access::rights::Right;
+use playbook::Playbook;
+use playbook::goals::Goal;
+use std::collections::BTreeMap;
+
+/// The footnote of a list with a choice of period.
+pub const PERIOD_NOTE: &str = "Acceptances, messages and costs are those of the period. Other goals, and uplifts, count from the start.";
+
+/// The goals of a list's items, with their lifetime reports.
+#[derive(Default)]
+pub struct ListResults {
+    goals: BTreeMap<String, Goal>,
+    reports: BTreeMap<String, Uplift>,
+}
+
+impl ListResults {
+    /// Loads the reports that have a goal or an uplift to show. An item whose report fails has neither.
+    pub async fn load(context: &PageContext, kind: &str, items: Vec<(&str, Option<Goal>)>) -> Self {
+        if !context.may(Right::Report) {
+            return ListResults::default();
+        }
+
+        let period = Period::default();
+        let mut ids = Vec::new();
+        for (id, goal) in items.iter().take(REPORTS_MAX) {
+            let is_reported = goal.as_ref().is_some_and(|goal| *goal != Goal::Accepted);
+            if is_reported || uplift::own_control(context, kind, id).is_some() {
+                ids.push(*id);
+            }
+        }
+        let calls = ids.iter().map(|id| Uplift::load(context, kind, id, &period));
+        let reports: Vec<_> = stream::iter(calls).buffer_unordered(REPORT_CONCURRENCY).collect().await;
+
+        ListResults {
+            goals: items.into_iter().filter_map(|(id, goal)| Some((id.to_owned(), goal?))).collect(),
+            reports: reports.into_iter().flatten().map(|uplift| (uplift.report.id.clone(), uplift)).collect(),
+        }
+    }
+
+    /// Appends the columns of the goal, the figures and the uplift.
+    pub fn columns<'a, T>(
+        &'a self,
+        table: Table<'a, T>,
+        context: &'a PageContext,
+        id: fn(&T) -> &str,
+        figures: impl Fn(&T) -> Option<Figures> + Copy + 'a,
+    ) -> Table<'a, T> {
+        let export = move |select: fn(&Reached<'_>) -> Option<u64>| {
+            move |row: &T| {
+                self.reached(id(row)).as_ref().and_then(select).map_or_else(Cell::none, Cell::count)
+            }
+        };
+        let table = table
+            .column("Goal", move |row| self.goal_cell(id(row), figures(row)))
+            .export_column("Customers", export(|reached| Some(reached.goal.customers)))
+            .export_column("Goal in control group", export(|reached| Some(reached.control()?.count)))
+            .export_column(
+                "Customers in control group",
+                export(|reached| Some(reached.control()?.customers)),
+            );
+
+        let table =
+            counted::columns(table, context, figures, |row| self.goals.get(id(row)) == Some(&Goal::Accepted))
+                .export_column("Acceptance", move |row| {
+                    Cell::percent(figures(row).and_then(|figures| figures.rate))
+                });
+        self.uplift_column(table, context, id)
+    }
+
+    /// Appends a column of the uplifts that are decided.
+    pub fn uplift_column<'a, T>(
+        &'a self,
+        table: Table<'a, T>,
+        context: &'a PageContext,
+        id: fn(&T) -> &str,
+    ) -> Table<'a, T> {
+        table
+            .column("Uplift", move |row| self.uplift_cell(context, id(row)).unwrap_or_else(Cell::none))
+            .shown_if_any(|row| self.uplift_cell(context, id(row)).is_some())
+    }
+
+    pub fn goal_cell(&self, id: &str, figures: Option<Figures>) -> Cell {
+        match (self.goals.get(id), self.reached(id), figures) {
+            (Some(Goal::Accepted), _, Some(figures)) => {
+                let rate = figures.rate.map(|rate| format!(" · {}", percent(rate)));
+                Cell::count(figures.accepted).note(format!("Accepted{}", rate.unwrap_or_default()))
+            }
+            (_, Some(reached), _) => {
+                let control = reached.control().map(|control| format!(" · control {}", control.describe()));
+                Cell::number(reached.goal.count as f64, reached.treated().describe())
+                    .note(label(&reached.goal.id) + &control.unwrap_or_default())
+            }
+            _ => Cell::none(),
+        }
+    }
+
+    pub fn uplift_cell(&self, context: &PageContext, id: &str) -> Option<Cell> {
+        self.reports.get(id)?.cell(context)
+    }
+
+    /// The goal, and the share of customers who reached it. `None` for acceptances.
+    pub fn share(&self, id: &str) -> Option<(&Goal, ShareAnswer)> {
+        let goal = self.reached(id)?.goal;
+        self.goals.get(id).zip(ShareAnswer::from_counts(goal.count, goal.customers))
+    }
+
+    fn reached(&self, id: &str) -> Option<Reached<'_>> {
+        Reached::from_uplift(self.reports.get(id)?)
+    }
+}
+
+/// The lifetime results on an item's page. Empty for a user who may not read reports.
+#[derive(Default)]
+pub struct PageResults {
+    /// The goal's card, for the top of the page.
+    pub headline: Markup,
+    /// The uplift, and the link to the full report.
+    pub details: Markup,
+}
+
+impl PageResults {
+    pub async fn load(context: &PageContext, kind: &str, id: &str) -> Self {
+        if !context.may(Right::Report) {
+            return PageResults::default();
+        }
+        let uplift = match Uplift::load(context, kind, id, &Period::default()).await {
+            Ok(uplift) if !uplift.report.groups.is_empty() => uplift,
+            Err(error) if error.status != 404 => {
+                return PageResults { headline: error_notice("The results", &error), details: html! {} };
+            }
+            _ => return PageResults::default(),
+        };
+
+        let link = ui::link_button(&report_path(kind, id), "Full report", "small");
+        let headline = headline(context, &uplift, &link);
+        let details =
+            html! { (uplift.section(context)) @if headline.0.is_empty() { p.report-link { (link) } } };
+        PageResults { headline, details }
+    }
+}
+
+/// The choices of an editor's field for `outcome`, after a journey's own goals.
+pub fn choices<'a>(
+    playbook: &'a Playbook,
+    own_goals: impl IntoIterator<Item = &'a str>,
+) -> Vec<(String, String)> {
+    let mut choices = vec![(String::new(), "Automatic".to_owned())];
+    for id in own_goals.into_iter().chain(playbook.results.goal_ids()) {
+        if choices.iter().all(|(other, _)| other != id) {
+            choices.push((id.to_owned(), label(id)));
+        }
+    }
+    choices
+}
+
+/// The goal's card. Empty for acceptances, which lead the tiles instead.
+pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Markup) -> Markup {
+    let Some(reached) = Reached::from_uplift(uplift) else { return html! {} };
+    let side = |title: &str, tally: Tally, revenue: Option<f64>| {
+        html! {
+            div {
+                h3 { (title) }
+                p.total { strong { (tally.describe()) } " " span.quiet { (rate(tally.count as f64 / tally.customers as f64)) } }
+                @if let Some(revenue) = revenue { p.quiet { "Revenue " (context.formatter.money(revenue)) } }
+            }
+        }
+    };
+    let control = reached.control();
+
+    let body = html! {
+        div.headline.goal {
+            (side("Customers", reached.treated(), reached.revenue(context)))
+            @if let Some(control) = control { (side("Control group", control, None)) }
+        }
+        (reached.comparison(context))
+    };
+    ui::card_with(&format!("Goal: {}", label(&reached.goal.id)), actions, body)
+}
+
+/// The customers of a group, and how many of them reached the goal.
+#[derive(Clone, Copy)]
+struct Tally {
+    count: u64,
+    customers: u64,
+}
+
+impl Tally {
+    fn describe(self) -> String {
+        format!("{} of {}", format_count(self.count), format_count(self.customers))
+    }
+}
+
+/// The results of a goal other than acceptances, once customers have been exposed.
+struct Reached<'a> {
+    uplift: &'a Uplift,
+    goal: &'a GoalAnswer,
+}
+
+impl<'a> Reached<'a> {
+    fn from_uplift(uplift: &'a Uplift) -> Option<Self> {
+        let goal = uplift.report.goal.as_ref()?;
+        (goal.kind != GoalKind::Accepted && goal.customers > 0).then_some(Reached { uplift, goal })
+    }
+
+    fn group(&self, id: &str) -> Option<&'a GroupAnswer> {
+        self.uplift.report.groups.iter().find(|group| group.id == id && group.customers > 0)
+    }
+
+    fn treated(&self) -> Tally {
+        Tally { count: self.goal.count, customers: self.goal.customers }
+    }
+
+    /// `None` unless the control group can reach the goal in the same way.
+    fn control(&self) -> Option<Tally> {
+        self.goal.result_in(self.group(OPTIMISED)?)?.lift?;
+        let control = self.group(self.uplift.report.against.as_deref()?)?;
+        Some(Tally { count: self.goal.result_in(control)?.count, customers: control.customers })
+    }
+
+    fn revenue(&self, context: &PageContext) -> Option<f64> {
+        let is_revenue = revenue::outcomes(context).iter().any(|outcome| *outcome.id == *self.goal.id);
+        let amounts = counted::treated_groups(&self.uplift.report)
+            .filter_map(|group| self.goal.result_in(group)?.amount);
+        (is_revenue && self.goal.kind == GoalKind::Outcome && self.goal.count > 0).then(|| amounts.sum())
+    }
+
+    /// The difference to the control group, and what a reader must know to judge it.
+    fn comparison(&self, context: &PageContext) -> Markup {
+        let report = &self.uplift.report;
+        let last_day = self.last_day(context);
+        let is_open = last_day.as_ref().is_some_and(|day| *day >= context.formatter.now().date().to_string());
+        let window = html! { @if let Some(day) = last_day.filter(|_| is_open) { "It counts until " (format_day(&day, "%-d %b %Y")) ". " } };
+
+        let Some(treated) = self.group(OPTIMISED).filter(|_| self.control().is_some()) else {
+            let is_unreachable =
+                self.goal.kind == GoalKind::Journey && self.goal.count > 0 && report.against.is_some();
+            return html! { @if is_open || is_unreachable { p.quiet.small {
+                (window)
+                @if is_unreachable { "The control group can't reach this goal in the same way. To compare with it, make an outcome the goal." }
+            } } };
+        };
+        if treated.fair == Some(false) {
+            return ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING);
+        }
+        if !self.uplift.has_reached_anybody() {
+            return html! { p.quiet { "Nothing has reached a customer, so it has had no effect." } };
+        }
+
+        let detectable =
+            self.goal.result_in(treated).and_then(|result| result.visible).filter(|share| *share < 1.0);
+        html! {
+            @if let Some(lift) = self.lift(treated) {
+                p {
+                    (lift.verdict.badge()) " " strong { (lift.format_difference(lift.lift)) } " against the control group"
+                    @if treated.customers != self.goal.customers { ", among " (pluralize(treated.customers, "comparable customer")) }
+                    span.quiet { " (95 % interval: " (lift.format_interval()) ")" }
+                    @if let Some(share) = detectable.filter(|_| lift.verdict.kind == ResultWord::TooEarly) {
+                        ". Groups of this size detect " (lift.format_difference(share)) " or more."
+                    }
+                }
+            }
+            @if is_open || !self.uplift.has_own_control { p.quiet.small {
+                (window)
+                @if !self.uplift.has_own_control { "This control group also lacks other marketing, which may explain part of a difference." }
+            } }
+        }
+    }
+
+    fn lift(&self, treated: &'a GroupAnswer) -> Option<Lift<'a>> {
+        let mut lifts = Lift::all(&self.uplift.report, std::slice::from_ref(treated)).into_iter();
+        let is_goal = |lift: &Lift<'_>| lift.is_rate && lift.metric == self.goal.id;
+        // A journey's goals come after the outcomes, and may have the same names.
+        if self.goal.kind == GoalKind::Journey { lifts.rfind(is_goal) } else { lifts.find(is_goal) }
+    }
+
+    /// The last day on which an outcome counts for the customers so far.
+    fn last_day(&self, context: &PageContext) -> Option<String> {
+        let outcome = context.formatter.playbook()?.results.outcome(&self.goal.id);
+        self.uplift.window_end(outcome.filter(|_| self.goal.kind == GoalKind::Outcome)?.within_ms)
+    }
+}
