@@ -49,6 +49,7 @@ mod audiences;
 mod times;
 mod journeys;
 mod experiments;
+mod covariates;
 mod outcomes;
 mod stages;
 mod edition_changes;
@@ -315,6 +316,7 @@ fn compile_sections(
     let suppress = policy::suppress(source, &mut cx);
     let quiet_hours = times::quiet_hours(source, &mut cx);
     let holdouts = policy::holdouts(source, &mut cx);
+    covariates::check(source, &derived, &mut cx);
     let results = outcomes::results(source, &events, &mut cx);
 
     let experiments = experiments::experiments(

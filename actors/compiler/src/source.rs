@@ -313,6 +313,9 @@ sections! {
         matches: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         use_case: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        adjust_by: Option<Text>,
     }
     /// One of `texts`; its content is keyed by channel, like an offer's
     SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
@@ -397,6 +400,9 @@ sections! {
         margin: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         guardrails: Vec<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        adjust_by: Option<Text>,
     }
     /// One of `segments`
     Segment { id: Text, matches: Text, }

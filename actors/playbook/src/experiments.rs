@@ -10,6 +10,9 @@ use crate::rules::Rule;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+/// The most holdouts and experiments with `adjust_by`. Each adds about 40 bytes to a customer.
+pub const ADJUSTED_MAX: usize = 32;
+
 /// A control group.
 #[derive(Debug)]
 pub struct Holdout {
@@ -22,6 +25,8 @@ pub struct Holdout {
     pub matches: Option<Rule>,
     /// The use case to withhold. `matches` covers its offers, and this field covers its journeys.
     pub use_case: Option<Name>,
+    /// The tag that is declared as its covariate. Its phase determines whether that applies.
+    pub adjust_by: Option<Name>,
 }
 
 /// An A/B test of decision strategies.
@@ -54,6 +59,8 @@ pub struct Experiment {
     pub margin: Option<f64>,
     /// Outcomes that must not get worse.
     pub guardrails: Vec<Name>,
+    /// The tag that is declared as its covariate. Its phase determines whether that applies.
+    pub adjust_by: Option<Name>,
     /// For each holdout of the playbook, until when its members are excluded. The first decision computes it.
     pub excluded_until: OnceLock<Vec<Timestamp>>,
 }

@@ -36,6 +36,9 @@ pub struct HoldoutPhase {
     /// Whether it is universal and follows another universal phase, whose customers then enter it.
     pub inherits_customers: bool,
     pub definition: HoldoutDefinition,
+    /// Since `ClusterVersion::V3`: the declared covariate, unless a treatment under the same salt may have changed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adjusted_by: Option<Name>,
 }
 
 /// Since `ClusterVersion::V2`: the settings that a phase's counts depend on.
@@ -49,6 +52,9 @@ pub struct HoldoutDefinition {
     excluded: Vec<(Name, u32)>,
     /// Whether it is the first universal holdout, which the overview reports.
     pub is_primary: bool,
+    /// Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adjust_by: Option<Name>,
 }
 
 impl HoldoutPhases {
@@ -86,6 +92,13 @@ impl HoldoutPhases {
             .map_or(&holdout.id, |phase| &phase.report_id)
     }
 
+    /// The tag by which the holdout is adjusted now.
+    pub fn adjusted_by<'a>(&'a self, holdout: &'a Holdout) -> Option<&'a Name> {
+        let declared = holdout.adjust_by.as_ref()?;
+        let phase = self.all().iter().rfind(|phase| phase.holdout == holdout.id);
+        phase.map_or(Some(declared), |phase| phase.adjusted_by.as_ref())
+    }
+
     /// The ids under which the whole programme counts something that happened at this time.
     pub fn programme_ids<'a>(&'a self, playbook: &'a Playbook, at: Timestamp) -> Vec<&'a Name> {
         if self.is_untracked() {
@@ -116,6 +129,7 @@ impl HoldoutPhases {
             let reason =
                 last.map_or("the holdout was created", |last| last.definition.describe_change(&definition));
             let sequence = phases.last().map_or(1, |last| last.sequence + 1);
+            let adjusted_by = holdout.adjust_by.clone().filter(|_| can_adjust(holdout, phases));
             phases.push(HoldoutPhase {
                 holdout: Name::clone(&holdout.id),
                 number,
@@ -127,6 +141,7 @@ impl HoldoutPhases {
                 playbook: id.into(),
                 inherits_customers: had_universal && holdout.matches.is_none(),
                 definition,
+                adjusted_by,
             });
         }
         while phases.len() > PHASES_MAX
@@ -135,6 +150,12 @@ impl HoldoutPhases {
             phases.remove(oldest);
         }
     }
+}
+
+/// Whether nobody was treated under the holdout's salt before its covariate was frozen.
+fn can_adjust(holdout: &Holdout, earlier: &[HoldoutPhase]) -> bool {
+    let mut same_salt = earlier.iter().filter(|phase| phase.definition.salt == holdout.salt);
+    same_salt.all(|phase| phase.holdout == holdout.id && phase.adjusted_by == holdout.adjust_by)
 }
 
 impl HoldoutPhase {
@@ -157,6 +178,7 @@ impl HoldoutDefinition {
                 .or_else(|| holdout.matches.as_ref().map(Rule::text).map(Name::from)),
             excluded: others.map(|other| (Name::clone(&other.salt), other.buckets)).collect(),
             is_primary: universal().next().is_some_and(|first| first.id == holdout.id),
+            adjust_by: holdout.adjust_by.clone(),
         }
     }
 
@@ -172,6 +194,7 @@ impl HoldoutDefinition {
             (self.salt != next.salt, "the salt changed"),
             (self.buckets != next.buckets, "the share changed"),
             (self.scope != next.scope, "it withholds other marketing"),
+            (self.adjust_by != next.adjust_by, "adjust_by changed"),
             (self != next, "a universal holdout changed"),
         ];
         changes

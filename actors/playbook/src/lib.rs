@@ -293,6 +293,14 @@ impl Tag {
         self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
     }
 
+    /// Whether `adjust_by` may name it. Its frozen copy outlives a withdrawal, so it must not be one that a withdrawal deletes.
+    pub fn can_be_covariate(&self) -> bool {
+        self.is_learnable()
+            && matches!(self.kind, TagKind::Int | TagKind::Number | TagKind::Bool)
+            && self.basis.as_ref().is_none_or(|basis| basis.consent.is_none())
+            && !matches!(self.derived, Some(Derived::Dwell { .. }))
+    }
+
     /// The purposes that may read the tag; empty for all.
     pub fn purposes(&self) -> &[Name] {
         self.basis.as_ref().map_or(&[], |basis| &basis.purposes)

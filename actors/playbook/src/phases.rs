@@ -49,6 +49,9 @@ pub struct Phase {
     /// The phase in which the experiment itself last changed. Only that overrules its stop rule.
     stop_phase: u32,
     definition: Definition,
+    /// Since `ClusterVersion::V3`: the declared covariate, unless a treatment under the same salt may have changed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adjusted_by: Option<Name>,
 }
 
 /// Why a phase started.
@@ -62,6 +65,8 @@ pub enum PhaseCause {
     Participants,
     Treatment,
     OfferContent,
+    /// Since `ClusterVersion::V3`.
+    Adjustment,
 }
 
 /// Hashes of the settings that a phase's counts depend on. They are stored, so their inputs must not change in later releases.
@@ -74,6 +79,9 @@ struct Definition {
     treatment: u64,
     /// The content of the tested offers, which is shown in arms that do not override it.
     offer_content: u64,
+    /// Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    adjust_by: Option<u64>,
 }
 
 /// The id under which a phase is counted. The first phase uses the experiment's id.
@@ -99,6 +107,12 @@ impl Phases {
     /// The [`report_id`] of the latest phase.
     pub fn report_id(&self, experiment: &Name) -> Name {
         report_id(experiment, self.for_experiment(experiment).last().map_or(1, |phase| phase.number))
+    }
+
+    /// The tag by which the experiment is adjusted now.
+    pub fn adjusted_by<'a>(&'a self, experiment: &'a Experiment) -> Option<&'a Name> {
+        let declared = experiment.adjust_by.as_ref()?;
+        self.for_experiment(&experiment.id).last().map_or(Some(declared), |phase| phase.adjusted_by.as_ref())
     }
 
     /// Whether a moment belongs to the phase with this [`report_id`]. Once the next phase starts, its customers get another treatment.
@@ -130,7 +144,10 @@ impl Phases {
             last.ended_at.get_or_insert(at);
         }
         for experiment in &playbook.experiments {
-            let first = Phase { definition: Definition::new(experiment, playbook), ..Phase::first(id, at) };
+            let definition = Definition::new(experiment, playbook);
+            let adjusted_by =
+                experiment.adjust_by.clone().filter(|_| self.can_adjust(experiment, definition.salt));
+            let first = Phase { definition, adjusted_by, ..Phase::first(id, at) };
             let is_running = experiment.enabled && experiment.until.is_none_or(|until| at < until);
             let phases = self.experiments.0.entry(Name::clone(&experiment.id)).or_default();
             let Some(last) = phases.last_mut() else {
@@ -161,6 +178,14 @@ impl Phases {
         self.experiments.0.entry(experiment).or_insert_with(ended)[0].started_at = from;
     }
 
+    /// Whether nobody was treated under the experiment's salt, which has this hash, before its covariate was frozen.
+    fn can_adjust(&self, experiment: &Experiment, salt: u64) -> bool {
+        self.experiments.0.iter().all(|(id, phases)| {
+            let mut same_salt = phases.iter().filter(|phase| phase.definition.salt == salt);
+            same_salt.all(|phase| *id == experiment.id && phase.adjusted_by == experiment.adjust_by)
+        })
+    }
+
     fn evict_oldest(&mut self) {
         while self.experiments.0.values().map(Vec::len).sum::<usize>() > PHASES_TOTAL_MAX {
             let removed =
@@ -182,6 +207,7 @@ impl Phase {
             budget_phase: 1,
             stop_phase: 1,
             definition: Definition::default(),
+            adjusted_by: None,
         }
     }
 
@@ -195,6 +221,7 @@ impl Phase {
             (current.shares != next.shares, PhaseCause::Shares),
             (current.segment != next.segment || loses_participants, PhaseCause::Participants),
             (current.treatment != next.treatment, PhaseCause::Treatment),
+            (current.adjust_by != next.adjust_by, PhaseCause::Adjustment),
             (current.offer_content != next.offer_content, PhaseCause::OfferContent),
         ];
         changes.into_iter().find_map(|(has_changed, cause)| has_changed.then_some(cause))
@@ -219,6 +246,7 @@ impl PhaseCause {
             PhaseCause::Participants => "the participants changed",
             PhaseCause::Treatment => "the content or ranking of an arm changed",
             PhaseCause::OfferContent => "the content of a tested offer changed",
+            PhaseCause::Adjustment => "adjust_by changed",
         }
     }
 }
@@ -264,6 +292,7 @@ impl Definition {
             ramp_buckets: experiment.ramp_buckets,
             treatment: xxh3_64(&treatment),
             offer_content: xxh3_64(&offer_content),
+            adjust_by: experiment.adjust_by.as_ref().map(|tag| xxh3_64(tag.as_bytes())),
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Statistical inference: proportions, means, differences between groups, and off-policy evaluation.
 //!
 //! Reports are read daily, so verdicts come from a confidence sequence ([`sequence`]), which stays valid under continuous
-//! monitoring. The interval shown next to a verdict is a fixed-horizon one.
+//! monitoring. A calendar period also gets one final test.
 
 pub mod shares;
 pub mod means;
 pub mod sequence;
 pub mod difference;
+pub mod adjustment;
 pub mod group_sizes;
 pub mod off_policy;
 #[cfg(test)]

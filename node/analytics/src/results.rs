@@ -5,6 +5,7 @@
 //! confidence intervals, see [`playbook::statistics`].
 
 pub mod counts;
+pub mod covariates;
 pub mod rows;
 mod rounding;
 pub mod report;

@@ -156,6 +156,7 @@ pub const OPERATION: Remedies = &[
         "not_built",
         "Build `rapport` with the feature that `detail` names, or connect the channel by a webhook.",
     ),
+    ("salt_used", "Give the holdout or experiment a salt that none has had, or leave `adjust_by` as it was."),
     ("stage_skipped", "Move the use case one stage at a time."),
     (
         "newer_playbook",

@@ -7,6 +7,7 @@ use crate::limits::FieldError;
 use crate::time::Time;
 use playbook::Name;
 use playbook::base::day::Day;
+use playbook::statistics::difference::Difference;
 use playbook::statistics::shares::Share;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -95,6 +96,12 @@ pub struct ResultsAnswer {
     pub covers_all_marketing: bool,
     /// The group that the others are compared with; null: there is none.
     pub against: Option<String>,
+    /// The tag by which the differences are adjusted. Each then has its `plain` figure beside it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adjusted_by: Option<Name>,
+    /// For a calendar period of the programme: the day of its final test, when it accepts no more late events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub final_test_on: Option<String>,
     /// The groups.
     pub groups: Vec<GroupAnswer>,
     /// The same comparison within each segment that customers were in at their exposure. Segments may overlap.
@@ -264,6 +271,12 @@ pub struct NetValueAnswer {
     pub low: f64,
     /// The upper bound of that interval.
     pub high: f64,
+    /// The interval that the verdict uses: `better` and `worse` need it to exclude 0. It stays valid however often it is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict_interval: Option<[f64; 2]>,
+    /// The same figure without `adjust_by`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plain: Option<PlainAnswer>,
     /// The incremental worth of outcomes where more is better.
     pub gains: f64,
     /// The incremental loss from outcomes where less is better, such as churn. Negative if they decreased.
@@ -295,11 +308,17 @@ pub struct OutcomeAnswer {
     pub low: Option<f64>,
     /// The upper bound of the lift's 95 % confidence interval.
     pub high: Option<f64>,
+    /// The interval that the verdict uses: `better` and `worse` need it to exclude 0. It stays valid however often it is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict_interval: Option<[f64; 2]>,
+    /// The same figure without `adjust_by`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plain: Option<PlainAnswer>,
     /// The lift relative to the comparison group's rate: 0.1 means 10 % higher.
     pub relative: Option<f64>,
     /// The minimum detectable lift so far, at 80 % power.
     pub visible: Option<f64>,
-    /// The sequential verdict, valid however often it is checked; `same`: a relevant difference would have
+    /// The verdict, valid however often it is checked; `same`: a relevant difference would have
     /// been detected.
     pub verdict: Option<ResultWord>,
     /// With the verdict `too_early`: the estimated days until a verdict, at the current traffic and difference.
@@ -325,8 +344,106 @@ pub struct EstimateAnswer {
     pub low: f64,
     /// The upper bound of the 95 % confidence interval.
     pub high: f64,
-    /// The sequential verdict, valid however often it is checked.
+    /// The interval that the verdict uses: `better` and `worse` need it to exclude 0. It stays valid however often it is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict_interval: Option<[f64; 2]>,
+    /// The same figure without `adjust_by`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plain: Option<PlainAnswer>,
+    /// The verdict, valid however often it is checked.
     pub verdict: ResultWord,
+}
+
+/// A difference without `adjust_by`, in the unit of the adjusted one.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct PlainAnswer {
+    /// The observed difference.
+    pub estimate: f64,
+    /// The lower bound of the 95 % confidence interval, for a single, fixed-horizon analysis.
+    pub low: f64,
+    /// The upper bound of that interval.
+    pub high: f64,
+    /// The interval that a verdict would use.
+    pub verdict_interval: [f64; 2],
+}
+
+impl From<Difference> for PlainAnswer {
+    fn from(difference: Difference) -> Self {
+        let Difference { lift, interval, verdict_interval, .. } = difference;
+        let verdict_interval = [verdict_interval.low, verdict_interval.high];
+        PlainAnswer { estimate: lift, low: interval.low, high: interval.high, verdict_interval }
+    }
+}
+
+impl PlainAnswer {
+    /// The figure in another unit. A negative factor swaps the bounds.
+    #[must_use]
+    pub fn scaled(self, factor: f64) -> Self {
+        let [low, high] = scale_interval([self.low, self.high], factor);
+        let verdict_interval = scale_interval(self.verdict_interval, factor);
+        PlainAnswer { estimate: self.estimate * factor + 0.0, low, high, verdict_interval }
+    }
+}
+
+impl EstimateAnswer {
+    /// The interval to show beside the verdict. An earlier release reports only the fixed-horizon one.
+    pub fn interval(&self) -> [f64; 2] {
+        self.verdict_interval.unwrap_or([self.low, self.high])
+    }
+
+    /// The estimate in another unit, with the same verdict. A negative factor swaps the bounds.
+    #[must_use]
+    pub fn scaled(self, factor: f64) -> Self {
+        let [low, high] = scale_interval([self.low, self.high], factor);
+        EstimateAnswer {
+            total: self.total * factor + 0.0,
+            low,
+            high,
+            verdict_interval: self.verdict_interval.map(|interval| scale_interval(interval, factor)),
+            plain: self.plain.map(|plain| plain.scaled(factor)),
+            verdict: self.verdict,
+        }
+    }
+}
+
+impl NetValueAnswer {
+    /// As [`EstimateAnswer::interval`].
+    pub fn interval(&self) -> [f64; 2] {
+        self.verdict_interval.unwrap_or([self.low, self.high])
+    }
+}
+
+impl OutcomeAnswer {
+    /// As [`EstimateAnswer::interval`]; `None` without a comparison.
+    pub fn interval(&self) -> Option<[f64; 2]> {
+        self.verdict_interval.or_else(|| Some([self.low?, self.high?]))
+    }
+}
+
+impl MoneyAnswer {
+    /// As [`EstimateAnswer::interval`]; `None` without a comparison.
+    pub fn interval(&self) -> Option<[f64; 2]> {
+        self.verdict_interval.or_else(|| Some([self.low?, self.high?]))
+    }
+
+    /// The lift as the total of a group of this size; `None` without a comparison.
+    pub fn total_for(&self, customers: u64) -> Option<EstimateAnswer> {
+        let per_customer = EstimateAnswer {
+            total: self.lift?,
+            low: self.low?,
+            high: self.high?,
+            verdict_interval: self.verdict_interval,
+            plain: self.plain,
+            verdict: self.verdict?,
+        };
+        Some(per_customer.scaled(customers as f64))
+    }
+}
+
+fn scale_interval([low, high]: [f64; 2], factor: f64) -> [f64; 2] {
+    let ends = if factor < 0.0 { [high, low] } else { [low, high] };
+    // Adding 0 turns a negative zero into a positive one.
+    ends.map(|end| end * factor + 0.0)
 }
 
 /// The verdict on one group against another.
@@ -360,9 +477,15 @@ pub struct MoneyAnswer {
     pub low: Option<f64>,
     /// The upper bound of the lift's 95 % confidence interval.
     pub high: Option<f64>,
+    /// The interval that the verdict uses: `better` and `worse` need it to exclude 0. It stays valid however often it is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict_interval: Option<[f64; 2]>,
+    /// The same figure without `adjust_by`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plain: Option<PlainAnswer>,
     /// The minimum detectable lift so far, at 80 % power.
     pub visible: Option<f64>,
-    /// The sequential verdict, valid however often it is checked.
+    /// The verdict, valid however often it is checked.
     pub verdict: Option<ResultWord>,
     /// With the verdict `too_early`: the estimated days until a verdict, at the current traffic and difference.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -678,6 +801,15 @@ pub struct ProgrammeAnswer {
     pub control_customers: u64,
     /// Whether these sizes pass the sample ratio check. If not, no difference can be trusted.
     pub fair: Option<bool>,
+    /// The tag by which the differences are adjusted. Each then has its `plain` figure beside it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adjusted_by: Option<Name>,
+    /// For a calendar period of the programme: the day of its final test, when it accepts no more late events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub final_test_on: Option<String>,
+    /// Whether the verdicts are those of the final test.
+    #[serde(default)]
+    pub is_final: bool,
     /// The net incremental value; null: no outcome has a `worth`.
     pub net_value: Option<NetValueAnswer>,
     /// How many fewer customers churned than would have without marketing; negative: more did. Null: there is no churn outcome.

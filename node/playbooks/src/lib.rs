@@ -105,6 +105,12 @@ pub enum PlaybookError {
     /// A use case would skip a stage; nothing was changed.
     #[error("{}", .0.join("; "))]
     StageSkipped(Vec<String>),
+    /// These holdouts and experiments would be adjusted by values that their treatment has changed; nothing was changed.
+    #[error(
+        "adjust_by of {} needs a new salt: customers were treated under this one, which may have changed the tag",
+        .0.join(" and ")
+    )]
+    SaltUsed(Vec<String>),
     /// The draft's base is outdated, so it would revert changes in the active playbook.
     #[error(
         "playbook {active} was activated after this draft began from {base}, and would be undone: \

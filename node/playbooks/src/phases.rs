@@ -24,6 +24,9 @@ const FORMER_PLAYBOOKS_MAX: usize = 366;
 /// Their total size, so that a node starts within seconds.
 const FORMER_BYTES_MAX: usize = 512 << 20;
 
+/// Ends the warning of a phase whose `adjust_by` does not apply.
+const NOT_ADJUSTED: &str = ". Its salt was used before, so adjust_by needs a new one";
+
 /// The phases after a number of activations.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Checkpoint {
@@ -53,9 +56,10 @@ pub(crate) fn new_phases(
         let phase =
             phases.for_experiment(&experiment.id).last().filter(|phase| phase.number > before.number)?;
         let text = format!(
-            "phase {} starts, because {}; it counts from zero, and earlier phases stay readable",
+            "phase {} starts, because {}; it counts from zero, and earlier phases stay readable{}",
             phase.number,
-            phase.cause.description()
+            phase.cause.description(),
+            if experiment.adjust_by == phase.adjusted_by { "" } else { NOT_ADJUSTED }
         );
         Some(ItemUser::new("experiment", &experiment.id, None).breakage(NEW_PHASE, text))
     };
@@ -77,8 +81,10 @@ fn new_holdout_phases(
     let warnings = started.filter(|phase| phase.number > 1 || phase.inherits_customers).map(|phase| {
         let text = format!(
             "phase {} starts, because {}; customers change groups, and earlier marketing may carry over. Earlier phases \
-             stay readable",
-            phase.number, phase.reason
+             stay readable{}",
+            phase.number,
+            phase.reason,
+            if phase.definition.adjust_by == phase.adjusted_by { "" } else { NOT_ADJUSTED }
         );
         ItemUser::new("holdout", &phase.holdout, None).breakage(NEW_PHASE, text)
     });
@@ -94,6 +100,47 @@ impl Playbooks {
     ) -> Result<Arc<Phases>, PlaybookError> {
         let checkpoint = self.read_checkpoint(activations, Some(playbook)).await?;
         Ok(with_playbook(checkpoint.into_phases(), playbook, (self.clock)()))
+    }
+
+    /// Rejects a playbook that would start a phase whose `adjust_by` does not apply. A rollback may start one, which is not adjusted.
+    pub(super) async fn check_salts(
+        &self,
+        next: &Playbook,
+        activations: &[Activation],
+    ) -> Result<(), PlaybookError> {
+        let is_adjusted = next.holdouts.iter().any(|holdout| holdout.adjust_by.is_some())
+            || next.experiments.iter().any(|experiment| experiment.adjust_by.is_some());
+        if !is_adjusted {
+            return Ok(());
+        }
+
+        let current = self.read_checkpoint(activations, None).await?.into_phases();
+        let phases = with_playbook(current.clone(), next, (self.clock)());
+
+        let holdouts = next.holdouts.iter().filter(|holdout| {
+            let number = |phases: &Phases| {
+                phases
+                    .holdouts
+                    .all()
+                    .iter()
+                    .rfind(|phase| phase.holdout == holdout.id)
+                    .map(|phase| phase.number)
+            };
+            phases.holdouts.adjusted_by(holdout) != holdout.adjust_by.as_ref()
+                && number(&phases) != number(&current)
+        });
+        let experiments = next.experiments.iter().filter(|experiment| {
+            let number =
+                |phases: &Phases| phases.for_experiment(&experiment.id).last().map(|phase| phase.number);
+            phases.adjusted_by(experiment) != experiment.adjust_by.as_ref()
+                && number(&phases) != number(&current)
+        });
+
+        let holdouts = holdouts.map(|holdout| format!("holdout {}", holdout.id));
+        let refused = Vec::from_iter(
+            holdouts.chain(experiments.map(|experiment| format!("experiment {}", experiment.id))),
+        );
+        if refused.is_empty() { Ok(()) } else { Err(PlaybookError::SaltUsed(refused)) }
     }
 
     /// Brings the checkpoint up to date before an activation, and returns its phases.

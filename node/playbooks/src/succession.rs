@@ -1,4 +1,4 @@
-//! Rules for the next playbook: it must not skip a stage, revert changes that its author has not seen, or lack an approval.
+//! Rules for the next playbook: it must not skip a stage, add `adjust_by` under a used salt, revert changes that its author has not seen, or lack an approval.
 //!
 //! A rollback to a previously active playbook is always allowed, so that one person can do it in an emergency. A scheduled
 //! rollback must still not overwrite later changes.
@@ -38,6 +38,7 @@ impl Playbooks {
         if !skipped.is_empty() {
             return Err(PlaybookError::StageSkipped(skipped));
         }
+        self.check_salts(next, activations).await?;
         self.check_lineage(active, &next.id).await?;
         match self.approvals(Some(active), activations).await?.missing(&next.id) {
             0 => Ok(()),

@@ -157,3 +157,38 @@ fn the_overview_adds_the_phases_of_the_universal_holdout() {
     assert!((programme["net_value"]["low"].as_f64().unwrap() - low).abs() < 1e-6, "{low}: {programme}");
     setup.cluster.stop().unwrap();
 }
+
+#[test]
+fn adjust_by_is_added_only_with_a_new_salt_and_a_rollback_is_not_adjusted() {
+    let setup = start(1);
+    let client = &setup.clients[0];
+    let refusal = |more: &str| {
+        let files = json!([{"name": "all.yaml", "text": format!("{BASE}{more}")}]);
+        client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true})).json()["code"].take()
+    };
+
+    for section in [
+        "holdouts: [{id: control, share: 0.1, KEYS}]",
+        "experiments: [{id: wording, KEYS, arms: [{id: old, share: 0.5}, {id: new, share: 0.5}]}]",
+    ] {
+        let with = |keys: &str| section.replace("KEYS", keys);
+        publish(&setup, &with("salt: a"));
+        assert_eq!(refusal(&with("salt: a, adjust_by: age")), "salt_used", "{section}");
+
+        let adjusted = publish(&setup, &with("salt: b, adjust_by: age"));
+        publish(
+            &setup,
+            &with("salt: b, adjust_by: age")
+                .replace("share: 0.1", "share: 0.2")
+                .replace("id: old", "id: first"),
+        );
+        assert_eq!(refusal(&with("salt: a, adjust_by: age")), "salt_used", "a salt of an earlier phase");
+
+        // Customers who arrive now are treated without a frozen value.
+        publish(&setup, &with("salt: b"));
+        let id = adjusted["id"].as_str().unwrap();
+        let rollback = client.json("POST", &format!("/v1/playbooks/{id}/activate"), &json!({})).json();
+        assert!(rollback["breaks"].to_string().contains("adjust_by needs a new one"), "{rollback}");
+    }
+    setup.cluster.stop().unwrap();
+}

@@ -140,6 +140,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
             cx.check_range(margin, 0.0001, 1.0, format_args!("{label}: margin"))
         })?,
         guardrails: raw.guardrails.iter().map(|text| text.value.as_str().into()).collect(),
+        adjust_by: raw.adjust_by.as_ref().map(|text| text.value.as_str().into()),
         excluded_until: OnceLock::new(),
     })
 }

@@ -414,7 +414,8 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
             let matches = use_case_rule.as_ref().or(raw.matches.as_ref());
             let matches = matches.and_then(|text| holdout_rule(text, &raw.id.value, source, cx));
             let use_case = raw.use_case.as_ref().map(|text| text.value.as_str().into());
-            holdouts.push(Holdout { id, buckets, salt, matches, use_case });
+            let adjust_by = raw.adjust_by.as_ref().map(|text| text.value.as_str().into());
+            holdouts.push(Holdout { id, buckets, salt, matches, use_case, adjust_by });
         }
     }
     holdouts

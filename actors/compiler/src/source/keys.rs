@@ -875,6 +875,8 @@ keys! {
         "match": Expression, title("rule");
         /// Instead of `match`: the group does not get the offers of this use case, nor the marketing of its journeys.
         "use_case": Text;
+        /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
+        "adjust_by": Text, since(ClusterVersion::V3);
     }
 
     /// An experiment. Each customer stays in one arm.
@@ -907,6 +909,8 @@ keys! {
         "margin": Number;
         /// Outcomes that must not get worse, in rate or in amount.
         "guardrails": List(&Expression), title("list of outcomes");
+        /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
+        "adjust_by": Text, since(ClusterVersion::V3);
         /// Its [stop rule](../results.md#stop-rules).
         "stop": OneOf(&["never", "harmful", "decided"]) => "never";
         /// The arms that are compared. Their shares add up to 1.

@@ -139,7 +139,8 @@ pub(super) fn holdout(fields: &mut Fields<'_>) -> Option<Holdout> {
     let salt = fields.expression("salt");
     let matches = fields.expression("match");
     let use_case = fields.text("use_case");
-    Some(Holdout { id: id?, share: share?, salt: salt?, matches, use_case })
+    let adjust_by = fields.text("adjust_by");
+    Some(Holdout { id: id?, share: share?, salt: salt?, matches, use_case, adjust_by })
 }
 
 pub(super) fn use_case(fields: &mut Fields<'_>) -> Option<UseCase> {
@@ -192,6 +193,7 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
     let measure = fields.text("measure");
     let margin = fields.number("margin");
     let guardrails = fields.texts("guardrails");
+    let adjust_by = fields.text("adjust_by");
     Some(Experiment {
         id: id?,
         salt: salt?,
@@ -209,6 +211,7 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
         measure,
         margin,
         guardrails,
+        adjust_by,
     })
 }
 

@@ -37,6 +37,7 @@ impl MeasurementMut<'_> {
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
+        self.freeze_holdout_covariates(turn);
         let mut counts = self.assign_universal_holdouts(turn);
         counts.extend(self.expose_to_experiment(decision, request, turn));
         if playbook.results.outcomes.is_empty() {
@@ -109,7 +110,11 @@ impl MeasurementMut<'_> {
         let id = &turn.active.phases.report_id(&treatment.experiment);
         let probability =
             experiment.and_then(|experiment| experiment.share_of(&treatment.arm)).unwrap_or(0.0);
-        let group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
+        let mut group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
+        if let Some(tag) = experiment.and_then(|experiment| turn.active.phases.adjusted_by(experiment)) {
+            self.freeze_covariate(&treatment.experiment, tag, turn);
+            group.covariate = self.covariate(&treatment.experiment, tag, turn);
+        }
         let mut counts = self.record_exposures(&[group], channel, turn.now, turn);
         let membership = self
             .experiments_mut()
@@ -243,13 +248,16 @@ impl MeasurementMut<'_> {
         let mut groups = Vec::new();
         if instance.step_count <= 1 {
             let steps: Vec<_> = journey_activities(journey, playbook, turn.now).collect();
-            groups.push(self.assign_group(ReportKind::Journey, &journey.id, &steps, playbook));
+            groups.push(self.assign_adjusted_group(ReportKind::Journey, &journey.id, &steps, turn));
             let use_case = playbook.results.use_case_of_journey.get(&journey.id);
             groups.extend(use_case.map(|id| self.assign_aggregate_group(ReportKind::UseCase, id, turn)));
         }
         if !playbook.results.outcomes.is_empty()
             && let Some(marketing) = MarketingAction::from_action(journey, action, playbook, turn.now)
         {
+            if marketing.can_be_withheld() {
+                self.freeze_holdout_covariates(turn);
+            }
             if let Action::Offer(step) = action
                 && let Some(offer) = playbook.offer(&step.offer)
                 && self.is_first_treatment(MarketingAction::from_offer(offer, playbook, turn.now), turn)
@@ -300,7 +308,14 @@ impl MeasurementMut<'_> {
         let mut counts = Vec::new();
         for phase in self.missed_holdout_phases(&turn.active.phases.holdouts) {
             let control = (phase.definition.holds_out(self.id()) == Some(true)).then_some(&phase.holdout);
-            let group = group_in_holdout_report(&phase.report_id, control, phase.definition.buckets);
+            let mut group = group_in_holdout_report(&phase.report_id, control, phase.definition.buckets);
+            if let Some(tag) = &phase.adjusted_by {
+                // Marketing that is under way needs no further decision.
+                if self.experiments.results.has_diverged(&phase.holdout) {
+                    self.freeze_covariate(&phase.holdout, tag, turn);
+                }
+                group.covariate = self.covariate(&phase.holdout, tag, turn);
+            }
             let segments = self.segments(turn);
             let channel = Name::default();
             let context = exposure_context(phase.started_at, &channel, &segments, &turn.active.playbook);
@@ -429,11 +444,11 @@ impl Customer {
         let playbook = &*turn.active.playbook;
         let group = |(kind, id)| match fixed_group {
             Some(group) => AssignedGroup::new(kind, id, group.into(), 0.0),
-            None if kind == ReportKind::Offer => self.assign_group(
+            None if kind == ReportKind::Offer => self.assign_adjusted_group(
                 kind,
                 id,
                 &[MarketingAction::from_offer(offer, playbook, turn.now)],
-                playbook,
+                turn,
             ),
             None => self.assign_aggregate_group(kind, id, turn),
         };
@@ -457,7 +472,23 @@ impl Customer {
             let journeys = playbook.journeys.iter().filter(|journey| is_in_use_case(journey));
             activities.extend(journeys.flat_map(|journey| journey_activities(journey, playbook, turn.now)));
         }
-        self.assign_group(kind, id, &activities, playbook)
+        self.assign_adjusted_group(kind, id, &activities, turn)
+    }
+
+    /// Like [`Customer::assign_group`], with the covariate of the last adjusted holdout that covers any of the `activities`.
+    fn assign_adjusted_group(
+        &self,
+        kind: ReportKind,
+        id: &Name,
+        activities: &[MarketingAction<'_>],
+        turn: Turn<'_>,
+    ) -> AssignedGroup {
+        let playbook = &*turn.active.playbook;
+        let adjusted = ordered_holdouts(playbook).filter(|holdout| {
+            holdout.adjust_by.is_some() && activities.iter().any(|activity| activity.is_covered_by(holdout))
+        });
+        let covariate = adjusted.last().and_then(|holdout| self.holdout_covariate(holdout, turn));
+        AssignedGroup { covariate, ..self.assign_group(kind, id, activities, playbook) }
     }
 
     /// The customer's first control group that covers any of the `activities`, or else the treated group.
@@ -497,7 +528,8 @@ impl Customer {
         }
         let report_id = turn.active.phases.holdouts.report_id(holdout);
         let control = is_in_holdout(holdout, self.id()).then_some(&holdout.id);
-        Some(group_in_holdout_report(report_id, control, holdout.buckets))
+        let covariate = self.holdout_covariate(holdout, turn);
+        Some(AssignedGroup { covariate, ..group_in_holdout_report(report_id, control, holdout.buckets) })
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod assignment;
 pub(crate) mod attribution;
+mod covariates;
 pub mod results;
 pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;

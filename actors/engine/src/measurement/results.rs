@@ -34,7 +34,7 @@ pub const REACHED: &str = "reached";
 pub const LATE_COST: &str = "cost:late";
 
 /// Larger amounts are input errors, and would dominate the sums of squares.
-const AMOUNT_MAX: f64 = 1e9;
+pub(super) const AMOUNT_MAX: f64 = 1e9;
 
 /// The offer, contact and origin to which a response is attributed.
 #[derive(Clone, Copy)]

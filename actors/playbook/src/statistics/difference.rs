@@ -1,4 +1,4 @@
-//! Compares two groups: lift, confidence interval and sequential verdict.
+//! Compares two groups: lift, confidence interval and verdict.
 
 use super::means::AmountStats;
 use super::sequence::{effective_sample_size, half_width};
@@ -7,6 +7,10 @@ use super::{Interval, Z_95};
 
 /// The false-positive rate over all interim analyses.
 pub const ALPHA: f64 = 0.05;
+/// The part of [`ALPHA`] that an open period spends. Its final test gets the rest.
+const INTERIM_ALPHA: f64 = 0.01;
+/// The 98 % quantile of the normal distribution: a two-sided test at the remaining 4 %.
+const Z_FINAL: f64 = 2.053_748_910_631_823;
 /// The 80 % quantile of the normal distribution.
 const Z_80: f64 = 0.841_621_233_572_914_3;
 /// The default relative equivalence margin.
@@ -35,10 +39,34 @@ pub enum DesiredDirection {
     Less,
 }
 
+/// The test behind a verdict.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Analysis {
+    /// A confidence sequence, for results without a fixed end.
+    #[default]
+    Sequential,
+    /// A stricter confidence sequence, for a period whose final test is still to come.
+    Interim,
+    /// The single test of a period that accepts no more events.
+    Final,
+}
+
+impl Analysis {
+    /// The standard errors that a verdict needs, at this effective sample size.
+    fn critical_value(self, customers: f64) -> f64 {
+        match self {
+            Analysis::Sequential => half_width(customers, ALPHA),
+            Analysis::Interim => half_width(customers, INTERIM_ALPHA),
+            Analysis::Final => Z_FINAL,
+        }
+    }
+}
+
 /// How two groups are compared.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Comparison {
     pub direction: DesiredDirection,
+    pub analysis: Analysis,
     /// The smallest relative difference that matters.
     pub margin: Option<f64>,
     /// By how much the variance grows because customers count more than once (Kish 1965); 1 when none does.
@@ -49,7 +77,13 @@ pub struct Comparison {
 
 impl From<DesiredDirection> for Comparison {
     fn from(direction: DesiredDirection) -> Self {
-        Comparison { direction, margin: None, design_effect: 1.0, typical_amount: None }
+        Comparison {
+            direction,
+            analysis: Analysis::Sequential,
+            margin: None,
+            design_effect: 1.0,
+            typical_amount: None,
+        }
     }
 }
 
@@ -60,11 +94,12 @@ pub struct Difference {
     pub lift: f64,
     /// Lift relative to the baseline; `None` if that is zero.
     pub relative: Option<f64>,
-    /// The fixed-horizon 95 % confidence interval.
+    /// The fixed-horizon 95 % confidence interval; in a final analysis, the verdict's.
     pub interval: Interval,
+    /// The interval that excludes zero exactly if the verdict is `Better` or `Worse`.
+    pub verdict_interval: Interval,
     /// The minimum detectable effect at 80 % power.
     pub detectable_effect: f64,
-    /// Valid under continuous monitoring.
     pub verdict: GroupVerdict,
     /// For `TooEarly`: the factor by which the sample must grow for a verdict at 80 % power, if the difference stays the same.
     pub growth_needed: Option<f64>,
@@ -97,13 +132,9 @@ pub fn compare_means(group: AmountStats, other: AmountStats, options: Comparison
     }
     let customers = effective_sample_size(group.customers, other.customers);
     let unpooled_error = group.standard_error().hypot(other.standard_error());
-    let pooled = AmountStats {
-        customers: group.customers + other.customers,
-        sum: group.sum + other.sum,
-        squares: group.squares + other.squares,
-    };
+    let pooled = group.plus(other);
     let lift = group.mean() - other.mean();
-    let typical_amount = options.typical_amount.unwrap_or(pooled.squares / pooled.sum.abs());
+    let typical_amount = options.typical_amount.unwrap_or(pooled.typical_amount());
     let typical_amount = if typical_amount.is_finite() { typical_amount } else { 0.0 };
     // The pooled variance is a floor: a small group without a large amount would look certain.
     let standard_error = unpooled_error.max((pooled.variance() / customers).sqrt());
@@ -115,11 +146,6 @@ pub fn compare_means(group: AmountStats, other: AmountStats, options: Comparison
         variance_per_lift: (typical_amount - 2.0 * pooled.mean().abs()).max(0.0) / other.customers as f64,
     };
     Some(observed.compare(options))
-}
-
-/// The standard error behind the [`Difference::detectable_effect`] of a decrease, for groups in which each customer counts once.
-pub fn error_of_detectable_decrease(detectable_effect: f64, [group, other]: [u64; 2]) -> f64 {
-    detectable_effect / (half_width(effective_sample_size(group, other), ALPHA) + Z_80)
 }
 
 /// The [`Difference::detectable_effect`] that groups of these sizes will have at a baseline rate; `None` if either is empty.
@@ -145,11 +171,16 @@ impl ObservedDifference {
         let widening = options.design_effect.sqrt();
         let error = self.standard_error * widening;
         let customers = self.customers / options.design_effect;
+        let bound = options.analysis.critical_value(customers) * error;
+        let verdict_interval = Interval { low: lift - bound, high: lift + bound };
         let widened = |end: f64| end + (end - lift) * (widening - 1.0);
-        let interval = Interval { low: widened(self.interval.low), high: widened(self.interval.high) };
-        let detectable_effect_at =
-            |growth: f64| (half_width(customers * growth, ALPHA) + Z_80) * error / growth.sqrt();
-        let bound = half_width(customers, ALPHA) * error;
+        let interval = match options.analysis {
+            Analysis::Final => verdict_interval,
+            _ => Interval { low: widened(self.interval.low), high: widened(self.interval.high) },
+        };
+        let detectable_effect_at = |growth: f64| {
+            (options.analysis.critical_value(customers * growth) + Z_80) * error / growth.sqrt()
+        };
         let detectable_effect = detectable_effect_at(1.0);
         let tolerated = options.margin.unwrap_or(DEFAULT_EQUIVALENCE_MARGIN) * baseline.abs();
         let is_same = match options.margin {
@@ -186,7 +217,7 @@ impl ObservedDifference {
             DesiredDirection::More => self.detectable_increase(detectable_effect),
             DesiredDirection::Less => detectable_effect,
         };
-        Difference { lift, relative, interval, detectable_effect, verdict, growth_needed }
+        Difference { lift, relative, interval, verdict_interval, detectable_effect, verdict, growth_needed }
     }
 
     /// Corrects a detectable effect for the variance that the effect itself would add. With rare outcomes and a small control group, that
@@ -233,6 +264,32 @@ mod tests {
             compare_shares(Share::default(), Share { count: 1, total: 2 }, DesiredDirection::More.into()),
             None
         );
+    }
+
+    #[test]
+    fn a_final_test_needs_less_evidence_and_keeps_the_variance_floor() {
+        let compare = |count, other, analysis| {
+            let options = Comparison { analysis, ..DesiredDirection::More.into() };
+            compare_shares(Share { count, total: 10_000 }, other, options).expect("two groups")
+        };
+
+        // About 2.5 and 3.6 standard errors.
+        let control = Share { count: 1_000, total: 10_000 };
+        for (count, analysis, expected) in [
+            (1_110, Analysis::Final, GroupVerdict::Better),
+            (1_110, Analysis::Sequential, GroupVerdict::TooEarly),
+            (1_160, Analysis::Sequential, GroupVerdict::Better),
+            (1_160, Analysis::Interim, GroupVerdict::TooEarly),
+        ] {
+            let found = compare(count, control, analysis);
+            assert_eq!(found.verdict, expected, "{count} {analysis:?}");
+            assert_eq!(found.verdict_interval.low > 0.0, expected == GroupVerdict::Better);
+        }
+
+        // A small group without a buyer has no variance of its own.
+        let without_buyers = compare(100, Share { count: 0, total: 100 }, Analysis::Final);
+        assert_eq!(without_buyers.verdict, GroupVerdict::TooEarly);
+        assert_eq!(without_buyers.interval, without_buyers.verdict_interval);
     }
 
     #[test]

@@ -27,6 +27,21 @@ impl AmountStats {
         ((self.squares - self.sum * self.sum / n) / (n - 1.0)).max(0.0)
     }
 
+    /// Both groups as one.
+    #[must_use]
+    pub fn plus(self, other: AmountStats) -> Self {
+        AmountStats {
+            customers: self.customers + other.customers,
+            sum: self.sum + other.sum,
+            squares: self.squares + other.squares,
+        }
+    }
+
+    /// The typical amount of a customer who has any; not finite if the amounts add up to 0.
+    pub fn typical_amount(self) -> f64 {
+        self.squares / self.sum.abs()
+    }
+
     /// The standard error of the mean.
     pub fn standard_error(self) -> f64 {
         if self.customers == 0 { 0.0 } else { (self.variance() / self.customers as f64).sqrt() }

@@ -3,6 +3,7 @@
 //! Facts of different logs are added in any order, so a retraction may precede the fact that it retracts. Group counts therefore wrap below
 //! zero until a reader [normalises](GroupCounts::normalize) them.
 
+use crate::results::covariates::CovariateSums;
 use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
 use engine::decision::reasons::main_reason::PROFILING;
@@ -294,6 +295,12 @@ pub struct CountEntry {
     /// Since `ClusterVersion::V2`: increments of [`GroupCounts::round_pairs`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pairs: Vec<PairsEntry>,
+    /// Since `ClusterVersion::V3`: the customer's value of the `adjust_by` tag.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub covariate: Option<f64>,
+    /// Since `ClusterVersion::V3`: the holdout or experiment that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub covariate_of: Option<String>,
 }
 
 /// Since `ClusterVersion::V2`.
@@ -340,6 +347,9 @@ pub struct GroupCounts {
     /// Since `ClusterVersion::V2`: by series, the products and the sums of a customer's values in each pair of rounds.
     #[serde(rename = "p", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub round_pairs: BTreeMap<String, [f64; 2]>,
+    /// Since `ClusterVersion::V3`: by holdout or experiment. Segments have none.
+    #[serde(rename = "a", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub covariates: BTreeMap<String, CovariateSums>,
 }
 
 /// A group's totals for one metric.
@@ -400,12 +410,19 @@ impl GroupCounts {
         for segment in &entry.segments {
             self.segments.entry(segment.clone()).or_default().add_signed(&increment, sign);
         }
+        if let Some((value, owner)) = entry.covariate.zip(entry.covariate_of.clone()) {
+            let sums = self.covariates.entry(owner).or_default();
+            sums.add_signed(&CovariateSums::from_entry(entry, value), f64::from(sign));
+        }
     }
 
     pub fn merge(&mut self, other: &GroupCounts) {
         self.add_signed(other, 1);
         for (segment, counts) in &other.segments {
             self.segments.entry(segment.clone()).or_default().add_signed(counts, 1);
+        }
+        for (owner, sums) in &other.covariates {
+            self.covariates.entry(owner.clone()).or_default().add_signed(sums, 1.0);
         }
     }
 

@@ -4,18 +4,18 @@
 use crate::counting::progress::Progress;
 use crate::results::enrolment::Enrolment;
 use crate::results::kpis::{KpisBy, compute_kpis};
-use crate::results::phase_totals::{PhaseEffect, add_phases};
-use crate::results::query::programme_groups;
-use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
+use crate::results::phase_totals::add_phases;
+use crate::results::query::{analysis_of, programme_groups};
+use crate::results::report::{Filter, Groups, ReportSubject, Span, is_adjusted, sum_groups};
 use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::watch::read_days;
-use engine::state::measurement::results::{OPTIMISED, ReportKind};
+use engine::state::measurement::results::{OPTIMISED, ReportKind, final_test_day};
 use learning::active::PlaybookState;
-use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
+use node_api::report::{OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;
 use playbook::base::day::{Day, Period};
 use playbook::outcomes::OutcomeDefinition;
-use playbook::statistics::difference::DesiredDirection;
+use playbook::statistics::difference::{Analysis, DesiredDirection};
 use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
 
@@ -59,10 +59,16 @@ pub async fn build_overview(
             if phase.is_enrolling || phase.last_day.is_some_and(|day| day < period.first()) {
                 continue;
             }
-            let subject =
-                ReportSubject { kind: ReportKind::Experiment, id: &phase.holdout, playbook, days: None };
+            let analysis = analysis_of(period, today);
+            let subject = ReportSubject {
+                kind: ReportKind::Experiment,
+                id: &phase.holdout,
+                playbook,
+                days: None,
+                analysis,
+            };
             let groups = programme_groups(store, &phase.report_id, &phase.assigned, Some(period)).await?;
-            effects.extend(effect(&subject, &groups, period, churn.as_deref()));
+            effects.extend(effect(&subject, &groups, period, churn.as_deref(), phase.adjusted_by.as_ref()));
         }
         Ok::<_, StoreError>(add_phases(&effects))
     };
@@ -106,6 +112,7 @@ struct ProgrammePhase {
     report_id: Name,
     last_day: Option<Day>,
     is_enrolling: bool,
+    adjusted_by: Option<Name>,
     /// The rows of its own report.
     assigned: GroupsByDay,
 }
@@ -119,12 +126,14 @@ async fn read_phases(
     let kind = ReportKind::Experiment.as_str();
     if active.phases.holdouts.is_untracked() {
         let id = holdout.map_or("", |id| &**id);
+        let declared = active.playbook.holdouts.iter().find(|holdout| *holdout.id == *id);
         let assigned = read_groups(store, kind, id, &Span::default()).await?;
         return Ok(vec![ProgrammePhase {
             holdout: id.into(),
             report_id: id.into(),
             last_day: None,
             is_enrolling: false,
+            adjusted_by: declared.and_then(|holdout| holdout.adjust_by.clone()),
             assigned,
         }]);
     }
@@ -136,6 +145,7 @@ async fn read_phases(
                 .ended_at
                 .map(|end| Day::from_timestamp(end.plus_ms(-1), &active.playbook.tenant.zone)),
             is_enrolling: enrolment.is_pending(phase),
+            adjusted_by: phase.adjusted_by.clone(),
             holdout: phase.holdout.clone(),
             report_id: phase.report_id.clone(),
             assigned: read_groups(store, kind, &phase.report_id, &Span::default()).await?,
@@ -182,25 +192,22 @@ fn effect(
     groups: &Groups,
     period: Period,
     churn: Option<&str>,
-) -> Option<PhaseEffect> {
+    covariate: Option<&Name>,
+) -> Option<ProgrammeAnswer> {
     let control_customers = groups.get(subject.id).map(|group| group.customers).filter(|size| *size > 0)?;
     let compared = subject.compare(groups, Some(subject.id));
     let treated = compared.into_iter().find(|group| group.id == OPTIMISED && group.customers > 0)?;
     let churned = churn.and_then(|id| treated.outcomes.get(id)?.incremental);
-    let detectable_churn = churn.and_then(|id| treated.outcomes.get(id)?.visible);
-    let programme = ProgrammeAnswer {
+    Some(ProgrammeAnswer {
         period: period.to_string(),
         phases: 1,
         customers: treated.customers,
         control_customers,
         fair: treated.fair,
+        adjusted_by: covariate.filter(|_| is_adjusted(&treated)).cloned(),
+        final_test_on: Some(final_test_day(period).to_string()),
+        is_final: subject.analysis == Analysis::Final,
         net_value: treated.net_value,
-        churn_avoided: churned.map(|increase| EstimateAnswer {
-            total: 0.0 - increase.total,
-            low: 0.0 - increase.high,
-            high: 0.0 - increase.low,
-            verdict: increase.verdict,
-        }),
-    };
-    Some(PhaseEffect { programme, detectable_churn })
+        churn_avoided: churned.map(|increase| increase.scaled(-1.0)),
+    })
 }

@@ -3,11 +3,11 @@
 use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
 use crate::results::goal::summarize_goal;
-use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
+use crate::results::report::{Filter, Groups, ReportSubject, Span, is_adjusted, sum_groups};
 use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::summary::summarize;
-use engine::state::measurement::results::{FOLLOW_UP, ReportKind, period_id};
+use engine::state::measurement::results::{FOLLOW_UP, ReportKind, final_test_day, period_id};
 use node_api::report::{Caveat, ResultsAnswer, ResultsQuery, parse_day};
 use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;
@@ -15,10 +15,11 @@ use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use node_web::masks::counts::Rounding;
 use node_web::masks::runs::RunSelection;
-use playbook::Playbook;
 use playbook::base::day::{Day, Period};
 use playbook::base::timestamp::DAY_MS;
 use playbook::phases::report_id;
+use playbook::statistics::difference::Analysis;
+use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
 
 /// Builds the report with this kind and id. For an experiment or holdout, `playbook` must be that of `query.phase`.
@@ -67,9 +68,10 @@ pub async fn build_report(
         let first_day = daily_groups.keys().next().and_then(|day| Day::parse(day));
         figures.days = first_day.map(|first| f64::from(today.since(first).max(0) + 1));
     }
-    let Figures { groups, span, is_closed, days, notes } = figures;
+    let Figures { mut groups, span, period, is_closed, days, notes } = figures;
 
-    let subject = ReportSubject { kind, id, playbook, days };
+    let analysis = period.map_or(Analysis::Sequential, |period| analysis_of(period, today));
+    let subject = ReportSubject { kind, id, playbook, days, analysis };
     let order = subject.order(&groups);
     if let Some(unknown) = query.against.as_ref().filter(|against| !order.contains(against)) {
         let detail = format!("there is no group {unknown} here; there are {}", order.join(", "));
@@ -77,6 +79,14 @@ pub async fn build_report(
     }
 
     let against = query.against.clone().or_else(|| subject.control(&groups));
+    // An offer's report has no phases, so it may still have the sums of a removed `adjust_by`.
+    for counts in groups.values_mut() {
+        counts.covariates.retain(|owner, _| declared_covariate(playbook, owner).is_some());
+    }
+    let owner = groups.values().flat_map(|counts| counts.covariates.keys());
+    let owner = owner.min_by_key(|owner| against.as_ref() != Some(*owner));
+    let covariate = owner.and_then(|owner| declared_covariate(playbook, owner));
+
     let mut compared = subject.compare(&groups, against.as_deref());
     let mut segments = subject.compare_segments(&groups, against.as_deref());
     for group in compared.iter_mut().chain(segments.values_mut().flatten()) {
@@ -88,6 +98,10 @@ pub async fn build_report(
     let currency = playbook.map(|playbook| &*playbook.tenant.currency);
     summary.extend(summarize(&compared, against.as_deref(), currency));
     summary.extend(notes);
+    let adjusted_by = covariate.filter(|_| compared.iter().any(is_adjusted)).cloned();
+    if let Some(tag) = &adjusted_by {
+        summary.push(format!("The differences are adjusted by {tag}, as it was before the first treatment."));
+    }
     summary.extend(design_caveats(&subject, &groups, against.as_deref()));
     if progress.has_gap {
         summary.push(Caveat::MissingFacts.as_str().to_owned());
@@ -118,6 +132,8 @@ pub async fn build_report(
         covers_all_marketing: against.as_deref().is_some_and(|id| is_universal_holdout(playbook, id)),
         segments,
         against,
+        adjusted_by,
+        final_test_on: period.map(|period| final_test_day(period).to_string()),
         groups: compared,
         told: summary,
     })
@@ -128,6 +144,8 @@ pub async fn build_report(
 struct Figures {
     groups: Groups,
     span: Span,
+    /// The calendar period, in a report of the whole programme.
+    period: Option<Period>,
     /// Whether the time in which outcomes count has passed.
     is_closed: bool,
     /// The days since the first exposure, while customers are still being added.
@@ -146,7 +164,7 @@ async fn cover_programme(
 ) -> Result<(), StoreError> {
     let mut periods = from.or(to).into_iter().flat_map(Period::containing);
     let period = periods.find(|period| to.unwrap_or(today) <= period.last());
-    figures.is_closed = period.is_some_and(|period| period.last() < today);
+    figures.is_closed = period.is_some_and(|period| analysis_of(period, today) == Analysis::Final);
 
     let rows = read_groups(store, ReportKind::Experiment.as_str(), holdout, &Span::default()).await?;
     let assigned = programme_groups(store, holdout, &rows, period).await?;
@@ -164,10 +182,28 @@ async fn cover_programme(
         .notes
         .push(format!("This is the whole programme: all assigned customers, in every channel, {time}."));
 
+    if let Some(day) = period.map(final_test_day) {
+        let verb = if figures.is_closed { "was" } else { "is" };
+        figures.notes.push(format!("The final test {verb} on {day}, after the time for late events."));
+    }
+
     figures.groups = assigned;
+    figures.period = period;
     figures.span.from = period.map(|period| period.first().to_string());
     figures.span.to = period.map(|period| period.last().to_string());
     Ok(())
+}
+
+/// A period gets its final test once it accepts no more events.
+pub(super) fn analysis_of(period: Period, today: Day) -> Analysis {
+    if today < final_test_day(period) { Analysis::Interim } else { Analysis::Final }
+}
+
+/// The `adjust_by` of the holdout or experiment with this id.
+fn declared_covariate<'a>(playbook: Option<&'a Playbook>, id: &str) -> Option<&'a Name> {
+    let holdouts = playbook?.holdouts.iter().map(|holdout| (&holdout.id, &holdout.adjust_by));
+    let experiments = playbook?.experiments.iter().map(|experiment| (&experiment.id, &experiment.adjust_by));
+    holdouts.chain(experiments).find(|(declared, _)| ***declared == *id)?.1.as_ref()
 }
 
 /// The caveats for counts that follow the rules of an earlier release.
@@ -273,6 +309,7 @@ pub(super) async fn programme_groups(
 fn keep_customers_only(counts: &mut GroupCounts) {
     counts.tallies.clear();
     counts.net_squares = 0.0;
+    counts.covariates.values_mut().for_each(|sums| sums.results.clear());
     counts.segments.values_mut().for_each(keep_customers_only);
 }
 

@@ -4,20 +4,23 @@
 //! that can occur without marketing. Only `optimised` has a counterpart in a control group. For the text summary, see [`super::summary`].
 
 use crate::results::counts::{GroupCounts, ResultCount};
+use crate::results::covariates::{CovariateSums, Series};
 use crate::results::rows::GroupsByDay;
 use engine::measurement::results::{LATE_COST, OFFERED, ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use engine::state::measurement::results::{
     NET_SERIES, OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED, amount_series,
 };
 use node_api::report::{
-    EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer,
+    EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, PlainAnswer, ResultWord,
+    ShareAnswer,
 };
 use playbook::Playbook;
 use playbook::experiments::Experiment;
 use playbook::journeys::Action;
 use playbook::outcomes::{OutcomeDefinition, SurveyScore};
+use playbook::statistics::adjustment::{Sample, adjust, compare_adjusted};
 use playbook::statistics::difference::{
-    Comparison, DesiredDirection, Difference, GroupVerdict, compare_means, compare_shares,
+    Analysis, Comparison, DesiredDirection, Difference, GroupVerdict, compare_means, compare_shares,
 };
 use playbook::statistics::group_sizes::{self, GroupSize};
 use playbook::statistics::means::AmountStats;
@@ -50,6 +53,7 @@ pub struct ReportSubject<'a> {
     pub playbook: Option<&'a Playbook>,
     /// The number of days of enrolment so far; `None` if enrolment has ended.
     pub days: Option<f64>,
+    pub analysis: Analysis,
 }
 
 /// Groups by their id.
@@ -72,7 +76,7 @@ pub fn sum_groups(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups
         let is_selected = |(channel, counts): &(&String, &GroupCounts)| {
             filter.channel.is_none_or(|selected| selected == *channel)
                 && filter.legacy.is_none_or(|legacy| legacy == counts.is_legacy())
-                && (counts.customers > 0 || !counts.tallies.is_empty())
+                && (counts.customers > 0 || !counts.tallies.is_empty() || !counts.covariates.is_empty())
         };
         for (_, counts) in channels.iter().filter(is_selected) {
             totals.entry(group.clone()).or_default().merge(counts);
@@ -102,6 +106,27 @@ pub fn unit_of(rule: &OutcomeDefinition) -> Option<String> {
 struct Pair<'a> {
     group: &'a GroupCounts,
     control: Option<&'a GroupCounts>,
+    /// The holdout or experiment that separates the two. Only its covariate is independent of who is in which.
+    separated_by: &'a str,
+}
+
+/// The difference that is reported, and the plain one if that is adjusted.
+#[derive(Clone, Copy, Default)]
+struct Lift {
+    reported: Option<Difference>,
+    plain: Option<PlainAnswer>,
+}
+
+impl Lift {
+    fn new(plain: Option<Difference>, adjusted: Option<Difference>) -> Self {
+        Lift { reported: adjusted.or(plain), plain: adjusted.and(plain).map(PlainAnswer::from) }
+    }
+
+    /// The verdict's interval, within the largest possible difference.
+    fn verdict_interval(self, difference_max: f64) -> Option<[f64; 2]> {
+        let interval = self.reported?.verdict_interval;
+        Some([interval.low, interval.high].map(|end| end.clamp(-difference_max, difference_max)))
+    }
 }
 
 impl Pair<'_> {
@@ -115,6 +140,44 @@ impl Pair<'_> {
     fn incremental(self, total: &dyn Fn(&GroupCounts) -> f64) -> Option<f64> {
         let control = self.control.filter(|control| control.customers > 0)?;
         Some(total(self.group) - total(control) * self.group.customers as f64 / control.customers as f64)
+    }
+
+    /// Compares the means of a series, whose `results` are those of a whole group.
+    fn compare_means(
+        self,
+        series: Series<'_>,
+        results: &dyn Fn(&GroupCounts) -> AmountStats,
+        options: Comparison,
+    ) -> Lift {
+        let plain =
+            self.control.and_then(|control| compare_means(results(self.group), results(control), options));
+        Lift::new(plain, self.samples(series, results).and_then(|samples| compare_adjusted(samples, options)))
+    }
+
+    /// Like [`Pair::incremental`] for the worth of some metrics, but adjusted if the groups have a covariate.
+    fn incremental_worth(self, is_selected: &dyn Fn(&str) -> bool) -> Option<f64> {
+        let worth = |counts: &GroupCounts| worth_of(counts, is_selected);
+        let results = |counts: &GroupCounts| AmountStats {
+            customers: counts.customers,
+            sum: worth(counts),
+            squares: 0.0,
+        };
+        match self.samples(Series::Worth(is_selected), &results).and_then(adjust) {
+            Some([group, control]) => Some((group.mean() - control.mean()) * group.customers as f64),
+            None => self.incremental(&worth),
+        }
+    }
+
+    fn samples(
+        self,
+        series: Series<'_>,
+        results: &dyn Fn(&GroupCounts) -> AmountStats,
+    ) -> Option<[Sample; 2]> {
+        let none = CovariateSums::default();
+        let sample = |counts: &GroupCounts| {
+            counts.covariates.get(self.separated_by).unwrap_or(&none).sample(series, results(counts))
+        };
+        Some([self.group, self.control?].map(sample))
     }
 }
 
@@ -166,7 +229,9 @@ impl ReportSubject<'_> {
                 control != id && (self.experiment().is_some() || is_with_control)
             };
             let control = against.filter(is_comparable).map(|control| groups.get(control).unwrap_or(&empty));
-            self.group(id, Pair { group: groups.get(id).unwrap_or(&empty), control }, &names)
+            let holdout = if id == OPTIMISED { against.unwrap_or_default() } else { id.as_str() };
+            let separated_by = if self.experiment().is_some() { self.id } else { holdout };
+            self.group(id, Pair { group: groups.get(id).unwrap_or(&empty), control, separated_by }, &names)
         };
         self.order(groups).iter().map(compare_group).collect()
     }
@@ -290,21 +355,24 @@ impl ReportSubject<'_> {
         let rule = self.rule_of(name);
         let tally = pair.group.tally(name);
         let margin = self.margin_of(name);
-        let design_effect = pair.design_effect(&|counts| {
+        let occurrences = |counts: &GroupCounts| {
             let count = counts.tally(name).customers as f64;
-            counts.round_correlation(
-                name,
-                AmountStats { customers: counts.customers, sum: count, squares: count },
-            )
-        });
+            AmountStats { customers: counts.customers, sum: count, squares: count }
+        };
+        let design_effect = pair.design_effect(&|counts| counts.round_correlation(name, occurrences(counts)));
         let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
-        let comparison = Comparison { direction, margin, design_effect, typical_amount: None };
+        let comparison =
+            Comparison { direction, analysis: self.analysis, margin, design_effect, typical_amount: None };
         let share = |counts: &GroupCounts| Share {
             count: counts.tally(name).customers.min(counts.customers),
             total: counts.customers,
         };
         let observed = share(pair.group);
-        let lift = pair.control.and_then(|control| compare_shares(observed, share(control), comparison));
+        let plain = pair.control.and_then(|control| compare_shares(observed, share(control), comparison));
+        let samples = pair.samples(Series::Rate(name), &occurrences);
+        let compared = Lift::new(plain, samples.and_then(|samples| compare_adjusted(samples, comparison)));
+        let lift = compared.reported;
+        let verdict_interval = compared.verdict_interval(1.0);
         let significant_lift =
             lift.filter(|lift| lift.verdict == GroupVerdict::Better).map(|lift| lift.lift.abs());
         let cost = pair.incremental(&cost_of).filter(|cost| *cost > 0.0);
@@ -319,6 +387,8 @@ impl ReportSubject<'_> {
             lift: lift.map(|lift| lift.lift),
             low: lift.map(|lift| lift.interval.low),
             high: lift.map(|lift| lift.interval.high),
+            verdict_interval,
+            plain: compared.plain,
             relative: lift.and_then(|lift| lift.relative),
             visible: lift.map(|lift| lift.detectable_effect),
             verdict: lift.map(verdict_of),
@@ -326,11 +396,16 @@ impl ReportSubject<'_> {
             cost_per_incremental_customer: cost
                 .zip(significant_lift)
                 .map(|(cost, gain)| cost / (gain * observed.total as f64)),
-            incremental: lift.map(|lift| EstimateAnswer {
-                total: lift.lift * observed.total as f64,
-                low: lift.interval.low * observed.total as f64,
-                high: lift.interval.high * observed.total as f64,
-                verdict: verdict_of(lift),
+            incremental: lift.map(|lift| {
+                let per_customer = EstimateAnswer {
+                    total: lift.lift,
+                    low: lift.interval.low,
+                    high: lift.interval.high,
+                    verdict_interval,
+                    plain: compared.plain,
+                    verdict: verdict_of(lift),
+                };
+                per_customer.scaled(observed.total as f64)
             }),
             money: self.amounts(name, pair, margin),
         }
@@ -361,31 +436,33 @@ impl ReportSubject<'_> {
             if is_paired { counts.round_correlation(&amount_series(name), amounts(counts)) } else { 1.0 }
         });
         let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
-        let comparison = Comparison { direction, margin, design_effect, typical_amount };
-        let money = has_amount.then(|| self.compare_amounts(group, control, comparison))?;
+        let comparison =
+            Comparison { direction, analysis: self.analysis, margin, design_effect, typical_amount };
+        // A score is a mean over respondents, whose covariates are not summed separately.
+        let pair = if is_score { Pair { separated_by: "", ..pair } } else { pair };
+        let lift = has_amount.then(|| pair.compare_means(Series::Amount(name), &amounts, comparison))?;
+        let money = self.money(group, lift, design_effect);
         // With few answers, the interval can exceed the largest possible difference between two scores.
         let max_difference = rule
             .and_then(|rule| rule.score)
             .map_or(f64::INFINITY, |score| score.points(10.0) - score.points(0.0));
         let [low, high] =
             [money.low, money.high].map(|end| end.map(|end| end.clamp(-max_difference, max_difference)));
-        Some(MoneyAnswer { unit: rule.and_then(unit_of), low, high, ..money })
+        let verdict_interval = lift.verdict_interval(max_difference);
+        Some(MoneyAnswer { unit: rule.and_then(unit_of), low, high, verdict_interval, ..money })
     }
 
-    fn compare_amounts(
-        &self,
-        group: AmountStats,
-        control: Option<AmountStats>,
-        comparison: Comparison,
-    ) -> MoneyAnswer {
-        let difference = control.and_then(|control| compare_means(group, control, comparison));
+    fn money(&self, group: AmountStats, lift: Lift, design_effect: f64) -> MoneyAnswer {
+        let difference = lift.reported;
         MoneyAnswer {
             unit: None,
             mean: group.mean(),
-            error: group.standard_error() * comparison.design_effect.sqrt(),
+            error: group.standard_error() * design_effect.sqrt(),
             lift: difference.map(|difference| difference.lift),
             low: difference.map(|difference| difference.interval.low),
             high: difference.map(|difference| difference.interval.high),
+            verdict_interval: lift.verdict_interval(f64::INFINITY),
+            plain: lift.plain,
             visible: difference.map(|difference| difference.detectable_effect),
             verdict: difference.map(verdict_of),
             days_needed: self.days_needed(difference),
@@ -405,17 +482,16 @@ impl ReportSubject<'_> {
         let design_effect = pair.design_effect(&|counts| counts.round_correlation(NET_SERIES, net(counts)));
         let gross: f64 = pair.group.tallies.values().map(|count| count.worth.abs()).sum();
         let typical_amount = Some(pair.group.net_squares / gross);
-        let mut compared = self.compare_amounts(
-            net(pair.group),
-            pair.control.map(net),
+        let comparison = Comparison {
+            direction: DesiredDirection::More,
+            analysis: self.analysis,
             // A share of all revenue is no measure of whether marketing pays.
-            Comparison {
-                direction: DesiredDirection::More,
-                margin: Some(0.0),
-                design_effect,
-                typical_amount,
-            },
-        );
+            margin: Some(0.0),
+            design_effect,
+            typical_amount,
+        };
+        let lift = pair.compare_means(Series::Worth(&|_| true), &net, comparison);
+        let mut compared = self.money(net(pair.group), lift, design_effect);
         // Costs accrue before outcomes and have little variance, so on their own they would make every campaign look worse.
         let has_outcome = |counts: &GroupCounts| {
             counts.tallies.iter().any(|(name, count)| is_outcome(name) && count.worth != 0.0)
@@ -426,15 +502,17 @@ impl ReportSubject<'_> {
         let is_loss = |name: &str| {
             self.rule_of(name).is_some_and(|rule| rule.desired_direction == DesiredDirection::Less)
         };
-        let customers = pair.group.customers as f64;
+        let EstimateAnswer { total, low, high, verdict_interval, plain, .. } =
+            compared.total_for(pair.group.customers)?;
         Some(NetValueAnswer {
-            total: compared.lift? * customers,
-            low: compared.low? * customers,
-            high: compared.high? * customers,
-            gains: pair
-                .incremental(&|counts| worth_of(counts, &|name| is_outcome(name) && !is_loss(name)))?,
-            losses: pair.incremental(&|counts| 0.0 - worth_of(counts, &is_loss))?,
-            costs: pair.incremental(&cost_of)?,
+            total,
+            low,
+            high,
+            verdict_interval,
+            plain,
+            gains: pair.incremental_worth(&|name| is_outcome(name) && !is_loss(name))?,
+            losses: 0.0 - pair.incremental_worth(&is_loss)?,
+            costs: 0.0 - pair.incremental_worth(&|name| !is_outcome(name))?,
             per_customer: MoneyAnswer { unit: Some(currency), ..compared },
         })
     }
@@ -443,6 +521,13 @@ impl ReportSubject<'_> {
         let days = (difference?.growth_needed? - 1.0) * self.days?;
         Some((days.ceil() as u32).clamp(1, DAYS_NEEDED_MAX))
     }
+}
+
+/// Whether any difference of the group is adjusted.
+pub(super) fn is_adjusted(group: &GroupAnswer) -> bool {
+    let mut metrics = group.responses.values().chain(group.outcomes.values()).chain(group.goals.values());
+    group.net_value.as_ref().is_some_and(|net| net.plain.is_some())
+        || metrics.any(|metric| metric.plain.or_else(|| metric.money.as_ref()?.plain).is_some())
 }
 
 fn is_outcome(name: &str) -> bool {
@@ -494,8 +579,13 @@ mod tests {
         }
     }
 
-    const OFFER: ReportSubject<'_> =
-        ReportSubject { kind: ReportKind::Offer, id: "xl", playbook: None, days: None };
+    const OFFER: ReportSubject<'_> = ReportSubject {
+        kind: ReportKind::Offer,
+        id: "xl",
+        playbook: None,
+        days: None,
+        analysis: Analysis::Sequential,
+    };
 
     #[test]
     fn a_span_includes_its_last_day() {

@@ -26,6 +26,7 @@ fn round_group(counts: &GroupCounts, rounding: Rounding) -> GroupCounts {
         lacks_origins: counts.lacks_origins,
         // They would reveal exact counts.
         round_pairs: BTreeMap::new(),
+        covariates: BTreeMap::new(),
     }
 }
 

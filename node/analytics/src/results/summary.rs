@@ -1,7 +1,7 @@
 //! Summarises a comparison of groups in sentences. Harm is reported first.
 
 use crate::results::report::DAYS_NEEDED_MAX;
-use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, unit_label};
+use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, PlainAnswer, ResultWord, unit_label};
 
 /// The summary of a report.
 pub fn summarize(groups: &[GroupAnswer], against: Option<&str>, currency: Option<&str>) -> Vec<String> {
@@ -31,12 +31,11 @@ pub fn summarize(groups: &[GroupAnswer], against: Option<&str>, currency: Option
     for group in groups {
         if let Some(net) = &group.net_value {
             sentences.push(format!(
-                "The net incremental value of {} against {against} is {:+.2} {} ({:+.2} to {:+.2}; gains {:.2}, losses {:.2}, costs {:.2}): {}.",
+                "The net incremental value of {} against {against} is {:+.2} {} ({}; gains {:.2}, losses {:.2}, costs {:.2}): {}.",
                 group.id,
                 net.total,
                 net.per_customer.unit.as_deref().unwrap_or_default(),
-                net.low,
-                net.high,
+                describe_interval(net.interval(), net.plain, 1.0),
                 net.gains,
                 net.losses,
                 net.costs,
@@ -72,8 +71,8 @@ fn all_metrics(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAn
 }
 
 fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Option<String> {
-    let [lift, low, high, detectable] =
-        [outcome.lift?, outcome.low?, outcome.high?, outcome.visible?].map(|share| share * 100.0);
+    let [lift, detectable] = [outcome.lift?, outcome.visible?].map(|share| share * 100.0);
+    let interval = describe_interval(outcome.interval()?, outcome.plain, 100.0);
     let verdict = describe_verdict(outcome.verdict, outcome.days_needed);
     let verdict = match outcome.verdict? {
         ResultWord::TooEarly if group.window_closed && detectable > 100.0 => {
@@ -91,7 +90,7 @@ fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) ->
     let rate = outcome.rate * 100.0;
     let customers = group.customers;
     Some(format!(
-        "{rate:.2} % of {customers} customers, {lift:+.2} points against {against} ({low:+.2} to {high:+.2}): {verdict}"
+        "{rate:.2} % of {customers} customers, {lift:+.2} points against {against} ({interval}): {verdict}"
     ))
 }
 
@@ -103,13 +102,26 @@ fn describe_amount(
 ) -> Option<String> {
     let mean = money.mean;
     let lift = money.lift?;
-    let low = money.low?;
-    let high = money.high?;
+    let interval = describe_interval(money.interval()?, money.plain, 1.0);
     let unit = money.unit.as_deref().map_or("amount", |unit| unit_label(unit, currency));
     let verdict = describe_amount_verdict(group, money, 1.0);
-    Some(format!(
-        "a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({low:+.2} to {high:+.2}): {verdict}"
-    ))
+    Some(format!("a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({interval}): {verdict}"))
+}
+
+/// The verdict's interval, and the plain figure of an adjusted one, both multiplied by `scale`.
+fn describe_interval(interval: [f64; 2], plain: Option<PlainAnswer>, scale: f64) -> String {
+    let range = |interval: [f64; 2]| interval.map(|end| format!("{:+.2}", end * scale)).join(" to ");
+    match plain {
+        Some(plain) => {
+            format!(
+                "{}; unadjusted {:+.2}, {}",
+                range(interval),
+                plain.estimate * scale,
+                range(plain.verdict_interval)
+            )
+        }
+        None => range(interval),
+    }
 }
 
 /// The verdict on an amount for this many customers.

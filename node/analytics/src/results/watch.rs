@@ -21,6 +21,7 @@ use playbook::Timestamp;
 use playbook::base::day::Day;
 use playbook::base::hold::{Hold, HoldScope};
 use playbook::experiments::{Experiment, Measure, StopRule};
+use playbook::statistics::difference::Analysis;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -171,7 +172,13 @@ pub async fn reason_to_stop(
         read_groups(store, kind.as_str(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
     // Counts under the legacy exposure rule may be biased, so they must not stop an experiment.
     let groups = sum_groups(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
-    let subject = ReportSubject { kind, id, playbook: Some(&*active.playbook), days: None };
+    let subject = ReportSubject {
+        kind,
+        id,
+        playbook: Some(&*active.playbook),
+        days: None,
+        analysis: Analysis::Sequential,
+    };
     Ok(evaluate_stop_rule(experiment, &subject.compare(&groups, subject.control(&groups).as_deref())))
 }
 

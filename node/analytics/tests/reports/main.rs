@@ -6,3 +6,5 @@ mod simulation;
 mod stop_rules;
 mod counting;
 mod known_answers;
+mod adjustment;
+mod error_rates;

@@ -7,6 +7,7 @@ use node_analytics::results::counts::{GroupCounts, ResultCount};
 use node_analytics::results::report::{Groups, ReportSubject};
 use node_analytics::results::watch::evaluate_stop_rule;
 use playbook::base::splitmix::SplitMix64;
+use playbook::statistics::difference::Analysis;
 
 fn playbook(keys: &str) -> String {
     format!(
@@ -69,8 +70,13 @@ fn equal_rates_end_as_the_same_and_different_ones_do_not() {
     let mut random = SplitMix64::new(1);
     let mut ended_the_same = |keys: &str, rate: f64, runs: u32| {
         let playbook = active(&playbook(keys)).playbook;
-        let reported =
-            ReportSubject { kind: ReportKind::Experiment, id: "e", playbook: Some(&playbook), days: None };
+        let reported = ReportSubject {
+            kind: ReportKind::Experiment,
+            id: "e",
+            playbook: Some(&playbook),
+            days: None,
+            analysis: Analysis::Sequential,
+        };
         let mut run = || {
             let mut groups = Groups::new();
             (0..100).find_map(|_| {
@@ -122,6 +128,7 @@ fn days_needed_make_the_difference_detectable() {
             id: "e",
             playbook: Some(&playbook),
             days: Some(days as f64),
+            analysis: Analysis::Sequential,
         };
         reported.compare(&[("a".to_owned(), arm(10)), ("b".to_owned(), arm(12))].into(), Some("a")).remove(1)
     };

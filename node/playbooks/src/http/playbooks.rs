@@ -40,7 +40,7 @@ path_parameter!(PlaybookPath, "id", "the playbook's id");
 /// `POST /v1/playbooks`
 ///
 /// # Errors
-/// 422 `invalid_playbook` with all diagnostics, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, 409 `newer_playbook`,
+/// 422 `invalid_playbook` with all diagnostics, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, `salt_used`, 409 `newer_playbook`,
 /// `not_approved`, `loses_protection`, and request, store and cluster errors. The active playbook is unchanged, except after 503 `unconfirmed`, when
 /// the outcome is unknown. The new one may have been stored.
 pub async fn post(
@@ -205,7 +205,7 @@ fn parse_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Pr
 /// `POST /v1/playbooks/{id}/activate`
 ///
 /// # Errors
-/// 404 `unknown_playbook`, 409 `newer_playbook`, `not_approved` or `loses_protection`, 422 `stage_skipped`, and other errors as for [`post`].
+/// 404 `unknown_playbook`, 409 `newer_playbook`, `not_approved` or `loses_protection`, 422 `stage_skipped` or `salt_used`, and other errors as for [`post`].
 pub async fn activate(
     request: HttpRequest,
     core: web::Data<Core>,

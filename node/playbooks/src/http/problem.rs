@@ -12,6 +12,7 @@ impl From<PlaybookError> for Problem {
             PlaybookError::Invalid(diagnostics) => Problem::invalid("invalid_playbook", text)
                 .with_diagnostics(diagnostics.iter().map(MistakeAnswer::from_diagnostic).collect()),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
+            PlaybookError::SaltUsed(_) => Problem::invalid("salt_used", text),
             PlaybookError::OutdatedBase { .. }
             | PlaybookError::RevertsChanges { .. }
             | PlaybookError::Overwrites(_) => Problem::conflict("newer_playbook", elide_middle(text)),

@@ -86,8 +86,14 @@ fn respond(tenant: &Tenant, messages: &[Json], response: &str) {
 fn a_journey_that_withheld_every_message_shows_no_uplift() {
     let tenant =
         Tenant::start(1, DAY, &format!("{OUTCOMES}holdouts: [{{id: universal, share: 0.4, salt: u}}]\n"));
-    let universal =
-        Holdout { id: "universal".into(), buckets: 4_000, salt: "u".into(), matches: None, use_case: None };
+    let universal = Holdout {
+        id: "universal".into(),
+        buckets: 4_000,
+        salt: "u".into(),
+        matches: None,
+        use_case: None,
+        adjust_by: None,
+    };
     let profiling = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
     for customer in customers(80) {
         let path = format!("/v1/customers/{customer}");
@@ -395,7 +401,14 @@ fn a_journeys_control_group_gets_none_of_its_messages_and_offers_and_measures_it
     customers(80).for_each(|customer| event(&tenant, &customer, "renewal.due", &json!({})));
     tenant.settle(80);
     let id = "renewal-journey-control";
-    let holdout = Holdout { id: id.into(), buckets: 4_000, salt: id.into(), matches: None, use_case: None };
+    let holdout = Holdout {
+        id: id.into(),
+        buckets: 4_000,
+        salt: id.into(),
+        matches: None,
+        use_case: None,
+        adjust_by: None,
+    };
     let (control, treated): (Vec<_>, Vec<_>) =
         customers(80).partition(|customer| is_in_holdout(&holdout, customer));
     until("both messages are sent", || (tenant.message_count() == 2 * treated.len()).then_some(()));

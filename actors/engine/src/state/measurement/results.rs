@@ -4,14 +4,16 @@
 //! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
 //! exposure, see `command::assignment`; for attribution, see [`crate::measurement::results`].
 
+mod covariates;
 mod open_trials;
 mod membership;
 mod programme;
 mod rounds;
 
+pub use covariates::{Covariate, FrozenValue};
 pub(crate) use membership::ReportMembership;
 pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
-pub use programme::period_id;
+pub use programme::{final_test_day, period_id};
 pub use rounds::{NET_SERIES, ROUNDS_SERIES, amount_series};
 
 use crate::state::fact::FactFields;
@@ -75,12 +77,14 @@ pub struct AssignedGroup {
     pub probability: f64,
     /// The round of a recurring run; 0 for the first one, and for everything else.
     pub round: u32,
+    /// `None` if the report is not adjusted, or the value is missing.
+    pub covariate: Option<Covariate>,
 }
 
 impl AssignedGroup {
     /// A group outside any campaign run.
     pub fn new(kind: ReportKind, id: &Name, group: Name, probability: f64) -> Self {
-        AssignedGroup { kind, id: Name::clone(id), group, probability, round: 0 }
+        AssignedGroup { kind, id: Name::clone(id), group, probability, round: 0, covariate: None }
     }
 }
 
@@ -103,6 +107,9 @@ pub struct ReportMemberships {
     baseline_products: Vec<Name>,
     #[serde(rename = "o", default, skip_serializing_if = "OpenTrials::is_empty")]
     pub(crate) open_trials: OpenTrials,
+    /// Since `ClusterVersion::V3`. A merge keeps the survivor's, whose id determines the groups.
+    #[serde(rename = "a", default, skip_serializing_if = "Vec::is_empty")]
+    frozen: Vec<FrozenValue>,
 }
 
 /// When and where a customer is exposed.
@@ -343,6 +350,7 @@ impl ReportMemberships {
             && self.programme.is_empty()
             && self.diverged.is_empty()
             && self.open_trials.is_empty()
+            && self.frozen.is_empty()
     }
 }
 

@@ -1,7 +1,7 @@
 //! A customer's membership in one report, and the fact entries that add it to the counts or retract it.
 
 use super::rounds::{ROUNDS_SERIES, RoundTotals, series_values};
-use super::{AssignedGroup, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
+use super::{AssignedGroup, Covariate, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
 use crate::state::fact::FactFields;
 use playbook::base::day::Day;
 use playbook::{Name, Timestamp};
@@ -61,6 +61,9 @@ pub(crate) struct ReportMembership {
     /// Since `ClusterVersion::V2`: in the latest round, the results of those that are no longer retained.
     #[serde(rename = "y", default, skip_serializing_if = "RoundTotals::is_empty")]
     pub(super) dropped_totals: RoundTotals,
+    /// Since `ClusterVersion::V3`.
+    #[serde(rename = "a", default, skip_serializing_if = "Option::is_none")]
+    pub(super) covariate: Option<Covariate>,
 }
 
 /// The totals of one kind of outcome.
@@ -105,6 +108,7 @@ impl ReportMembership {
             last_day: None,
             earlier_totals: RoundTotals::default(),
             dropped_totals: RoundTotals::default(),
+            covariate: assignment.covariate.clone(),
         }
     }
 
@@ -288,6 +292,8 @@ impl ReportMembership {
             .with("what", metric)
             .with_optional_field("rule", (self.rule > 0).then(|| f64::from(self.rule)))
             .with_optional_field("segments", (!self.segments.is_empty()).then(|| self.segments.clone()))
+            .with_optional_field("covariate", self.covariate.as_ref().map(|covariate| covariate.value))
+            .with_optional_field("covariate_of", self.covariate.as_ref().map(|covariate| &covariate.owner))
     }
 }
 

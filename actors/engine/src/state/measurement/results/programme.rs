@@ -16,13 +16,19 @@ pub fn period_id(holdout: &str, period: Period) -> String {
     format!("{holdout}@{period}")
 }
 
+/// The first day on which a period accepts no more events.
+pub fn final_test_day(period: Period) -> Day {
+    period.last().plus(LATE_DAYS + 1)
+}
+
 impl ReportMemberships {
     /// Whether the customer counts in this phase of a universal holdout.
     pub fn is_assigned(&self, report_id: &str) -> bool {
         self.programme.iter().any(|membership| *membership.id == *report_id)
     }
 
-    /// Assigns the customer to a group of a universal holdout. Its segments track its attributes until it is first treated or held out.
+    /// Assigns the customer to a group of a universal holdout. Its segments and its covariate track its attributes until it is first
+    /// treated or held out.
     pub fn assign(&mut self, assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Vec<FactFields> {
         if !self.programme.iter().any(|membership| membership.id == assignment.id) {
             // Drop any membership created under the earlier rule.
@@ -32,7 +38,7 @@ impl ReportMemberships {
             self.programme.push(membership);
             return counts;
         }
-        let mut counts = Vec::new();
+        let mut counts = self.update_covariate(assignment, exposure);
         let has_stale_segments = |membership: &&mut ReportMembership| {
             holdout_id(membership) == &*assignment.id && membership.segments != exposure.segments
         };
@@ -44,6 +50,48 @@ impl ReportMemberships {
         counts
     }
 
+    /// Changes the covariate as of today. Periods that have ended keep theirs, since their results can't all be restated.
+    fn update_covariate(
+        &mut self,
+        assignment: &AssignedGroup,
+        exposure: ExposureContext<'_>,
+    ) -> Vec<FactFields> {
+        let is_stale = |membership: &ReportMembership| {
+            membership.id == assignment.id && membership.covariate != assignment.covariate
+        };
+        let Some(all_time_ix) = self.programme.iter().position(is_stale) else { return Vec::new() };
+        let today = Day::from_timestamp(exposure.at, exposure.zone);
+
+        // Their memberships hold the earlier value for late events.
+        let assigned_on = self.programme[all_time_ix].day;
+        let end_of_last_month = Period::containing(today)[0].first().plus(-1);
+        for period in [today.plus(-LATE_DAYS), end_of_last_month].into_iter().flat_map(Period::containing) {
+            let days = [period.first(), period.last()].map(Day::number);
+            if (assigned_on..today.number()).contains(&days[1]) {
+                self.period_mut(all_time_ix, &period_id(&assignment.id, period), days);
+            }
+        }
+        self.remove_closed_periods(today);
+
+        let is_running = |membership: &&mut ReportMembership| {
+            holdout_id(membership) == &*assignment.id
+                && membership.last_day.is_none_or(|last| last >= today.number())
+        };
+        let mut counts = Vec::new();
+        for membership in self.programme.iter_mut().filter(is_running) {
+            // A period's report sums the all-time entries up to its last day.
+            let day = membership.day;
+            if membership.last_day.is_none() {
+                membership.day = day.max(today.number());
+            }
+            counts.extend(membership.retraction());
+            membership.covariate.clone_from(&assignment.covariate);
+            counts.extend(membership.entries());
+            membership.day = day;
+        }
+        counts
+    }
+
     /// Credits an outcome on `day` to each holdout's all-time membership and open periods.
     pub fn credit_programme(
         &mut self,
@@ -51,16 +99,14 @@ impl ReportMemberships {
         [day, today]: [Day; 2],
         outcome: ReportOutcome<'_>,
     ) -> Vec<FactFields> {
-        let open_from = today.plus(-LATE_DAYS).number();
-        self.programme.retain(|membership| membership.last_day.is_none_or(|last| last >= open_from));
+        self.remove_closed_periods(today);
         let mut counts = Vec::new();
         for holdout in holdouts {
             let is_all_time =
                 |membership: &ReportMembership| membership.id == **holdout && membership.day <= day.number();
             let Some(all_time_ix) = self.programme.iter().position(is_all_time) else { continue };
             counts.push(self.programme[all_time_ix].credit(outcome));
-            for period in
-                Period::containing(day).into_iter().filter(|period| period.last().number() >= open_from)
+            for period in Period::containing(day).into_iter().filter(|period| today < final_test_day(*period))
             {
                 let days = [period.first(), period.last()].map(Day::number);
                 counts.push(self.period_mut(all_time_ix, &period_id(holdout, period), days).credit(outcome));
@@ -86,6 +132,11 @@ impl ReportMemberships {
             counts.extend(survivor.replace(membership, &|_| true));
         }
         counts
+    }
+
+    fn remove_closed_periods(&mut self, today: Day) {
+        let open_from = today.plus(-LATE_DAYS).number();
+        self.programme.retain(|membership| membership.last_day.is_none_or(|last| last >= open_from));
     }
 
     fn period_mut(&mut self, all_time_ix: usize, id: &str, days: [i32; 2]) -> &mut ReportMembership {
