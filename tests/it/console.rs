@@ -2,6 +2,7 @@
 
 pub mod browser;
 mod sample;
+mod adjustment;
 mod agent;
 mod audiences;
 mod campaigns;

@@ -27,7 +27,7 @@ pub(crate) mod partner;
 mod proposal;
 mod findings;
 
-pub(crate) use setting::general;
+pub(crate) use setting::{covariate_options, general};
 
 use crate::api_client::ApiError;
 use crate::page_context::PageContext;

@@ -136,7 +136,8 @@ fn metrics(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer
 }
 
 fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
-    let mut table = Table::new(&[
+    let is_adjusted = groups.iter().flat_map(metrics).any(|(_, outcome)| plain_figures(outcome).is_some());
+    let columns = [
         "group",
         "customers>",
         "metric",
@@ -147,7 +148,10 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
         "per customer>",
         "difference>",
         "verdict",
-    ]);
+        "unadjusted",
+    ];
+    let width = columns.len() - usize::from(!is_adjusted);
+    let mut table = Table::new(&columns[..width]);
     for group in groups {
         let mut name = group.id.show();
         let mut customers = format_count(group.customers);
@@ -159,23 +163,32 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
                 }
                 (rate, money) => rate.or(money).map(|verdict| verdict_text(verdict, group)).show(),
             };
-            table.push(&[
+            let cells: [&dyn Show; 11] = [
                 &std::mem::take(&mut name),
                 &std::mem::take(&mut customers),
                 metric,
                 &format_count(outcome.count),
                 &percent(outcome.rate),
                 &points(outcome.lift),
-                &outcome.low.map(|_| format!("{} to {}", points(outcome.low), points(outcome.high))),
+                &outcome.interval().map(|ends| ends.map(|end| points(Some(end))).join(" to ")),
                 &money.map(|money| {
                     in_unit(money.mean, money.unit.as_deref().map(|unit| unit_label(unit, currency)))
                 }),
                 &money.and_then(|money| money.lift).map(amount),
                 &verdict,
-            ]);
+                &plain_figures(outcome),
+            ];
+            table.push(&cells[..width]);
         }
     }
     table
+}
+
+/// The lift and the difference of amounts without `adjust_by`; `None` if neither is adjusted.
+fn plain_figures(outcome: &OutcomeAnswer) -> Option<String> {
+    let rate = outcome.plain.map(|plain| format!("{} points", points(Some(plain.estimate))));
+    let money = outcome.money.as_ref().and_then(|money| money.plain).map(|plain| amount(plain.estimate));
+    rate.into_iter().chain(money).reduce(|rate, money| format!("{rate}, {money}"))
 }
 
 /// Costs and message rates of the groups that have any.
@@ -252,7 +265,8 @@ fn verdict_text(verdict: ResultWord, group: &GroupAnswer) -> String {
 
 fn report_csv(report: &ResultsAnswer) -> Vec<Value> {
     const HEADER: &str = "group customers what count events rate rate_low rate_high amount lift low high relative visible verdict \
-                          money_mean money_error money_lift money_low money_high money_visible money_verdict";
+                          money_mean money_error money_lift money_low money_high money_visible money_verdict \
+                          verdict_low verdict_high plain_lift money_verdict_low money_verdict_high money_plain_lift";
     let mut rows = vec![HEADER.split(' ').collect()];
     for group in &report.groups {
         for (metric, outcome) in metrics(group) {
@@ -280,6 +294,12 @@ fn report_csv(report: &ResultsAnswer) -> Vec<Value> {
                 money(|m| m.high),
                 money(|m| m.visible),
                 outcome.money.as_ref().map(|money| money.verdict),
+                outcome.verdict_interval.map(|[low, _]| low),
+                outcome.verdict_interval.map(|[_, high]| high),
+                outcome.plain.map(|plain| plain.estimate),
+                money(|m| Some(m.verdict_interval?[0])),
+                money(|m| Some(m.verdict_interval?[1])),
+                money(|m| Some(m.plain?.estimate)),
             ]));
         }
     }
@@ -338,10 +358,26 @@ mod tests {
     }
 
     #[test]
+    fn report_shows_the_verdicts_interval_and_the_plain_lift() {
+        let mut report = report();
+        assert!(!report_table(&report).contains("unadjusted"));
+
+        let purchase = report.groups[0].outcomes.get_mut("=purchase").unwrap();
+        purchase.verdict_interval = Some([0.005, 0.035]);
+        purchase.plain = Some(fixture(
+            json!({"estimate": 0.04, "low": 0.0, "high": 0.08, "verdict_interval": [-0.01, 0.09]}),
+        ));
+        let output = report_table(&report);
+        for expected in ["unadjusted", "+2.00  +0.50 to +3.50", "+4.00 points"] {
+            assert!(output.contains(expected), "{output}");
+        }
+    }
+
+    #[test]
     fn csv_text_is_not_read_as_a_formula() {
         let lines: Vec<String> = report_csv(&report()).iter().map(csv_line).collect();
         assert!(lines.len() == 3 && lines[2].starts_with("optimised,12000,'=purchase,1200,"), "{lines:?}");
-        assert!(lines.iter().all(|line| line.split(',').count() == 22));
+        assert!(lines.iter().all(|line| line.split(',').count() == 28));
         assert_eq!(csv_line(&json!(["a,b", "say \"x\"", "c"])), "\"a,b\",\"say \"\"x\"\"\",c");
     }
 }

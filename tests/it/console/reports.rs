@@ -154,8 +154,8 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     ] {
         let exported = numbers(&csv, start);
         assert_near(exported[0], expected);
-        for (place, end) in ["total", "low", "high"].into_iter().enumerate() {
-            assert_near(exported[place], programme[field][end].as_f64());
+        for (place, end) in ["/total", "/verdict_interval/0", "/verdict_interval/1"].into_iter().enumerate() {
+            assert_near(exported[place], programme[field].pointer(end).and_then(Json::as_f64));
         }
     }
     assert_eq!(numbers(&csv, "Cost (EUR)"), [f64::from(site.accepted * 2), 0.0]);

@@ -75,6 +75,8 @@ enum Options {
     Addresses,
     /// The ids of attributes that hold a text or a choice.
     TextAttributes,
+    /// The attributes that `adjust_by` may name.
+    Covariates,
     Layouts,
     Countries,
     Languages,
@@ -108,6 +110,11 @@ impl Setting {
         let text = unticked.map_or(text, |meaning| capitalize(meaning.trim_end_matches('.')));
         Some((1 + index + 100 * row, numbered(label, row + 1), text))
     }
+}
+
+/// The choices for `adjust_by`, as ids and labels.
+pub(crate) fn covariate_options(playbook: &Playbook) -> Vec<(String, String)> {
+    Options::Covariates.list(playbook)
 }
 
 fn numbered(text: &str, number: usize) -> String {
@@ -221,6 +228,10 @@ impl Options {
             Options::TextAttributes => {
                 let tags =
                     playbook.tags.values().filter(|tag| matches!(tag.kind, TagKind::Text | TagKind::Enum));
+                tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
+            }
+            Options::Covariates => {
+                let tags = playbook.tags.values().filter(|tag| tag.can_be_covariate());
                 tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
             }
             Options::Layouts => playbook.layouts.iter().map(|id| to_option(id)).collect(),

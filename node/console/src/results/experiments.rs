@@ -261,7 +261,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
     let baseline = label(report.against.as_deref().unwrap_or_default());
     let bar = |name: String, comparison: &Lift<'_>, value: f64| (name, value, comparison.format_value(value));
     let first =
-        lifts.first().map(|comparison| bar(baseline.clone(), comparison, comparison.value - comparison.lift));
+        lifts.first().map(|comparison| bar(baseline.clone(), comparison, comparison.baseline_value()));
     let bars =
         Vec::from_iter(first.into_iter().chain(
             lifts.iter().map(|comparison| bar(label(comparison.group), comparison, comparison.value)),
@@ -278,6 +278,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
             p {
                 (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.format_difference(comparison.lift)) } " in " bdi { (label(comparison.group)) }
                 " against " bdi { (baseline) } "."
+                @if let Some(plain) = comparison.plain { " Unadjusted: " (comparison.format_difference(plain.estimate)) "." }
             }
         }
         @if lifts.is_empty() { p.quiet { "No customer has reached the success metric yet." } } @else { (ui::bars(&bars)) }
@@ -296,6 +297,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
                 }
             }
         }
+        (lift::method(context, report.adjusted_by.as_deref(), None, false))
         @if let Some(reason) = report.stopped.as_deref() { p.quiet { "Stopped: " bdi { (reason) } "." } }
     };
     ui::card_with("Result", action, body)

@@ -147,7 +147,7 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let point = |month: &ProgrammeAnswer| {
         let net = month.net_value.as_ref()?;
         let label = format_day(&format!("{}-01", month.period), "%b %Y");
-        Some(Point { label, value: net.total, interval: Some([net.low, net.high]) })
+        Some(Point { label, value: net.total, interval: Some(net.interval()) })
     };
     let points = Vec::from_iter(overview.months.iter().filter_map(point));
     let title =
@@ -157,10 +157,11 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         h2.unseen { "Against the control group" }
         div.headline {
             div {
-                (lift::net_total(context, net, programme.fair, (!overview.is_running).then_some(programme.customers)))
+                (lift::net_total(context, net, programme.fair, programme.is_final.then_some(programme.customers)))
                 (compare_with_previous(context, overview))
                 (churn(overview))
                 (lift::net_details(context, net))
+                (lift::method(context, programme.adjusted_by.as_deref(), programme.final_test_on.as_deref(), programme.is_final))
             }
             div {
                 h3 { (title) }
@@ -180,7 +181,7 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
 
 fn churn(overview: &OverviewAnswer) -> Markup {
     let Some(churn) = churn_avoided(&overview.current) else { return html! {} };
-    let verdict = Verdict { kind: churn.verdict, interval: [churn.low, churn.high] };
+    let verdict = Verdict { kind: churn.verdict, interval: churn.interval() };
     let is_fair = overview.current.programme.as_ref().is_some_and(|programme| programme.fair != Some(false));
     let customers = |count: f64| format_decimal(count, 0);
     html! {
@@ -188,7 +189,7 @@ fn churn(overview: &OverviewAnswer) -> Markup {
             "Churn avoided: "
             @if verdict.is_decided() && is_fair {
                 strong { (customers(churn.total)) " customers" }
-                span.quiet { " (95 % interval: " (customers(churn.low)) " to " (customers(churn.high)) ")" }
+                span.quiet { " (95 % interval: " (verdict.interval.map(customers).join(" to ")) ")" }
             } @else if churn.verdict == ResultWord::Same { "no relevant difference." } @else { "undecided." }
         }
     }
@@ -279,17 +280,18 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         let total = &period.activity;
         let share = period.activity.acceptance_rate;
         let net = net_value(period);
+        let with_interval = |value: f64, [low, high]: [f64; 2]| vec![value, low, high];
         let without_interval = |value: f64| vec![value];
         let percents = (total.funnel.impressions > 0)
             .then(|| [share.rate, share.low, share.high].map(|fraction| fraction * 100.0).to_vec());
         [
             (
                 format!("Net incremental value ({currency})"),
-                net.map(|net| vec![net.total, net.low, net.high]),
+                net.map(|net| with_interval(net.total, net.interval())),
             ),
             (
                 "Churn avoided (customers)".to_owned(),
-                churn_avoided(period).map(|estimate| vec![estimate.total, estimate.low, estimate.high]),
+                churn_avoided(period).map(|estimate| with_interval(estimate.total, estimate.interval())),
             ),
             ("Acceptance rate (%)".to_owned(), percents),
             (

@@ -1,5 +1,6 @@
 //! Differences to a control group or a first variant, each with its confidence interval and verdict.
 
+use super::period::format_day;
 use super::{label, money, rate, signed};
 use crate::chart;
 use crate::formatting::format_decimal;
@@ -8,16 +9,16 @@ use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
 use engine::state::measurement::results::OPTIMISED;
 use maud::{Markup, html};
-use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, unit_label};
+use node_api::report::{
+    GroupAnswer, NetValueAnswer, OutcomeAnswer, PlainAnswer, ResultWord, ResultsAnswer, unit_label,
+};
 
 pub(super) const SAMPLE_RATIO_WARNING: &str = "The sizes of the groups do not fit their planned shares (sample ratio \
                                       mismatch). Find the cause before you trust any difference.";
 
 const COSTS_ONLY: &str = "Only costs so far";
-const PENDING_VERDICT_HINT: &str =
-    "The interval excludes zero, but a verdict needs more evidence, because it may be checked every day.";
 
-/// A verdict with its 95 % confidence interval.
+/// A verdict with the interval that it uses.
 #[derive(Clone, Copy)]
 pub(super) struct Verdict {
     pub kind: ResultWord,
@@ -28,7 +29,7 @@ impl Verdict {
     /// `None` until an outcome with a worth has occurred: costs accrue first, and on their own they make every campaign look worse.
     fn from_net_value(net: &NetValueAnswer) -> Option<Self> {
         let kind = net.per_customer.verdict.filter(|_| net.gains != 0.0 || net.losses != 0.0)?;
-        Some(Verdict { kind, interval: [net.low, net.high] })
+        Some(Verdict { kind, interval: net.interval() })
     }
 
     /// The verdict of a net value that may be a headline: better or worse, in groups of the planned sizes.
@@ -40,13 +41,12 @@ impl Verdict {
         matches!(self.kind, ResultWord::Better | ResultWord::Worse)
     }
 
-    /// The label and tone. A verdict may be checked every day, so it needs more evidence than an interval that excludes zero.
+    /// The label and tone.
     pub fn status(self) -> (&'static str, Tone) {
         match self.kind {
             ResultWord::Better => ("Better", Tone::Good),
             ResultWord::Worse => ("Worse", Tone::Bad),
             ResultWord::Same => ("No relevant difference", Tone::Neutral),
-            ResultWord::TooEarly if self.excludes_zero() => ("Not yet confirmed", Tone::Info),
             ResultWord::TooEarly => ("Inconclusive", Tone::Neutral),
         }
     }
@@ -56,15 +56,7 @@ impl Verdict {
     }
 
     pub fn cell(self) -> Cell {
-        let is_pending = self.kind == ResultWord::TooEarly && self.excludes_zero();
-        Cell::markup(
-            self.status().0,
-            html! { span title=[is_pending.then_some(PENDING_VERDICT_HINT)] { (self.badge()) } },
-        )
-    }
-
-    fn excludes_zero(self) -> bool {
-        self.interval[0] > 0.0 || self.interval[1] < 0.0
+        Cell::markup(self.status().0, self.badge())
     }
 }
 
@@ -78,6 +70,8 @@ pub(super) struct Lift<'a> {
     pub value: f64,
     pub lift: f64,
     pub verdict: Verdict,
+    /// The difference without `adjust_by`, if `lift` is adjusted.
+    pub plain: Option<PlainAnswer>,
     pub days_needed: Option<u32>,
 }
 
@@ -115,23 +109,39 @@ impl<'a> Lift<'a> {
             }
             None => (name.clone(), format!("{name}, amount per customer")),
         };
-        let lift =
-            |title, is_rate, value, [lift, low, high]: [Option<f64>; 3], kind: Option<_>, days_needed| {
-                let verdict = Verdict { kind: kind?, interval: [low?, high?] };
-                Some(Lift { group, metric, title, is_rate, value, lift: lift?, verdict, days_needed })
-            };
-        let estimate = [outcome.lift, outcome.low, outcome.high];
-        let mean = outcome.money.as_ref().and_then(|mean| {
-            lift(
-                mean_title,
-                false,
-                mean.mean,
-                [mean.lift, mean.low, mean.high],
-                mean.verdict,
-                mean.days_needed,
-            )
-        });
-        [lift(rate_title, true, outcome.rate, estimate, outcome.verdict, outcome.days_needed), mean]
+        let rate = |title| {
+            Some(Lift {
+                group,
+                metric,
+                title,
+                is_rate: true,
+                value: outcome.rate,
+                lift: outcome.lift?,
+                verdict: Verdict { kind: outcome.verdict?, interval: outcome.interval()? },
+                plain: outcome.plain,
+                days_needed: outcome.days_needed,
+            })
+        };
+        let mean = |title| {
+            let money = outcome.money.as_ref()?;
+            Some(Lift {
+                group,
+                metric,
+                title,
+                is_rate: false,
+                value: money.mean,
+                lift: money.lift?,
+                verdict: Verdict { kind: money.verdict?, interval: money.interval()? },
+                plain: money.plain,
+                days_needed: money.days_needed,
+            })
+        };
+        [rate(rate_title), mean(mean_title)]
+    }
+
+    /// The baseline group's observed value.
+    pub fn baseline_value(&self) -> f64 {
+        self.value - self.plain.map_or(self.lift, |plain| plain.estimate)
     }
 
     pub fn format_value(&self, value: f64) -> String {
@@ -153,6 +163,12 @@ impl<'a> Lift<'a> {
 
     pub fn difference_cell(&self) -> Cell {
         Cell::number(self.scaled(self.lift), self.format_difference(self.lift))
+    }
+
+    fn plain_cell(&self) -> Cell {
+        let Some(plain) = self.plain else { return Cell::none() };
+        let interval = plain.verdict_interval.map(|bound| self.format_difference(bound)).join(" to ");
+        Cell::number(self.scaled(plain.estimate), self.format_difference(plain.estimate)).note(&interval)
     }
 
     pub fn interval_cell(&self) -> Cell {
@@ -178,11 +194,33 @@ pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[Gr
     html! {
         @if is_fair == Some(false) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
-            Some(Some(net)) => { div.headline { div { (net_total(context, net, is_fair, final_customers)) (net_details(context, net)) } } }
+            Some(Some(net)) => { div.headline { div { (net_total(context, net, is_fair, final_customers)) (net_details(context, net))
+                (method(context, report.adjusted_by.as_deref().filter(|_| net.plain.is_some()), report.final_test_on.as_deref(), final_customers.is_some()))
+            } } }
             Some(None) => { p.quiet { (no_net_value_reason(context)) } }
             None => { p.quiet { "No control group with comparable customers was counted, so the effect is unknown." } }
         }
     }
+}
+
+/// How the figures are adjusted, and when a period gets its final test.
+pub(super) fn method(
+    context: &PageContext,
+    adjusted_by: Option<&str>,
+    final_test_on: Option<&str>,
+    is_final: bool,
+) -> Markup {
+    html! { @if adjusted_by.or(final_test_on).is_some() {
+        p.quiet.small {
+            @if let Some(tag) = adjusted_by {
+                "Adjusted by “" bdi { (context.formatter.tag(tag)) } "”, as it was before the first treatment. "
+            }
+            @if let Some(day) = final_test_on.map(|day| format_day(day, "%-d %b %Y")) {
+                @if is_final { "Final result, tested on " (day) "." }
+                @else { "The final test is on " (day) ", once late events are in." }
+            }
+        }
+    } }
 }
 
 pub(super) fn no_net_value_reason(context: &PageContext) -> &'static str {
@@ -212,6 +250,7 @@ pub(super) fn net_total(
             p {
                 "Customers who got marketing brought " @if verdict.kind == ResultWord::Better { "this much more" } @else { "less" }
                 " than they would have without it."
+                @if let Some(plain) = net.plain { " Unadjusted: " (money(context, plain.estimate)) "." }
             }
         } @else {
             p.undecided { strong { @if final_customers.is_some() { "Inconclusive" } @else { "Too early to tell" } } }
@@ -239,11 +278,15 @@ pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Markup
         ("Additional cost of messages and offers", -net.costs),
         ("Estimated net incremental value", net.total),
     ];
+    let range = |interval: [f64; 2]| interval.map(|bound| money(context, bound)).join(" to ");
     html! {
         details {
             summary { "How it adds up, and how certain it is" }
             @if let Some(verdict) = Verdict::from_net_value(net) {
-                p { (verdict.badge()) " 95 % confidence interval: " (money(context, net.low)) " to " (money(context, net.high)) }
+                p { (verdict.badge()) " 95 % confidence interval: " (range(verdict.interval)) }
+                @if let Some(plain) = net.plain {
+                    p.quiet { "Unadjusted: " (money(context, plain.estimate)) " (" (range(plain.verdict_interval)) ")" }
+                }
             }
             dl.sum { @for (name, amount) in components { dt { (name) } dd { (money(context, amount)) } } }
         }
@@ -266,8 +309,8 @@ pub(super) fn net_columns<'a, T>(
     };
     table
         .column(&format!("Net incremental value ({currency})"), amount(|net| net.total))
-        .column("95 % low", amount(|net| net.low))
-        .column("95 % high", amount(|net| net.high))
+        .column("95 % low", amount(|net| net.interval()[0]))
+        .column("95 % high", amount(|net| net.interval()[1]))
         .column("Verdict", move |row| match net(row).map(Verdict::from_net_value) {
             Some(Some(verdict)) => verdict.cell(),
             Some(None) => Cell::markup(COSTS_ONLY, ui::badge(COSTS_ONLY, Tone::Neutral)),
@@ -287,23 +330,27 @@ pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Optio
     let value_cell = |comparison: &Lift<'_>, value: f64| {
         Cell::number(comparison.scaled(value), comparison.format_value(value))
     };
+    let is_adjusted = lifts.iter().any(|comparison| comparison.plain.is_some());
     let mut table = Table::new("lift", lifts).title("All metrics").column("Metric", |comparison| {
         Cell::text(&comparison.title).note(if comparison.is_rate { "% of customers" } else { "" })
     });
     if baseline.is_some() {
         table = table.column("Variant", |comparison| Cell::text(label(comparison.group)));
     }
-    table
+    table = table
         .column(if baseline.is_some() { "Result" } else { "With marketing" }, |comparison| {
             value_cell(comparison, comparison.value)
         })
         .column(&baseline.map_or_else(|| "Control group".to_owned(), label), |comparison| {
-            value_cell(comparison, comparison.value - comparison.lift)
+            value_cell(comparison, comparison.baseline_value())
         })
-        .column("Difference", Lift::difference_cell)
+        .column(if is_adjusted { "Adjusted difference" } else { "Difference" }, Lift::difference_cell)
         .column("95 % interval of the difference", Lift::interval_cell)
-        .column("Verdict", |comparison| comparison.verdict.cell())
-        .render(context)
+        .column("Verdict", |comparison| comparison.verdict.cell());
+    if is_adjusted {
+        table = table.column("Unadjusted", Lift::plain_cell);
+    }
+    table.render(context)
 }
 
 /// The confirmed differences, and below them the collapsed [`metrics`].

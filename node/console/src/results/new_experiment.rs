@@ -12,7 +12,7 @@ use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
-use crate::playbook::{message, working_draft};
+use crate::playbook::{covariate_options, message, working_draft};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -150,6 +150,7 @@ fn prefill_from(source: &Experiment, form: &mut Form) {
     form.set("name", format!("{} copy", label(&source.id)));
     form.set("hypothesis", source.hypothesis.as_deref().unwrap_or_default());
     form.set("kpi", source.kpi.as_deref().unwrap_or("accepted"));
+    form.set("adjust_by", source.adjust_by.as_deref().unwrap_or_default());
     source.guardrails.iter().for_each(|id| form.add("guardrails", id));
     if let Some(text) = source.arms.iter().flat_map(tested_text::arm_texts).next() {
         form.set("offer", text.key);
@@ -233,7 +234,7 @@ fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
         arms.push(arm);
     }
     let mut item = json!({"salt": id, "share": share / 100.0, "kpi": form.text("kpi"), "arms": arms});
-    for name in ["hypothesis", "stop", "until"].into_iter().filter(|name| form.has(name)) {
+    for name in ["hypothesis", "stop", "until", "adjust_by"].into_iter().filter(|name| form.has(name)) {
         item[name] = form.text(name).into();
     }
     if form.has("guardrails") {
@@ -306,11 +307,16 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
         p.hint { "Customers are split evenly between the texts. A translation that no variant changes is not tested." }
     };
 
+    let covariates = covariate_options(active_playbook(context)?);
     let measure = html! {
         (form.field("name", "Name").required().text())
         (form.field("hypothesis", "Hypothesis").placeholder("A shorter text sells more").text())
         (form.field("kpi", "Success metric").select(metrics.clone()))
         (form.field("guardrails", "Guardrails").hint("A variant that makes one of these worse can't win.").checkboxes(metrics))
+        @if (1..=CHOICES_MAX).contains(&covariates.len()) {
+            (form.field("adjust_by", "Adjust results by").hint("An attribute that predicts the success metric gives a verdict sooner.")
+                .select([(String::new(), "None".to_owned())].into_iter().chain(covariates)))
+        }
         (form.field("stop", "Stop automatically").hint("Harm is a worse success metric or guardrail.")
             .select(STOP_RULES.map(|(_, key, title)| (key, title))))
         div.fields {

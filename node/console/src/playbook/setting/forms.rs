@@ -145,7 +145,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         section: "holdouts", noun: "control group", list: POLICY, required: &["share"], template: r#"{"share": 0.05}"#,
         groups: &[
-            ("Group", &[("share", "Share of customers", Percent, "They get no marketing, or none of what you choose below.")]),
+            ("Group", &[("share", "Share of customers", Percent, "They get no marketing, or none of what you choose below."), ADJUST_BY]),
             (MORE, &[OFFER, FAMILY, ("use_case", "Only the use case", Text, ""), PURPOSES, CONDITION, SALT]),
         ],
     },
@@ -167,6 +167,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("measure", "Measured as", Select(Fixed(&[("rate", "Share of customers"), ("amount", "Amount per customer")])), ""),
                 ("margin", "Smallest relevant difference", Percent, ""),
                 ("guardrails", "Guardrails", MultiSelect(Options::Metrics), "These must not get worse."),
+                ADJUST_BY,
             ]),
             ("End", &[
                 ("enabled", "Running", Select(YES_NO), ""),
@@ -410,4 +411,10 @@ const PURPOSES: Field = ("match.purpose", "Purposes", MultiSelect(Options::Purpo
 const OFFER: Field = ("match.offer", "Only the offer", Optional(Options::Offers), "");
 const FAMILY: Field = ("match.family", "Only the offer family", Optional(Options::Families), "");
 const CONDITION: Field = ("match.rest", "Further condition", Condition, "In the rule language.");
+const ADJUST_BY: Field = (
+    "adjust_by",
+    "Adjust results by",
+    Optional(Options::Covariates),
+    "An attribute that predicts results, such as earlier revenue, gives a verdict sooner. Choosing it later selects new groups.",
+);
 const SALT: Field = ("salt", "Random seed", Text, "Another one selects other customers.");

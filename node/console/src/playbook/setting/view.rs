@@ -113,6 +113,14 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             put("from", Json::Null);
             put("until", Json::Null);
         }
+        // The treatment under the old salt has changed the attribute.
+        "holdouts" | "experiments"
+            if !text("adjust_by").is_empty()
+                && view["adjust_by"] != before["adjust_by"]
+                && view["salt"] == before["salt"] =>
+        {
+            put("salt", format!("{}-{}", plain_text(&view["salt"]), text("adjust_by")).into());
+        }
         "tags" => put("range", list(["min", "max"].into_iter().filter_map(|key| view.get(key).cloned()))),
         "events" => {
             let mut data = Json::Null;
