@@ -118,7 +118,11 @@ pub fn check_home(world: &World) {
     let overview = world.site.get("/v1/overview");
     let programme = &overview["current"]["programme"];
     let is_recount = |shown: &serde_json::Value| {
-        (cents(&shown["net_value"]["total"]) as f64 - by_phase.iter().sum::<f64>()).abs() <= 1.0
+        let net = &shown["net_value"];
+        let plain = net.pointer("/plain/estimate").unwrap_or(&net["total"]);
+        let parts = cents(&net["gains"]) - cents(&net["losses"]) - cents(&net["costs"]);
+        (cents(plain) as f64 - by_phase.iter().sum::<f64>()).abs() <= 1.0
+            && (cents(&net["total"]) - parts).abs() <= 2
     };
     world.discrepancies.require(
         is_recount(programme) && items(&overview["months"]).last().is_some_and(is_recount),

@@ -178,7 +178,7 @@ pub fn change_terms(world: &mut World, id: &str) {
     publish(world, "offers", item);
 }
 
-/// The group grows under a new salt, and next time shrinks under the same one.
+/// The group grows under a new salt, and next time shrinks under the same one. From the first edit on, it is adjusted.
 pub fn edit_control_group(world: &mut World) {
     let programme = &world.books.programme;
     let (share, salt) = if programme.share() < 0.1 {
@@ -187,7 +187,8 @@ pub fn edit_control_group(world: &mut World) {
         (0.05, programme.salt().to_owned())
     };
     world.log(format_args!("the universal control group gets the salt {salt} and a share of {share}"));
-    let review = publish(world, "holdouts", json!({"id": "universal", "share": share, "salt": salt}));
+    let holdout = json!({"id": "universal", "share": share, "salt": salt, "adjust_by": "cohort"});
+    let review = publish(world, "holdouts", holdout);
     let is_warned = items(&review["breaks"]).iter().any(|breakage| breakage["code"] == "new_phase");
     world.discrepancies.require(is_warned, format_args!("no warning of a new phase: {review}"));
     let customers = world.books.customers(|_| true);

@@ -62,7 +62,7 @@ pauses:
 
 # A few thousand customers need a large control group. With millions, 2 % are enough.
 holdouts:
-  - {id: universal, share: 0.2, salt: u-2026}
+  - {id: universal, share: 0.2, salt: u-2026, adjust_by: monthly_charges}
 
 outcomes:
   # The amount is the revenue of the first year, of which a third is margin.
@@ -115,6 +115,7 @@ experiments:
     share: 0.5
     hypothesis: "Customers buy more when insurance ranks higher"
     kpi: purchase
+    adjust_by: monthly_charges
     guardrails: [complaint]
     until: SECOND_TEST_ENDS
     arms:
