@@ -8,7 +8,7 @@ use crate::conditions::Conditions;
 use crate::contact_rules::CalendarUnit;
 use crate::extras::Variant;
 use crate::replies::question::Question;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// The placeholder for the code from the journey's last order, such as a voucher or an activation key.
@@ -138,6 +138,24 @@ impl Journey {
     /// A step by its id.
     pub fn step(&self, id: &str) -> Option<&JourneyStep> {
         self.steps.iter().find(|step| *step.id == *id)
+    }
+
+    /// The indices of a step and of all that these transitions lead to from it.
+    pub fn reachable_from(
+        &self,
+        start: usize,
+        transitions: fn(&JourneyStep) -> Vec<StepTarget>,
+    ) -> BTreeSet<usize> {
+        let mut reachable = BTreeSet::from([start]);
+        let mut stack = vec![start];
+        while let Some(ix) = stack.pop() {
+            for next in transitions(&self.steps[ix]).into_iter().flatten() {
+                if reachable.insert(next) {
+                    stack.push(next);
+                }
+            }
+        }
+        reachable
     }
 
     /// The questions of its message steps.
@@ -294,6 +312,28 @@ pub type StepTarget = Option<usize>;
 pub struct JourneyStep {
     pub id: Name,
     pub action: Action,
+}
+
+impl JourneyStep {
+    /// All steps that can follow this one.
+    pub fn transitions(&self) -> Vec<StepTarget> {
+        match &self.action {
+            Action::Wait(wait) => vec![wait.then, wait.otherwise],
+            Action::Branch(branches) => branches.iter().map(|(_, then)| *then).collect(),
+            Action::Offer(offer) => {
+                let capped = offer.capped.and_then(|transition| transition.then);
+                vec![offer.accept, offer.reject, offer.ignore.then, capped]
+            }
+            Action::Message(message) => {
+                let capped = message.capped.and_then(|transition| transition.then);
+                let answered = message.question.iter().flat_map(Question::targets);
+                answered.chain([message.then, message.otherwise, capped]).collect()
+            }
+            Action::Order(order) => vec![order.then, order.otherwise.flatten()],
+            Action::SetTag { then, .. } | Action::Goal { then, .. } => vec![*then],
+            Action::Exit { .. } => Vec::new(),
+        }
+    }
 }
 
 /// The action of a journey step.

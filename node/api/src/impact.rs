@@ -46,7 +46,7 @@ pub struct OfferImpactAnswer {
     pub loses: u64,
 }
 
-/// Customers at a changed step.
+/// Customers at or before a changed step.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "StepImpact")]
 pub struct StepImpactAnswer {
@@ -56,4 +56,7 @@ pub struct StepImpactAnswer {
     pub step: Name,
     /// Customers currently at this step.
     pub people: u64,
+    /// Other customers in the journey who can still get to this step.
+    #[serde(default)]
+    pub approaching: u64,
 }

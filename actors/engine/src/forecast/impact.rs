@@ -1,10 +1,11 @@
-//! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at a changed journey step.
+//! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at or before a changed journey step.
 
 use crate::effects::Basis;
 use crate::forecast::preflight::passes_offer_rules;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::journeys::JourneyStep;
 use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 
@@ -38,21 +39,40 @@ pub struct StepImpact {
     pub step: Name,
     /// The number of customers currently at the step.
     pub customers: u64,
+    /// The number of other customers in the journey who can still get to the step.
+    pub approaching: u64,
+    /// The steps from which no path leads to it.
+    later_steps: Vec<Name>,
+}
+
+impl StepImpact {
+    fn new(journey: Name, step: Name, playbook: &Playbook) -> StepImpact {
+        let mut later_steps = Vec::new();
+        if let Some(definition) = playbook.journeys.get(&journey) {
+            for (ix, other) in definition.steps.iter().enumerate() {
+                let reachable = definition.reachable_from(ix, JourneyStep::transitions);
+                if reachable.into_iter().all(|ix| definition.steps[ix].id != step) {
+                    later_steps.push(other.id.clone());
+                }
+            }
+        }
+
+        StepImpact { journey, step, customers: 0, approaching: 0, later_steps }
+    }
 }
 
 impl Impact {
     pub fn new(playbooks: [Arc<Playbook>; 2], offers: Vec<Name>, steps: Vec<(Name, Name)>) -> Self {
         let [before, after] = playbooks;
+        let steps =
+            steps.into_iter().map(|(journey, step)| StepImpact::new(journey, step, &before)).collect();
         Impact {
             before,
             after,
             request: DecisionRequest::new("", Direction::Outbound),
             customers: 0,
             offers: offers.into_iter().map(|offer| OfferImpact { offer, ..OfferImpact::default() }).collect(),
-            steps: steps
-                .into_iter()
-                .map(|(journey, step)| StepImpact { journey, step, customers: 0 })
-                .collect(),
+            steps,
         }
     }
 
@@ -72,10 +92,13 @@ impl Impact {
             impact.losses += u64::from(eligible_before && !eligible_after);
         }
         for impact in &mut self.steps {
-            let mut instances = customer.journeys.running();
-            impact.customers += u64::from(
-                instances.any(|instance| instance.journey == impact.journey && instance.step == impact.step),
-            );
+            let instances =
+                || customer.journeys.running().filter(|instance| instance.journey == impact.journey);
+            if instances().any(|instance| instance.step == impact.step) {
+                impact.customers += 1;
+            } else if instances().any(|instance| !impact.later_steps.contains(&instance.step)) {
+                impact.approaching += 1;
+            }
         }
     }
 }

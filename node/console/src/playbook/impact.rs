@@ -18,7 +18,7 @@ fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
     let steps = &impact.steps;
     let active = context.core.node.playbook();
     let is_new = |id: &str| active.as_ref().is_none_or(|active| active.playbook.offer(id).is_none());
-    let customers_at_steps: u64 = steps.iter().map(|step| step.people).sum();
+    let customers_at_steps: u64 = steps.iter().map(|step| step.people + step.approaching).sum();
     html! {
         @if offers.is_empty() && steps.is_empty() { p.quiet { "It changes no offer, and no step of a journey." } }
         ul.plain {
@@ -33,7 +33,8 @@ fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
             }
             @for step in steps {
                 li {
-                    strong { (coverage.format_estimate(step.people)) } " in the journey " (humanize(&step.journey)) ", at the step: "
+                    strong { (coverage.format_estimate(step.people + step.approaching)) } " in the journey " (humanize(&step.journey))
+                    ", at or before the step: "
                     (describe_step(context, &step.journey, &step.step).unwrap_or_else(|| capitalize(&humanize(&step.step))))
                 }
             }

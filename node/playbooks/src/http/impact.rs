@@ -97,7 +97,12 @@ fn to_response(impact: Impact, share: Option<f64>, rounding: Rounding) -> Impact
             })
             .collect(),
         steps: steps
-            .map(|step| StepImpactAnswer { journey: step.journey, step: step.step, people: step.customers })
+            .map(|step| StepImpactAnswer {
+                journey: step.journey,
+                step: step.step,
+                people: step.customers,
+                approaching: step.approaching,
+            })
             .collect(),
     }
 }

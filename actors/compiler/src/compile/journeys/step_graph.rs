@@ -4,12 +4,10 @@ use super::step_position;
 use crate::compile::context::CompileContext;
 use crate::source::journeys as raw;
 use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
-use playbook::replies::question::Question;
-use std::collections::BTreeSet;
 
 /// Reports unreachable steps, and cycles without a wait.
 pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>) {
-    let reachable = reachable_from(0, journey, all_transitions);
+    let reachable = journey.reachable_from(0, JourneyStep::transitions);
     for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reachable.contains(ix)) {
         let message = format!("journey {}: step {} is unreachable", journey.id, step.id);
         cx.warning(step_position(raw, ix), message, "add a transition to it, or remove it");
@@ -18,48 +16,12 @@ pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>)
         let is_in_cycle = immediate_transitions(step)
             .into_iter()
             .flatten()
-            .any(|next| next == ix || reachable_from(next, journey, immediate_transitions).contains(&ix));
+            .any(|next| next == ix || journey.reachable_from(next, immediate_transitions).contains(&ix));
         if is_in_cycle {
             let message = format!("journey {}: step {} is in a loop that never waits", journey.id, step.id);
             cx.error(step_position(raw, ix), message, "put a step with wait: {for: ..} in the loop");
             return;
         }
-    }
-}
-
-fn reachable_from(
-    start: usize,
-    journey: &Journey,
-    transitions: impl Fn(&JourneyStep) -> Vec<StepTarget>,
-) -> BTreeSet<usize> {
-    let mut reachable = BTreeSet::from([start]);
-    let mut stack = vec![start];
-    while let Some(ix) = stack.pop() {
-        for next in transitions(&journey.steps[ix]).into_iter().flatten() {
-            if reachable.insert(next) {
-                stack.push(next);
-            }
-        }
-    }
-    reachable
-}
-
-fn all_transitions(step: &JourneyStep) -> Vec<StepTarget> {
-    match &step.action {
-        Action::Wait(wait) => vec![wait.then, wait.otherwise],
-        Action::Branch(branches) => branches.iter().map(|(_, then)| *then).collect(),
-        Action::Offer(offer) => {
-            let capped = offer.capped.and_then(|transition| transition.then);
-            vec![offer.accept, offer.reject, offer.ignore.then, capped]
-        }
-        Action::Message(message) => {
-            let capped = message.capped.and_then(|transition| transition.then);
-            let answered = message.question.iter().flat_map(Question::targets);
-            answered.chain([message.then, message.otherwise, capped]).collect()
-        }
-        Action::Order(order) => vec![order.then, order.otherwise.flatten()],
-        Action::SetTag { then, .. } | Action::Goal { then, .. } => vec![*then],
-        Action::Exit { .. } => Vec::new(),
     }
 }
 
@@ -75,6 +37,6 @@ fn immediate_transitions(step: &JourneyStep) -> Vec<StepTarget> {
         Action::Offer(offer) => vec![offer.reject],
         Action::Message(message) => vec![message.then, message.otherwise],
         // This includes orders: a file channel accepts one immediately.
-        _ => all_transitions(step),
+        _ => step.transitions(),
     }
 }
