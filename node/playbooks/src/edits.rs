@@ -24,7 +24,7 @@ const ITEM_CHANGES_MAX: usize = 100;
 const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 11] = [
+const WHOLE_SECTIONS: [&str; 13] = [
     "kpi",
     "learning",
     "context_weights",
@@ -36,7 +36,11 @@ const WHOLE_SECTIONS: [&str; 11] = [
     "aliases",
     "preferred_channel",
     REPLIES,
+    COUNT_SECTIONS[0],
+    COUNT_SECTIONS[1],
 ];
+/// Sections that are a number, which their item has under `count`.
+const COUNT_SECTIONS: [&str; 2] = ["approvals", "campaign_approvals"];
 /// A map whose item has it under `entries` too, because `id` is the code of a language.
 const REPLIES: &str = "replies";
 /// Sections whose item combines the entries of all files. An edit moves them all into the first file.
@@ -92,6 +96,10 @@ pub(crate) async fn edit_files(
     };
     let edit = move || Ok(EditedFiles { active, after: apply_all(before.clone(), &edits)?, before });
     core.blocking_pool.run(edit).await?
+}
+
+pub(crate) fn is_editable(section: &str) -> bool {
+    SECTIONS.iter().any(|editable| editable == section)
 }
 
 /// Validates the structure and section names of edits.
@@ -188,6 +196,7 @@ fn find_fragments(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterat
 /// Converts a section's value in a file to a list of items with ids.
 fn section_to_items(section: &str, content: Json) -> Vec<Json> {
     match (content, WHOLE_SECTIONS.contains(&section)) {
+        (Json::Null, _) => Vec::new(),
         (Json::Array(mut items), false) => {
             for event in items.iter_mut().filter(|item| section == EVENTS && item.is_object()) {
                 event["id"] = event["type"].clone();
@@ -196,6 +205,7 @@ fn section_to_items(section: &str, content: Json) -> Vec<Json> {
         }
         (Json::Array(entries), true) => vec![json!({"id": section, "entries": entries})],
         (languages, true) if section == REPLIES => vec![json!({"id": section, "entries": languages})],
+        (Json::Number(count), true) => vec![json!({"id": section, "count": count})],
         (Json::Object(mut fields), true) => {
             fields.insert("id".to_owned(), section.into());
             vec![fields.into()]
@@ -211,6 +221,9 @@ fn items_to_section(section: &str, mut items: Vec<Json>) -> Json {
             event.remove("id");
         }
         return items.into();
+    }
+    if COUNT_SECTIONS.contains(&section) {
+        return items.first().and_then(|item| item.get("count")).cloned().unwrap_or(json!(0));
     }
     let Some(Json::Object(mut fields)) = items.pop() else { return Json::Null };
     fields.remove("id");

@@ -4,7 +4,8 @@
 //! (`succession`), [`approvals`], the `archive`, simulation on stored customers ([`preflight`], `activation_preflight`), id
 //! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), rows (`stored`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
-//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), ready-made programmes ([`recipes`]), and catalogue offers ([`catalogue_versions`]).
+//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`], [`undo`]), ready-made programmes ([`recipes`], [`traffic`]),
+//! and catalogue offers ([`catalogue_versions`]).
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
@@ -38,6 +39,8 @@ pub mod named_drafts;
 mod yaml_edit;
 mod merge;
 pub mod edits;
+pub mod undo;
+pub mod traffic;
 pub mod recipes;
 pub mod price_check;
 pub mod catalogue_versions;

@@ -2,9 +2,14 @@
 //!
 //! A recipe's file has its own items. The attributes, events, channels and orders that it uses come from `shared.yaml` (`shared`).
 //! [`Recipe::plan`] compares both with a playbook. The console submits that plan as edits, and [`Recipe::add_to`] writes it to files.
+//! In the console, the playbook's own attributes and channels can stand in for the shared ones (`dependencies`).
 
+mod dependencies;
 mod shared;
 mod warnings;
+
+pub use dependencies::{CHANNELS, Choices, Dependency, TAGS};
+pub use warnings::{Fix, Warning};
 
 use crate::edits::{apply_all, find_item};
 use crate::yaml_edit::{YamlFile, json_equals};
@@ -82,18 +87,32 @@ pub struct Recipe {
 /// What adding a recipe changes in one playbook.
 #[derive(Debug, Default)]
 pub struct Plan {
+    /// The chosen fixes of the playbook's own items.
+    fixes: Vec<ItemEdit>,
     /// The recipe's own items that the playbook lacks.
     pub items: Vec<ItemEdit>,
     /// The shared declarations that the playbook lacks.
     pub declarations: Vec<ItemEdit>,
     /// The event types that other systems must send.
     pub events: Vec<String>,
-    /// The attributes that it reads and no event sets.
-    pub imported_tags: Vec<String>,
+    /// The new channels that write to a file, each with its path.
+    pub file_channels: Vec<(String, String)>,
     /// What the user should do before relying on it.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     /// The recipe's file, without the items that the playbook has.
     document: Json,
+}
+
+impl Plan {
+    /// One edit for each item. A later one includes what an earlier one of that item has changed.
+    pub fn edits(&self) -> Vec<ItemEdit> {
+        let mut edits: Vec<ItemEdit> = Vec::new();
+        for edit in self.fixes.iter().chain(&self.items).chain(&self.declarations) {
+            edits.retain(|earlier| earlier.section != edit.section || earlier.id != edit.id);
+            edits.push(edit.clone());
+        }
+        edits
+    }
 }
 
 /// Why a recipe was not added. Nothing has changed.
@@ -146,6 +165,21 @@ impl Recipe {
         (section, plain_text(&document[section][0]["id"]))
     }
 
+    /// Its playbook file, parsed.
+    pub fn document(&self) -> Json {
+        parse(self.text)
+    }
+
+    /// The part of `shared.yaml` that it uses.
+    pub(crate) fn declarations(&self) -> Json {
+        shared::used_by(&self.document())
+    }
+
+    /// Its attributes and sending channels, with those of a playbook that can stand in for them.
+    pub fn dependencies(&self, files: &PlaybookFiles) -> Vec<Dependency> {
+        dependencies::find(&self.document(), files)
+    }
+
     /// The name and text of its scenario file in a playbook's directory.
     pub fn scenario_file(&self) -> (String, String) {
         (format!("{DIRECTORY}/{}.test.yaml", self.name), self.scenarios.to_owned())
@@ -156,7 +190,7 @@ impl Recipe {
     /// # Errors
     /// A conflict, or an invalid result. `files` is then unchanged.
     pub fn add_to(&self, files: &mut PlaybookFiles) -> Result<Plan, RecipeError> {
-        let plan = self.plan(files)?;
+        let plan = self.plan(self.document(), files, &Choices::default())?;
         let mut merged = apply_declarations(files.clone(), &plan.declarations)?;
         if !plan.items.is_empty() {
             let name = format!("{DIRECTORY}/{}.yaml", self.name);
@@ -177,19 +211,39 @@ impl Recipe {
         Ok(plan)
     }
 
-    /// Compares the recipe with a playbook's files. It does not compile the result.
+    /// Compares the recipe's [document](Self::document), which a user may have adjusted, with a playbook's files. It does not compile the
+    /// result.
     ///
     /// # Errors
     /// The first conflict with an item of the playbook.
-    pub fn plan(&self, files: &PlaybookFiles) -> Result<Plan, RecipeError> {
-        let mut document = parse(self.text);
+    pub fn plan(
+        &self,
+        mut document: Json,
+        files: &PlaybookFiles,
+        choices: &Choices,
+    ) -> Result<Plan, RecipeError> {
         let mut declarations = shared::used_by(&document);
+        choices.rename("", &mut document);
+        choices.rename("", &mut declarations);
         let edition = edition(files);
         write_edition_defaults(&mut document, edition);
         write_edition_defaults(&mut declarations, edition);
         use_active_kpi(&mut document, files);
 
-        let mut plan = Plan { warnings: warnings::find(&document, &declarations, files), ..Plan::default() };
+        let find_warnings = |files: &PlaybookFiles| warnings::find(&document, &declarations, files, choices);
+        let mut plan = Plan { warnings: find_warnings(files), ..Plan::default() };
+
+        // Two fixes may change one item, so each starts from the result of the last.
+        let mut fixed = files.clone();
+        for id in &choices.fixes {
+            let mut fixes = find_warnings(&fixed).into_iter().filter_map(|warning| warning.fix);
+            if let Some(Fix { edit, .. }) = fixes.find(|fix| fix.id == *id) {
+                fixed = apply_edits(fixed, std::slice::from_ref(&edit))?;
+                plan.fixes.push(edit);
+            }
+        }
+        let files = &fixed;
+
         shared::merge(&declarations, self.text, files, &mut plan)?;
 
         for (section, items) in document.as_object().into_iter().flatten() {
@@ -230,6 +284,10 @@ fn parse(text: &str) -> Json {
 
 fn elements(list: &Json) -> impl Iterator<Item = &Json> {
     list.as_array().into_iter().flatten()
+}
+
+fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
+    map.as_object().into_iter().flatten()
 }
 
 fn elements_mut<'a>(parent: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
@@ -275,12 +333,16 @@ fn missing_items(section: &str, items: &Json, files: &PlaybookFiles) -> Result<V
 fn apply_declarations(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, RecipeError> {
     let apply = |files, action| {
         let edits = Vec::from_iter(edits.iter().filter(|edit| edit.action == action).cloned());
-        apply_all(files, &edits).map_err(|problem| RecipeError::Conflict(problem.to_document().detail))
+        apply_edits(files, &edits)
     };
     let (recipes, others): (PlaybookFiles, PlaybookFiles) = apply(files, EditAction::Replace)?
         .into_iter()
         .partition(|(name, _)| Path::new(name).starts_with(DIRECTORY));
     Ok([apply(others, EditAction::Create)?, recipes].concat())
+}
+
+fn apply_edits(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, RecipeError> {
+    apply_all(files, edits).map_err(|problem| RecipeError::Conflict(problem.to_document().detail))
 }
 
 fn edition(files: &PlaybookFiles) -> Edition {

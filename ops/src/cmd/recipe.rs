@@ -4,7 +4,7 @@ use super::playbook::files;
 use crate::error::{Failure, file_failure};
 use crate::output::{Table, print, print_json, print_status};
 use clap::Subcommand;
-use node_playbooks::recipes::{self, RECIPES, RecipeError};
+use node_playbooks::recipes::{self, Dependency, RECIPES, RecipeError};
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -63,7 +63,20 @@ fn add(name: &str, dir: &Path) -> Result<(), Failure> {
         print(&format_args!("{verb} {}", path.display()));
     }
     print_status(&format_args!("\nNeeds: {}", recipe.needs()));
-    plan.warnings.iter().for_each(|warning| print_status(warning));
+    plan.warnings.iter().for_each(|warning| print_status(&warning.text));
+    for (id, path) in &plan.file_channels {
+        print_status(&format_args!(
+            "The new channel `{id}` writes to the file `{path}` until you connect your system to it."
+        ));
+    }
+    // The scenarios use the recipe's ids, so the files keep them.
+    for Dependency { id, default, is_open, .. } in recipe.dependencies(&directory.files) {
+        if is_open && default != id {
+            print_status(&format_args!(
+                "Your `{default}` may be what the recipe calls `{id}`. If so, use it instead."
+            ));
+        }
+    }
     print_status(&format_args!(
         "\nAdjust its amounts and texts, then run:\n\n    rapport playbook test {} {name}",
         dir.display()

@@ -2,7 +2,7 @@
 //!
 //! A declaration that the playbook already has stays as it is, if the recipe can work with it. An event only gains updates.
 
-use super::{Plan, RecipeError, SHARED, elements, existing_item, parse};
+use super::{Plan, RecipeError, SHARED, elements, existing_item, pairs, parse};
 use crate::PlaybookFiles;
 use node_api::playbook_edit::ItemEdit;
 use node_api::value::plain_text;
@@ -13,9 +13,9 @@ use std::collections::BTreeSet;
 /// The sections whose items are added unless the playbook has their ids.
 const ITEM_SECTIONS: [&str; 4] = ["tags", "orders", "texts", "pauses"];
 /// Every recipe adds this pause.
-const FORMER_CUSTOMER_PAUSE: &str = "former-customer";
+pub(super) const FORMER_CUSTOMER_PAUSE: &str = "former-customer";
 /// The tag of that pause. It may be imported instead, so a recipe does not need the events that update it.
-const LEFT_TAG: &str = "has_left";
+pub(super) const LEFT_TAG: &str = "has_left";
 /// A rule with this function needs the events that update the owned products.
 const OWNS: &str = "owns";
 
@@ -59,18 +59,13 @@ pub(super) fn merge(
         plan.declarations.extend(merge_event(event, recipe_text, files)?);
         plan.events.extend(Some(plain_text(&event["type"])).filter(|kind| kind != REPLY_EVENT));
     }
-    let updates =
-        Vec::from_iter(elements(&declarations["events"]).flat_map(|event| elements(&event["updates"])));
-    let imported = elements(&declarations["tags"])
-        .filter(|tag| !updates.iter().any(|update| update["tag"] == tag["id"]));
-    plan.imported_tags = imported.map(|tag| plain_text(&tag["id"])).collect();
     merge_channels(&declarations["channels"], files, plan)?;
     plan.declarations.extend(merge_replies(&declarations["replies"], files));
     Ok(())
 }
 
 /// Collects everything that could name a declaration. `key` is the key that holds the value.
-fn collect_references(key: &str, value: &Json, references: &mut References) {
+pub(super) fn collect_references(key: &str, value: &Json, references: &mut References) {
     match value {
         Json::Object(tags) if key == "set_tag" => {
             references.extend(tags.keys().map(|id| ("tags", id.clone())));
@@ -109,7 +104,11 @@ fn collect_references(key: &str, value: &Json, references: &mut References) {
 
 /// The names in a rule or text, such as `t.balance`.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|ch: char| !ch.is_alphanumeric() && !"._".contains(ch))
+    text.split(ends_word)
+}
+
+pub(super) fn ends_word(ch: char) -> bool {
+    !ch.is_alphanumeric() && !"._".contains(ch)
 }
 
 /// The referenced declarations, and the events that update a referenced tag, each with only those updates.
@@ -147,16 +146,22 @@ fn select(shared: &Json, references: &References) -> Json {
     used
 }
 
-fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
-    map.as_object().into_iter().flatten()
+fn type_name(kind: &Json) -> &str {
+    kind.as_str().unwrap_or_default().trim_end_matches('?')
+}
+
+/// Whether a recipe can work with an attribute or a field of the existing type.
+pub(super) fn fits_type(existing: &Json, needed: &Json) -> bool {
+    let [existing, needed] = [existing, needed].map(type_name);
+    existing == needed || matches!((existing, needed), ("number", "int") | ("string", "enum"))
 }
 
 fn check_type(subject: &str, existing: &Json, needed: &Json) -> Result<(), RecipeError> {
-    let [existing, needed] =
-        [existing, needed].map(|kind| kind.as_str().unwrap_or_default().trim_end_matches('?'));
-    if existing == needed || matches!((existing, needed), ("number", "int") | ("string", "enum")) {
+    if fits_type(existing, needed) {
         return Ok(());
     }
+
+    let [existing, needed] = [existing, needed].map(type_name);
     Err(RecipeError::Conflict(if existing.is_empty() {
         format!("the recipe needs {subject}, which your playbook lacks; add it with the type {needed}")
     } else {
@@ -201,11 +206,7 @@ fn merge_channels(channels: &Json, files: &PlaybookFiles, plan: &mut Plan) -> Re
         let is_inbound = channel["kind"] == "inbound";
         if existing[id].is_null() {
             merged[id] = channel.clone();
-            plan.warnings.extend(channel["path"].as_str().map(|path| {
-                format!(
-                    "The new channel `{id}` writes to the file `{path}` until you connect your system to it."
-                )
-            }));
+            plan.file_channels.extend(channel["path"].as_str().map(|path| (id.clone(), path.to_owned())));
         } else if is_inbound != (existing[id]["kind"] == "inbound") {
             let needed = if is_inbound { "is inbound" } else { "sends" };
             return Err(RecipeError::Conflict(format!(

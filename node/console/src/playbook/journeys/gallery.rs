@@ -3,8 +3,8 @@
 use super::diagram::Diagram;
 use super::steps;
 use crate::api_client::ApiError;
-use crate::form::Form;
-use crate::formatting::{capitalize, humanize, with_code_spans};
+use crate::form::{Form, TOKEN_FIELD};
+use crate::formatting::{capitalize, channel, humanize, with_code_spans};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
@@ -13,9 +13,9 @@ use crate::playbook::{active_playbook, journey_path, offer_path, review};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::playbook_edit::ItemEdit;
 use node_api::recent_event::{LastEventAnswer, LastEventQuery};
-use node_playbooks::recipes::{self, Plan, RECIPES, Recipe};
+use node_api::value::plain_text;
+use node_playbooks::recipes::{self, Choices, Dependency, Plan, RECIPES, Recipe, TAGS};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -25,6 +25,15 @@ use serde_json::Value as Json;
 
 /// The sections that have fields, in the order of the form.
 const SECTIONS: [&str; 5] = ["offers", "price_plans", "orders", "fences", "journeys"];
+
+/// The check boxes of the fixes to apply are named by this prefix and their id.
+const FIX_PREFIX: &str = "fix.";
+
+/// The fields of one of a recipe's items.
+struct ItemCard {
+    title: String,
+    inputs: Vec<Input>,
+}
 
 /// `GET /console/journeys/new`
 pub(super) fn list(context: &PageContext, playbook: &Playbook) -> HttpResponse {
@@ -86,7 +95,13 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
         return Ok(notice_page(context, recipe, &ui::notice(Tone::Warn, notice)));
     }
     let files = change::files(context, &form).await?;
-    let mut plan = match context.core.blocking_pool.run(move || recipe.plan(&files)).await? {
+    let pool = &context.core.blocking_pool;
+    let (dependencies, files) = pool.run(move || (recipe.dependencies(&files), files)).await?;
+    let choices = read_choices(&dependencies, &mut form);
+    let mut document = recipe.document();
+    let cards = apply_inputs(&mut document, &mut form);
+
+    let plan = match pool.run(move || recipe.plan(document, &files, &choices)).await? {
         Ok(plan) => plan,
         Err(conflict) => {
             let notice =
@@ -94,27 +109,23 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
             return Ok(notice_page(context, recipe, &ui::notice(Tone::Warn, notice)));
         }
     };
-    plan.items.sort_by_key(|edit| SECTIONS.iter().position(|section| *section == edit.section));
-    let inputs = Vec::from_iter(plan.items.iter().map(item_inputs));
-    for (edit, inputs) in plan.items.iter_mut().zip(&inputs) {
-        for input in inputs {
-            input.prefill(&mut form);
-            if let Some(item) = edit.item.as_mut().filter(|_| !form.required(&input.name).is_empty()) {
-                input.apply(&form, item);
-            }
+    if !form.has(TOKEN_FIELD) {
+        for fix in plan.warnings.iter().flat_map(|warning| &warning.fix).filter(|fix| fix.is_recommended) {
+            form.set(&format!("{FIX_PREFIX}{}", fix.id), true);
         }
     }
+
     if change::is_submitted(&form) && form.is_valid() {
         let change = Change {
             summary: format!("Add recipe {}", recipe.title()),
-            edits: plan.items.iter().chain(&plan.declarations).cloned().collect(),
+            edits: plan.edits(),
             success_path: item_path(recipe),
         };
         let rejection = match change::submit(context, &form, change).await? {
             Ok(response) => return Ok(response),
             Err(rejection) => rejection,
         };
-        for input in inputs.iter().flatten() {
+        for input in cards.iter().flat_map(|card| &card.inputs) {
             if let Some(error) = rejection.error_at(&input.name) {
                 form.fail(&input.name, error);
             }
@@ -123,7 +134,55 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
             rejection.report(&form, "");
         }
     }
-    Ok(Box::pin(form_page(context, recipe, &plan, &inputs, &form)).await)
+    let fields = fields(context, &plan, &dependencies, &cards, &form);
+    Ok(Box::pin(form_page(context, recipe, &plan, &fields, &form)).await)
+}
+
+fn dependency_field(dependency: &Dependency) -> String {
+    format!("use.{}.{}", dependency.section, dependency.id)
+}
+
+/// Prefills the fields that the form lacks.
+fn read_choices(dependencies: &[Dependency], form: &mut Form) -> Choices {
+    let mut choices = Choices::default();
+    for dependency in dependencies {
+        let field = dependency_field(dependency);
+        if !form.has(&field) {
+            form.set(&field, &dependency.default);
+        }
+
+        let chosen = form.text(&field).to_owned();
+        if chosen == dependency.id || dependency.candidates.contains(&chosen) {
+            choices.substitutes.insert((dependency.section, dependency.id.clone()), chosen);
+        } else {
+            form.fail(&field, "Choose one from the list.");
+        }
+    }
+
+    let fixes = form.pairs().iter().filter_map(|(name, _)| name.strip_prefix(FIX_PREFIX));
+    choices.fixes = fixes.map(str::to_owned).collect();
+    choices
+}
+
+/// Writes the user's amounts and texts into the recipe. Prefills the fields that the form lacks.
+fn apply_inputs(document: &mut Json, form: &mut Form) -> Vec<ItemCard> {
+    let mut cards = Vec::new();
+    for section in SECTIONS {
+        for item in document.get_mut(section).and_then(Json::as_array_mut).into_iter().flatten() {
+            let inputs = item_inputs(section, item);
+            for input in &inputs {
+                input.prefill(form);
+                if !form.required(&input.name).is_empty() {
+                    input.apply(form, item);
+                }
+            }
+
+            let name = capitalize(&humanize(&plain_text(&item["id"])));
+            let title = format!("{}: {name}", capitalize(&review::noun(section)));
+            cards.extend((!inputs.is_empty()).then_some(ItemCard { title, inputs }));
+        }
+    }
+    cards
 }
 
 fn is_added(recipe: &Recipe, playbook: &Playbook) -> bool {
@@ -151,12 +210,52 @@ fn notice_page(context: &PageContext, recipe: &Recipe, notice: &Markup) -> HttpR
     context.page(recipe.title(), MenuItem::Journeys, &html! { (header(recipe)) (notice) })
 }
 
-/// `inputs` has the fields of each of the plan's items.
+fn fields(
+    context: &PageContext,
+    plan: &Plan,
+    dependencies: &[Dependency],
+    cards: &[ItemCard],
+    form: &Form,
+) -> Markup {
+    let open = Vec::from_iter(dependencies.iter().filter(|dependency| dependency.is_open));
+    let fixes = Vec::from_iter(plan.warnings.iter().flat_map(|warning| &warning.fix));
+
+    html! {
+        @if !open.is_empty() {
+            (ui::card("Your attributes and channels", html! {
+                div.fields { @for dependency in open { (dependency_select(context, dependency, form)) } }
+            }))
+        }
+        @for card in cards { (ui::card(&card.title, html! { div.fields { @for input in &card.inputs { (input.render(form)) } } })) }
+        @if !fixes.is_empty() {
+            (ui::card("Changes to your settings", html! {
+                @for fix in fixes { (form.field(&format!("{FIX_PREFIX}{}", fix.id), &fix.label).hint(&fix.reason).checkbox()) }
+            }))
+        }
+    }
+}
+
+fn dependency_select(context: &PageContext, dependency: &Dependency, form: &Form) -> Markup {
+    let Dependency { section, id, text, takes_orders, candidates, .. } = dependency;
+    let (label, new) = match *section {
+        TAGS => (capitalize(text), "New attribute"),
+        _ if *takes_orders => (format!("Orders for {} go to", channel(id)), "A file, for a trial"),
+        _ => (format!("Send {} through", channel(id)), "A file, for a trial"),
+    };
+    let name = |id: &str| capitalize(&if *section == TAGS { context.formatter.tag(id) } else { channel(id) });
+
+    let mut options = Vec::from_iter(candidates.iter().map(|id| (id, name(id))));
+    if !candidates.contains(id) {
+        options.push((id, new.to_owned()));
+    }
+    form.field(&dependency_field(dependency), &label).select(options)
+}
+
 async fn form_page(
     context: &PageContext,
     recipe: &Recipe,
     plan: &Plan,
-    inputs: &[Vec<Input>],
+    fields: &Markup,
     form: &Form,
 ) -> HttpResponse {
     let mut diagrams = Vec::new();
@@ -169,15 +268,14 @@ async fn form_page(
         div.columns {
             form.recipe method="post" action=(context.request.path()) novalidate {
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
-                @for (edit, inputs) in plan.items.iter().zip(inputs).filter(|(_, inputs)| !inputs.is_empty()) {
-                    @let title = format!("{}: {}", capitalize(&review::noun(&edit.section)), capitalize(&humanize(&edit.id)));
-                    (ui::card(&title, html! { div.fields { @for input in inputs { (input.render(form)) } } }))
-                }
+                (fields)
                 div.actions { button.primary name="do" value="review" { "Review" } }
             }
             div {
                 (data)
-                @for warning in &plan.warnings { (ui::notice(Tone::Warn, with_code_spans(warning))) }
+                @for warning in plan.warnings.iter().filter(|warning| warning.fix.is_none()) {
+                    (ui::notice(Tone::Warn, with_code_spans(&warning.text)))
+                }
             }
         }
         @for diagram in &diagrams {
@@ -187,16 +285,11 @@ async fn form_page(
     context.form_page(recipe.title(), MenuItem::Journeys, &body, form)
 }
 
-/// The events and attributes that the recipe needs.
+/// The data that the recipe needs, and whether its events arrive.
 async fn data_card(context: &PageContext, recipe: &Recipe, plan: &Plan) -> Markup {
-    let is_new = |id: &str| plan.declarations.iter().any(|edit| edit.section == "tags" && edit.id == id);
     let mut rows = Vec::new();
     for event in &plan.events {
         rows.push((event, event_status(context, event).await));
-    }
-    for tag in &plan.imported_tags {
-        let status = if is_new(tag) { ("New attribute", Tone::Warn) } else { ("Declared", Tone::Neutral) };
-        rows.push((tag, ui::badge(status.0, status.1)));
     }
     let body = html! {
         p { "Needs " (with_code_spans(recipe.needs())) }
@@ -222,19 +315,18 @@ async fn event_status(context: &PageContext, kind: &str) -> Markup {
 }
 
 /// The amounts, durations and texts of an item. Fields are named by the paths that diagnostics have.
-fn item_inputs(edit: &ItemEdit) -> Vec<Input> {
-    let item = edit.item.as_ref().unwrap_or(&Json::Null);
+fn item_inputs(section: &str, item: &Json) -> Vec<Input> {
     let mut inputs = Vec::new();
     let mut add = |path: &str, label: &str, kind: Kind| {
         let keys = Vec::from_iter(path.split('.'));
         if !inputs::value_at(item, &keys).is_null() {
             let mut input = Input::new(item, &keys, kind);
-            input.name = format!("{}.{}.{path}", edit.section, edit.id);
+            input.name = format!("{section}.{}.{path}", plain_text(&item["id"]));
             label.clone_into(&mut input.label);
             inputs.push(input);
         }
     };
-    match edit.section.as_str() {
+    match section {
         "offers" => {
             add("title", "Name", Kind::Text);
             add("price", "Price", Kind::Number);
