@@ -3,6 +3,7 @@
 //! One table ([`forms`]) provides the labels of both the [`editor`] and the review. Keys that a form does not have are left unchanged.
 
 mod forms;
+mod channel;
 pub(super) mod view;
 pub(super) mod editor;
 pub(super) mod lists;
@@ -11,7 +12,7 @@ pub(crate) mod general;
 use super::composer::languages;
 use super::inputs::Kind;
 use super::journeys::duration;
-use crate::formatting::{capitalize, channel, humanize, percent};
+use crate::formatting::{self, capitalize, humanize, percent};
 use crate::page_context::PageContext;
 use crate::rules;
 use forms::{CHANNEL_KINDS, SETTINGS};
@@ -179,6 +180,7 @@ impl Options {
                 ("offer_total", "All customers together"),
             ],
             Options::Addresses => &[
+                ("", "Automatic"),
                 (view::CUSTOMER_ID, "The customer's ID"),
                 ("phone", "Their phone alias"),
                 ("email", "Their e-mail alias"),
@@ -195,9 +197,11 @@ impl Options {
         let offers = playbook.offers.iter();
         let by_label: BTreeSet<(String, String)> = match self {
             Options::Fixed(_) => BTreeSet::new(),
-            Options::Channels => {
-                vocabulary.channels.iter().map(|id| (capitalize(&channel(id)), id.to_owned())).collect()
-            }
+            Options::Channels => vocabulary
+                .channels
+                .iter()
+                .map(|id| (capitalize(&formatting::channel(id)), id.to_owned()))
+                .collect(),
             Options::Purposes => {
                 vocabulary.purposes.iter().filter(|id| *id != "profiling").map(to_option).collect()
             }

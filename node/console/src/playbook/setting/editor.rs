@@ -1,7 +1,7 @@
 //! Creates, changes or removes one setting, and tests a channel's connection.
 
-use super::forms::{CHANNEL_KINDS, GENERAL, MORE, SENDING};
-use super::general::company_layout;
+use super::channel::{self, CARRIES, Unedited};
+use super::forms::{GENERAL, MORE, SENDING};
 use super::{Control, Setting, numbered, view};
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
@@ -20,11 +20,10 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::playbook_edit::ItemEdit;
-use node_api::url::encode;
+use node_playbooks::traffic::Traffic;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
-use playbook::Playbook;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -42,6 +41,9 @@ pub(crate) struct Target {
 pub(crate) async fn show(context: PageContext, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
     let query = context.query();
     let mut form = Form::from_pairs(&CARRIED_PARAMS.map(|(parameter, field)| (field, query.text(parameter))));
+    for field in ["name", CARRIES].into_iter().filter(|field| query.has(field)) {
+        form.set(field, query.text(field));
+    }
     Ok(Editor::open(&context, &target, &mut form).await?.page(&form, &html! {}))
 }
 
@@ -75,6 +77,8 @@ struct Editor<'a> {
     /// The item before the form's changes.
     item: Json,
     view: Json,
+    /// What an existing channel carries.
+    traffic: Option<Traffic>,
     cards: Vec<(String, Vec<Input>)>,
     /// The rule in the builder, with its key.
     segment_rule: Option<(String, RuleField)>,
@@ -110,7 +114,7 @@ impl<'a> Editor<'a> {
                 view = shared.filter_map(|field| Some((field.0, view.get(field.0)?.clone()))).collect();
                 view["kind"] = kind.into();
                 let playbook = active_playbook(context)?;
-                if let Some(name) = prefill_channel(playbook, &item, &mut view)
+                if let Some(name) = channel::prefill_protocol(playbook, &item, &mut view)
                     && form.raw("name").is_none()
                     && section_item.get(name.to_lowercase().replace('-', "")).is_none()
                 {
@@ -123,8 +127,24 @@ impl<'a> Editor<'a> {
             _ if id.is_none() => inputs::set(&mut view, &["salt"], Json::Null),
             _ => {}
         }
-        let mut editor =
-            Editor { context, setting, id, section_item, item, view, cards: Vec::new(), segment_rule: None };
+
+        let playbook = active_playbook(context)?;
+        let traffic = id.filter(|_| section == "channels").map(|id| channel::traffic(playbook, id, &item));
+        if let Some(traffic) = traffic {
+            channel::prefill_traffic(form, traffic);
+        }
+
+        let mut editor = Editor {
+            context,
+            setting,
+            id,
+            section_item,
+            item,
+            view,
+            traffic,
+            cards: Vec::new(),
+            segment_rule: None,
+        };
         editor.add_cards(form)?;
         editor.inputs().for_each(|input| input.prefill(form));
         Ok(editor)
@@ -213,6 +233,12 @@ impl<'a> Editor<'a> {
         }
         if let Some((key, rule)) = &self.segment_rule {
             apply_rule(rule, &[key.as_str()], form, &mut view);
+        }
+        if let Some(playbook) =
+            self.context.formatter.playbook().filter(|_| self.setting.section == "channels")
+        {
+            let before = Unedited { traffic: self.traffic, view: &self.view };
+            channel::apply_traffic(playbook, form, &self.item_id(form), &before, &mut view);
         }
         view::to_item(self.setting.section, &view, &self.item)
     }
@@ -313,12 +339,13 @@ impl<'a> Editor<'a> {
                 (Header::new(&title).back(list_title, &list_path).actions(&review))
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors()) (result)
                 @for (_, field) in CARRIED_PARAMS { input type="hidden" name=(field) value=(form.text(field)); }
-                @if !kind.is_empty() { (channel_kind_tabs(form, kind)) }
+                @if !kind.is_empty() { (channel::kind_tabs(form, kind)) }
                 @if self.id.is_none() && *section == "replies" {
                     (ui::card("", form.field("name", "Language").required().select([("", "Choose…")].into_iter().chain(languages::names()))))
                 } @else if self.id.is_none() && self.is_named() {
                     (ui::card("", form.field("name", "Name").hint(name_hint).required().text()))
                 }
+                (channel::traffic_card(form, kind))
                 @for (title, inputs) in &self.cards { (card(form, title, inputs)) }
                 @if let Some((_, rule)) = &self.segment_rule { (ui::card("", rule.show(context, "Customers"))) }
                 @if kind == "inbound" { p.quiet { "It requests offers through the API, and sends no messages." } }
@@ -344,31 +371,6 @@ impl<'a> Editor<'a> {
         };
         ui::card("Password", text)
     }
-}
-
-/// Gives a channel that has become SMPP or SMTP the address and layout of the General page. Returns the usual name of such a channel.
-fn prefill_channel(playbook: &Playbook, before: &Json, view: &mut Json) -> Option<&'static str> {
-    let (name, tag, alias) = match view["kind"].as_str()? {
-        "smpp" => ("SMS", &playbook.tenant.phone_tag, "phone"),
-        "smtp" => ("E-mail", &playbook.tenant.email_tag, "email"),
-        _ => return None,
-    };
-    if before["to"].is_null() || before["kind"] == "smpp" || before["kind"] == "smtp" {
-        view["to"] = tag.as_ref().map_or_else(|| alias.to_owned(), |id| format!("t.{id}")).into();
-    }
-    if view["kind"] == "smtp" {
-        view["layout"] = company_layout(playbook).unwrap_or("builtin").into();
-    }
-    Some(name)
-}
-
-fn channel_kind_tabs(form: &Form, current: &str) -> Markup {
-    let link = |kind: &str| format!("?kind={kind}&setup={}", encode(form.text("setup")));
-    let links = Vec::from_iter(CHANNEL_KINDS.iter().map(|kind| (kind.1, link(kind.0))));
-    ui::tabs(
-        &Vec::from_iter(links.iter().map(|(label, link)| (*label, link.as_str()))),
-        super::kind_label(current),
-    )
 }
 
 fn card(form: &Form, title: &str, inputs: &[Input]) -> Markup {

@@ -46,6 +46,14 @@ pub(super) const SETTINGS: &[Setting] = &[
         ])],
     },
     Setting {
+        section: "approvals", noun: "approval rule for changes", list: GENERAL, required: &[], template: "",
+        groups: &[("", &[("count", "Approvals for a change", Number, "By publishers other than its authors. Empty: none.")])],
+    },
+    Setting {
+        section: "campaign_approvals", noun: "approval rule for campaigns", list: GENERAL, required: &[], template: "",
+        groups: &[("", &[("count", "Approvals for a campaign", Number, "Require them for changes too, or one publisher can lift this.")])],
+    },
+    Setting {
         section: "pauses", noun: "sales pause", list: ("Sales pauses", "settings/pauses"), required: &[], template: "{}",
         groups: &[("What is suspended", &[
             ("purposes", "Purposes", MultiSelect(Options::Purposes), "None ticked: all but service and regulatory messages."),
@@ -377,7 +385,8 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
 
 #[rustfmt::skip]
 pub(super) const SENDING: Group = ("Sending", &[
-    ("to", "Recipient's address", Select(Options::Addresses), ""),
+    ("to", "Recipient's address", Select(Options::Addresses),
+        "Automatic: the phone number for SMS, the e-mail address for e-mail, and otherwise the customer's ID."),
     ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
     ("footer", "Opt-out notice", Lines, "Added to each marketing message, such as Reply STOP to opt out."),
     ("translated_footers", "Its translations", Lines, "One on each line, such as `de: Abmelden mit STOP`."),

@@ -1,4 +1,4 @@
-//! The General page: the company, its region, its links and its address attributes. The first run shows the same fields.
+//! The General page: the company, its region, its links, its address attributes and approvals. The first run shows all but the last.
 //!
 //! One form edits an item of each of [`SECTIONS`]. Its fields are named `SECTION.KEY`, and labelled in [`forms`](super::forms).
 
@@ -20,19 +20,23 @@ use playbook::Playbook;
 use serde_json::{Value as Json, json};
 
 pub(crate) const PATH: &str = "/console/settings/general";
-const SECTIONS: [&str; 4] = ["tenant", "languages", "aliases", "layouts"];
+const SECTIONS: [&str; 6] = ["tenant", "languages", "aliases", "layouts", "approvals", "campaign_approvals"];
 /// The id of the company's layout, unless the playbook has just one of another name.
 const BRAND: &str = "brand";
 
-const CARDS: [(&str, &[&str]); 4] = [
+const APPROVALS: &str = "Approvals";
+const CARDS: [(&str, &[&str]); 5] = [
     ("Company", &["tenant.name", "layouts.color", "layouts.logo", "layouts.footer"]),
     ("Region", &["tenant.country", "tenant.zone", "tenant.currency", "languages.default"]),
     ("Links in messages", &["tenant.links_url"]),
     ("Customer attributes", &["tenant.phone_tag", "tenant.email_tag", "languages.tag", "aliases.kinds"]),
+    (APPROVALS, &["approvals.count", "campaign_approvals.count"]),
 ];
 
 /// Words in the compiler's errors, and the fields that they are about.
-const ERROR_FIELDS: [(&str, &str); 5] = [
+const ERROR_FIELDS: [(&str, &str); 7] = [
+    ("campaign_approvals", "campaign_approvals.count"),
+    ("approvals", "approvals.count"),
     ("links_url", "tenant.links_url"),
     ("time zone", "tenant.zone"),
     ("currency", "tenant.currency"),
@@ -111,7 +115,7 @@ pub(crate) struct General {
 
 impl General {
     /// The section and id of each item that the form edits.
-    pub(crate) fn item_ids(playbook: &Playbook) -> [(&'static str, &str); 4] {
+    pub(crate) fn item_ids(playbook: &Playbook) -> [(&'static str, &str); 6] {
         let layout_id = company_layout(playbook).unwrap_or(BRAND);
         SECTIONS.map(|section| (section, if section == "layouts" { layout_id } else { section }))
     }
@@ -141,10 +145,19 @@ impl General {
 
     pub(crate) fn fields(&self, context: &PageContext, form: &Form) -> Markup {
         let options = &context.core.options;
+        let is_shown = |title: &str| title != APPROVALS || context.formatter.playbook().is_some();
         html! {
-            @for (title, inputs) in &self.cards {
+            @for (title, inputs) in self.cards.iter().filter(|(title, _)| is_shown(title)) {
                 (ui::card(title, html! {
-                    div.fields { @for input in inputs { (input.render(form)) } }
+                    // Anonymous users can't approve, so they would lock themselves out.
+                    @if *title == APPROVALS && context.caller.token().is_none() {
+                        p.quiet {
+                            "Approvals need users who sign in. "
+                            a href={ (CONSOLE_PREFIX) "/settings/tokens" } { "Create access tokens" } " first."
+                        }
+                    } @else {
+                        div.fields { @for input in inputs { (input.render(form)) } }
+                    }
                     @if inputs.iter().any(|input| input.name == "tenant.links_url") {
                         @if let Some(url) = &options.links_url {
                             p.quiet { "This node uses " bdi { (url) } " instead, from its option " code { "links_url" } "." }
