@@ -1,6 +1,10 @@
-//! The launch check: the messages that a sample of a campaign's audience would get, and the faults of its configuration.
+//! The launch check: the messages that a sample of a campaign's audience would get, and the faults of its configuration. Edits of
+//! the playbook have one too.
 
 use crate::enums::EnumStr;
+use crate::playbook_edit::ItemEdit;
+use crate::strict;
+use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,11 +22,14 @@ pub struct LaunchCheckQuery {
     pub draft: Option<String>,
 }
 
-/// The result of a launch check. Counts are of the sample, for one round that starts now, and ignore budgets and stock.
+/// The result of a launch check. Counts are of the sample, for its next round, and ignore budgets and stock.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchCheck {
     /// A digest of the campaign's settings, texts and audience rules.
     pub version: String,
+    /// When that round starts, if it is later than now. The audience is today's; caps, quiet hours and offers are those of that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub starts_at: Option<Time>,
     /// Faults and warnings; the faults first.
     pub findings: Vec<LaunchFinding>,
     /// Customers scanned.
@@ -49,15 +56,49 @@ pub struct LaunchCheck {
     pub rounded: bool,
 }
 
+/// A request for the launch check of playbook edits.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EditsCheckBody {
+    /// Edits of the active playbook.
+    #[schemars(length(min = 1, max = 50))]
+    #[serde(deserialize_with = "strict::objects")]
+    pub edits: Vec<ItemEdit>,
+}
+
+/// The launch check of the journeys and offers that edits add.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct EditsCheck {
+    /// Faults and warnings; the faults first. Those that the edits cause in existing journeys only warn.
+    pub findings: Vec<LaunchFinding>,
+    /// Customers scanned; none unless a journey is new.
+    pub scanned: u64,
+    /// The scanned fraction of all customers; null if unknown.
+    pub share: Option<f64>,
+    /// The new journeys that send messages.
+    pub journeys: Vec<JourneyReach>,
+}
+
+/// The scanned customers whom a journey's first message could reach if they entered it, by their consents and addresses.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JourneyReach {
+    /// The journey.
+    pub journey: Name,
+    /// Customers who could get the message.
+    pub reachable: u64,
+    /// The other customers, by reason code.
+    pub excluded: BTreeMap<String, u64>,
+}
+
 /// A problem that a launch check found.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchFinding {
     /// `no_links_url`, `no_unsubscribe_link`, `no_language_tag`, `id_is_no_address`, `empty_audience`, `no_recipients`, `list_not_loaded`,
-    /// `no_profiling`, or the code of a campaign's warning.
+    /// `no_profiling`, `no_values`, `messages_to_file`, `orders_to_file`, `unconfirmed_order`, or the code of a campaign's warning.
     pub code: EnumStr,
     /// The problem and its fix.
     pub text: String,
-    /// Whether it is a fault of configuration. The console does not launch a campaign that has one.
+    /// Whether it is a fault of configuration. The console does not launch a campaign, or publish a change, that has one.
     pub blocks: bool,
     /// The offer, or the journey's message as `JOURNEY/STEP`, that it concerns.
     pub offer: Option<Name>,

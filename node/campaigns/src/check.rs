@@ -1,15 +1,18 @@
 //! The launch check: sums the [dry run](crate::dry_run) of a sample of a campaign's audience, and shows some of its messages.
 //!
-//! For the faults of configuration that it reports, see [`faults`].
+//! For the faults of configuration that it reports, see [`faults`] and [`orders`]. [`edits`] finds them in a change of the playbook.
 
+pub(crate) mod edits;
 mod excluded_lists;
 mod faults;
+mod orders;
 mod profiling;
 
 use crate::approval::{to_run, version};
 use crate::audience::Member;
 use crate::dry_run::{DryRun, Roundings};
-use crate::run::CampaignRun;
+use crate::messages::messages;
+use crate::run::{CampaignRun, RunSpec};
 use actix_web::{HttpRequest, web};
 use engine::forecast::reach::has_control_group;
 use engine::forecast::run::{ExpectedMessage, ExpectedResult, RunForecast};
@@ -21,6 +24,7 @@ use node_api::campaign_check::{
     ExampleMessage, LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE,
 };
 use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
+use node_api::time::Time;
 use node_api::value::to_json;
 use node_playbooks::edits::try_edits;
 use node_playbooks::{Playbooks, as_if_active, draft_hidden_tag_usage};
@@ -33,6 +37,7 @@ use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::sample::{SAMPLE_TIME, Sampler};
+use orders::Fulfilment;
 use playbook::addresses::AddressSource;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
 use std::collections::BTreeMap;
@@ -79,7 +84,9 @@ pub async fn check(
     let run = to_run(&body, &active, (core.clock)())?;
     run.settings.check()?;
     let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
-    let dry_run = Arc::new(DryRun::from_request(&core, targeting, active)?);
+    let dry_run = DryRun::from_request(&core, targeting, active)?;
+    let next_round = run.sending_times(dry_run.now, &dry_run.active.playbook.tenant.zone).next();
+    let dry_run = Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run });
     let roundings = dry_run.roundings(&request, &mask, None)?;
     let Tally { mut check, pseudonyms, misaddressed, unprofiled } =
         Box::pin(sample(&core, &dry_run, roundings)).await?;
@@ -102,10 +109,13 @@ pub async fn check(
     let recipients = check.recipients;
     round(&mut check, roundings);
 
-    check.findings = faults::in_messages(&run.spec, playbook);
+    check.findings = faults::in_messages(messages(&run.spec, playbook), playbook);
+    check.findings.extend(order_warnings(&run.spec, playbook));
     if !check.rounded {
         check.findings.extend(
-            misaddressed.iter().map(|(channel, count)| faults::misaddressed(channel, *count, recipients)),
+            misaddressed
+                .iter()
+                .map(|(channel, count)| faults::misaddressed(channel, *count, recipients, playbook)),
         );
         check.findings.extend(profiling::warning(&run.spec, playbook, unprofiled, recipients));
     }
@@ -114,6 +124,7 @@ pub async fn check(
     check.findings.extend(run_findings(&run, &dry_run).await);
     check.findings.sort_by_key(|finding| !finding.blocks);
 
+    check.starts_at = dry_run.starts_at.map(Time);
     check.version = version(&body, &run.spec, playbook);
     Ok(reply::json(&check))
 }
@@ -207,6 +218,16 @@ fn round(check: &mut LaunchCheck, roundings: Roundings) {
     }
     check.languages.retain(|_, count| *count > 0);
     check.excluded.retain(|_, count| *count > 0);
+}
+
+/// The run's orders are already published, so their faults only warn.
+fn order_warnings(spec: &RunSpec, playbook: &Playbook) -> impl Iterator<Item = LaunchFinding> {
+    let fulfilment = match spec.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
+        Some(journey) => Fulfilment::from_journey(journey, playbook),
+        None => Fulfilment::from_messages(messages(spec, playbook).take(faults::MESSAGES_MAX), playbook),
+    };
+    let found = fulfilment.reaches_customers(playbook).then(|| fulfilment.faults(playbook, playbook));
+    found.into_iter().flatten().map(|finding| LaunchFinding { blocks: false, ..finding })
 }
 
 /// The warnings that starting the run would return.

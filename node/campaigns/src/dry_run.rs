@@ -25,6 +25,7 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::RunRound;
 use playbook::base::version::ClusterVersion;
 use playbook::{Rule, TagNumber, Timestamp};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Members who are forecast in one slot of the scan throttle, and whose addresses are looked up at the same time.
@@ -37,6 +38,8 @@ pub struct DryRun {
     pub entry: Option<RunEntry>,
     pub active: PlaybookState,
     pub now: Timestamp,
+    /// When the run starts, if later. Members are selected now, because their attributes will have been renewed by then.
+    pub starts_at: Option<Timestamp>,
 }
 
 /// A scanned customer who may be in the audience.
@@ -82,7 +85,7 @@ impl DryRun {
             let run = Some(RunRound { run: params.run.clone(), round: 1 });
             RunEntry { journey, since: now, run, control_buckets: params.control_buckets }
         });
-        Ok(DryRun { segment, request, entry, active, now })
+        Ok(DryRun { segment, request, entry, active, now, starts_at: None })
     }
 
     /// Reads and forecasts one page of the store. Also returns the number of customers scanned, and the cursor of the next page.
@@ -202,15 +205,20 @@ impl DryRun {
 
     fn forecast(&self, customer: &Customer, addresses: &AddressLookups) -> RunForecast {
         let active = &self.active;
-        let turn =
-            Turn { addresses: Some(addresses), ..Turn::new(active, self.now, ClusterVersion::active()) };
+        let mut customer = Cow::Borrowed(customer);
+        if let Some(starts_at) = self.starts_at {
+            customer.to_mut().refresh(&active.playbook, starts_at);
+        }
+
+        let now = self.starts_at.unwrap_or(self.now);
+        let turn = Turn { addresses: Some(addresses), ..Turn::new(active, now, ClusterVersion::active()) };
         if let Some(entry) = &self.entry {
-            return RunForecast::for_entry(customer, entry, turn);
+            return RunForecast::for_entry(&customer, entry, turn);
         }
 
         let mut request = self.request.clone();
         request.run.get_or_insert_default().link_chars =
             link_chars(active.playbook.links_url(), customer.id());
-        RunForecast::for_request(customer, &request, turn)
+        RunForecast::for_request(&customer, &request, turn)
     }
 }

@@ -6,7 +6,7 @@ use playbook::channels::PREFERRED;
 use playbook::contents::{ANY_CHANNEL, Contents};
 use playbook::experiments::step_key;
 use playbook::extras::Variant;
-use playbook::journeys::{Action, JourneyStep};
+use playbook::journeys::{Action, Journey, JourneyStep};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Value};
 use std::collections::BTreeMap;
@@ -44,14 +44,21 @@ impl Text {
 pub fn messages<'a>(spec: &'a RunSpec, playbook: &'a Playbook) -> Box<dyn Iterator<Item = Message<'a>> + 'a> {
     match &spec.journey {
         Some(id) => {
-            let steps = playbook.journeys.get(id).into_iter().flat_map(|journey| &journey.steps);
-            Box::new(steps.filter_map(move |step| from_step(id, step, playbook)))
+            let journey = playbook.journeys.get(id).into_iter();
+            Box::new(journey.flat_map(|journey| journey_messages(journey, playbook)))
         }
         None => {
             let offers = offers_of(spec, playbook).filter(|offer| offer.purpose == spec.purpose);
             Box::new(offers.map(|offer| from_offer(offer, &spec.channel, playbook)))
         }
     }
+}
+
+pub fn journey_messages<'a>(
+    journey: &'a Journey,
+    playbook: &'a Playbook,
+) -> impl Iterator<Item = Message<'a>> {
+    journey.steps.iter().filter_map(move |step| from_step(&journey.id, step, playbook))
 }
 
 fn from_offer<'a>(offer: &'a Offer, channel: &Name, playbook: &Playbook) -> Message<'a> {

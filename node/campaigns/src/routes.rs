@@ -51,6 +51,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/campaign-checks", "checkCampaign", Count, check::check)
         .summary("Check a campaign before its launch: render its message for a sample, and find faults of configuration.")
         .errors(&[400, 404, 409, 413, 422, 503]),
+    route!(Post, "/v1/launch-checks", "checkLaunch", Draft, check::edits::check)
+        .summary("Check the journeys and offers that playbook edits add, as a campaign is checked before its launch.")
+        .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/reach", "countReach", Count, reach::page)
         .summary(
             "Preview a campaign's reach: who is eligible, who would be contacted, and why the others are \

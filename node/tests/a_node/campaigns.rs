@@ -9,7 +9,7 @@ mod origins;
 mod deliveries;
 mod audience_changes;
 mod editing;
-mod team;
+pub(crate) mod team;
 mod launch_check;
 mod approvals;
 mod wizard;

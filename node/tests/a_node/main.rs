@@ -43,6 +43,7 @@ mod playbook_failure;
 mod playbook_storage;
 mod archive;
 mod breaks;
+mod publishing;
 mod orders;
 mod access;
 mod opt_outs;

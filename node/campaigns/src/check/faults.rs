@@ -2,8 +2,7 @@
 //!
 //! Those of messages are found in their templates, so that an empty audience hides none.
 
-use crate::messages::{Message, messages};
-use crate::run::RunSpec;
+use crate::messages::Message;
 use node_api::campaign_check::{LaunchCheck, LaunchFinding};
 use playbook::addresses::AddressKind;
 use playbook::channels::Destination;
@@ -19,9 +18,12 @@ pub const MESSAGES_MAX: usize = 100;
 /// Maximum messages reported for lacking an unsubscribe link.
 const WITHOUT_LINK_MAX: usize = 5;
 
-pub fn in_messages(spec: &RunSpec, playbook: &Playbook) -> Vec<LaunchFinding> {
+pub fn in_messages<'a>(
+    messages: impl Iterator<Item = Message<'a>>,
+    playbook: &Playbook,
+) -> Vec<LaunchFinding> {
     let mut findings: Vec<LaunchFinding> = Vec::new();
-    for message in messages(spec, playbook).take(MESSAGES_MAX) {
+    for message in messages.take(MESSAGES_MAX) {
         for finding in message.channels.iter().flat_map(|channel| in_message(&message, channel, playbook)) {
             // One change of the settings fixes the other faults for all messages.
             let count_max = if finding.code == "no_unsubscribe_link" { WITHOUT_LINK_MAX } else { 1 };
@@ -33,33 +35,42 @@ pub fn in_messages(spec: &RunSpec, playbook: &Playbook) -> Vec<LaunchFinding> {
     findings
 }
 
-/// Whether the gateway would get this id as the address, and could not deliver to it. Other kinds of gateways may resolve ids themselves.
+/// Whether the gateway would get this id as the address, although it is none. Other gateways than SMPP and SMTP may resolve ids themselves,
+/// so they count only for SMS, in a playbook that knows where phone numbers are.
 pub fn is_misaddressed(id: &str, channel: &str, playbook: &Playbook) -> bool {
     let country = playbook.phone_country();
-    let destination = playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref());
-    match destination.filter(|_| playbook.address_source(channel).is_none()) {
-        Some(Destination::Smtp(_)) => AddressKind::Email.normalize(id, country).is_none(),
-        Some(Destination::Smpp(_)) if id.starts_with('+') => {
-            AddressKind::Phone.normalize(id, country).is_none()
-        }
+    let needs_number = is_protocol(channel, playbook) || playbook.tenant.phone_tag.is_some();
+
+    if playbook.address_source(channel).is_some() {
+        false
+    } else if playbook.is_smtp(channel) {
+        AddressKind::Email.normalize(id, country).is_none()
+    } else if !playbook.is_sms(channel) || !needs_number {
+        false
+    } else if id.starts_with('+') {
+        AddressKind::Phone.normalize(id, country).is_none()
+    } else if id.starts_with('0') {
         // Most customer numbers can be read as a phone number, but few as a mobile one.
-        Some(Destination::Smpp(_)) if id.starts_with('0') => {
-            AddressKind::Phone.normalize(id, country).is_none_or(|number| parse_msisdn(&number).is_none())
-        }
-        Some(Destination::Smpp(_)) => parse_msisdn(&format!("+{id}")).is_none(),
-        _ => false,
+        AddressKind::Phone.normalize(id, country).is_none_or(|number| parse_msisdn(&number).is_none())
+    } else {
+        parse_msisdn(&format!("+{id}")).is_none()
     }
 }
 
-/// A few odd ids are a fault of the data, and only warn.
-pub fn misaddressed(channel: &Name, count: u64, recipients: u64) -> LaunchFinding {
+fn is_protocol(channel: &str, playbook: &Playbook) -> bool {
+    let destination = playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref());
+    matches!(destination, Some(Destination::Smpp(_) | Destination::Smtp(_)))
+}
+
+/// A few odd ids are a fault of the data, and only warn. So does a gateway that may resolve them.
+pub fn misaddressed(channel: &Name, count: u64, recipients: u64, playbook: &Playbook) -> LaunchFinding {
     let text = format!(
         "channel {channel} sends to the customer's id, which is no valid address for {count} of {recipients} sampled recipients; \
          choose the recipient's address in the channel's settings (to)"
     );
     LaunchFinding {
         channel: Some(channel.clone()),
-        ..finding("id_is_no_address", text, count * 2 >= recipients)
+        ..finding("id_is_no_address", text, count * 2 >= recipients && is_protocol(channel, playbook))
     }
 }
 

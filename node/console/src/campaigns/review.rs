@@ -10,19 +10,20 @@ use super::{budget, composer, drafts};
 use crate::api_client::ApiError;
 use crate::audience::reach::{self, Sample};
 use crate::form::Form;
-use crate::formatting::{capitalize, channel, format_count};
+use crate::formatting::{channel, format_count};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::language_name;
-use crate::playbook::{general, journey_path, message, offer_path};
+use crate::playbook::{journey_path, launch_check, message, offer_path};
 use crate::sample::SampleCoverage;
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignBody, ReachPage};
-use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE};
+use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery, ORIGINAL_LANGUAGE};
 use node_api::message_test::MessagePreview;
+use node_api::time::Time;
 use node_api::url::{encode, with_query};
 use node_web::page_session::CONSOLE_PREFIX;
 use node_web::personal_rows::digest;
@@ -64,8 +65,8 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         }
         @match &checked {
             Ok((sample, check)) => {
-                @for entry in &check.findings { (finding(wizard, entry)) }
-                (forecast(context, wizard.playbook, &wizard.plan, sample))
+                @for entry in &check.findings { (launch_check::finding(context, entry, |key| Some(message_editor(wizard, key)))) }
+                (forecast(context, wizard.playbook, &wizard.plan, sample, check.starts_at))
             }
             Err(error) if error.status.is_client_error() => {
                 (ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail())))
@@ -124,38 +125,14 @@ fn composer_path(wizard: &Wizard<'_>) -> Option<String> {
     is_editable.then(|| drafts::step_path(&wizard.id, MESSAGE))
 }
 
-/// Where the console has a page for the fix, a link replaces the API's advice.
-fn finding(wizard: &Wizard<'_>, finding: &LaunchFinding) -> Markup {
-    let editor = |key: &str| match key.split_once('/').filter(|_| wizard.playbook.offer(key).is_none()) {
-        Some((journey, _)) => format!("{}/edit", journey_path(journey)),
-        None => format!("{}/edit", offer_path(key)),
-    };
-    let fix = match (&*finding.code, &finding.offer, &finding.channel) {
-        ("no_control_group", ..) => {
-            return ui::notice(
-                Tone::Warn,
-                "Without a control group, the campaign's effect can't be measured.",
-            );
+/// The page on which an offer, or a journey's message with the key `JOURNEY/STEP`, is edited.
+fn message_editor(wizard: &Wizard<'_>, key: &str) -> String {
+    composer_path(wizard).unwrap_or_else(|| {
+        match key.split_once('/').filter(|_| wizard.playbook.offer(key).is_none()) {
+            Some((journey, _)) => format!("{}/edit", journey_path(journey)),
+            None => format!("{}/edit", offer_path(key)),
         }
-        ("no_links_url", ..) => Some(("Set the address for links", general::PATH.to_owned())),
-        ("no_language_tag", ..) => Some(("Choose the language attribute", general::PATH.to_owned())),
-        ("no_unsubscribe_link", Some(key), _) => {
-            Some(("Add the link to the message", composer_path(wizard).unwrap_or_else(|| editor(key))))
-        }
-        ("id_is_no_address", _, Some(id)) => Some((
-            "Choose the recipient's address",
-            format!("{CONSOLE_PREFIX}/settings/edit/channels/{}", encode(id)),
-        )),
-        _ => None,
-    };
-    let problem = finding
-        .text
-        .rsplit_once("; ")
-        .filter(|_| fix.is_some())
-        .map_or(&*finding.text, |(problem, _)| problem);
-    let text =
-        html! { (capitalize(problem)) ". " @if let Some((label, path)) = fix { a href=(path) { (label) } } };
-    ui::notice(if finding.blocks { Tone::Bad } else { Tone::Warn }, text)
+    })
 }
 
 async fn to_sample(
@@ -217,8 +194,14 @@ fn recipients(context: &PageContext, playbook: &Playbook, sample: &Sample, check
     }
 }
 
-/// Messages, parts and cost of one round, if it ran now.
-fn forecast(context: &PageContext, playbook: &Playbook, plan: &Plan, sample: &Sample) -> Markup {
+/// Messages, parts and cost of the next round.
+fn forecast(
+    context: &PageContext,
+    playbook: &Playbook,
+    plan: &Plan,
+    sample: &Sample,
+    starts_at: Option<Time>,
+) -> Markup {
     let totals = &sample.totals;
     let body = &plan.body;
     let note = sample
@@ -238,18 +221,19 @@ fn forecast(context: &PageContext, playbook: &Playbook, plan: &Plan, sample: &Sa
     let prefix = if sample.is_complete() { "" } else { "about " };
     let count = |count: f64| format!("{prefix}{}", format_count(count.round() as u64));
     let power = super::power::note(messages, body.control_share);
+    let as_of = if starts_at.is_some() { "at its start, for today's audience" } else { "as of now" };
     if body.journey.is_some() {
-        return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } (power) };
+        return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), as_of)) } (power) };
     }
     let cost = price.map(|cost| format!("{prefix}{}", context.formatter.money(cost * billed_parts)));
-    let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
+    let period = if body.every.is_some() { format!("for each round, {as_of}") } else { as_of.to_owned() };
     let sends_sms = budget::unit(Some(playbook), body.channel.as_deref()) == budget::PARTS;
     html! {
         div.figures {
             (audience)
-            (ui::figure("Messages", count(messages), if needed > budget { "limited by the budget" } else { period }))
+            (ui::figure("Messages", count(messages), if needed > budget { "limited by the budget" } else { period.as_str() }))
             @if sends_sms { (ui::figure("Message parts", count(billed_parts), "as the network charges them")) }
-            (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period } else { "the channel has no price" }))
+            (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period.as_str() } else { "the channel has no price" }))
         }
         (power)
     }

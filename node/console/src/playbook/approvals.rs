@@ -1,8 +1,8 @@
-//! The list of all unpublished work, and a version's page, where it is approved, rejected, published or restored.
+//! The list of all unpublished work, and a version's page, where it is approved, rejected, published, restored or undone.
 
 use super::change::{self, Change};
 use super::versions::{self, State, Version};
-use super::{drafts, impact, partner, proposal, review};
+use super::{drafts, impact, partner, proposal, review, undo};
 use crate::api_client::ApiError;
 use crate::campaigns;
 use crate::form::Form;
@@ -191,6 +191,16 @@ pub(super) async fn decide(
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
+    if form.text("do") == "undo" {
+        match Box::pin(undo::save_draft(&context, &find(&context, &id).await?, &form)).await {
+            Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
+                form.add_api_error(&error, &[]);
+                return Box::pin(page(&context, &id, &form)).await;
+            }
+            result => return result,
+        }
+    }
+
     let (calls, message): (&[&str], _) = match form.text("do") {
         "approve" => (&["approve"], "Approved."),
         "approve-publish" => (&["approve", "activate"], "Approved and published."),
@@ -296,7 +306,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let badge = ui::badge(state.badge().0, state.badge().1);
     let has_patch =
         changes.as_ref().is_ok_and(|changes| changes.patch.as_ref().is_some_and(|patch| !patch.is_empty()));
-    let more = html! { @if has_patch { (ui::menu("More", html! { a href={ (path) "/patch" (query) } download { "Download patch" } })) } };
+    let more = html! {
+        @if version.replaced.is_some() && context.may(Right::Draft) { (context.button(path, "Undo this change", "", &[("do", "undo")])) }
+        @if has_patch { (ui::menu("More", html! { a href={ (path) "/patch" (query) } download { "Download patch" } })) }
+    };
 
     let rejection = if state == State::Rejected { entry.rejection.as_ref() } else { None };
     let body = html! {

@@ -3,6 +3,7 @@
 //!
 //! The review page keeps no state. Its buttons post the page's own form again, with another value in the field `do`.
 
+use super::launch_check::{self, Checked};
 use super::{advice, drafts, impact, review, versions, working_draft};
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -132,7 +133,11 @@ pub(crate) async fn item(
 
 /// Loads the files of the form's base version.
 pub(super) async fn files(context: &PageContext, form: &Form) -> Result<PlaybookFiles, ApiError> {
-    let path = format!("/v1/playbooks/{}/files", encode(&base(context, Some(form))));
+    files_of(context, &base(context, Some(form))).await
+}
+
+pub(super) async fn files_of(context: &PageContext, version: &str) -> Result<PlaybookFiles, ApiError> {
+    let path = format!("/v1/playbooks/{}/files", encode(version));
     let response: PlaybookFilesAnswer = context.api.get(&path).await?;
     Ok(response.files.into_iter().map(|file| (file.name, file.text)).collect())
 }
@@ -148,11 +153,25 @@ pub(crate) async fn submit(
     form: &Form,
     change: Change,
 ) -> Result<Result<HttpResponse, Rejected>, ApiError> {
-    let mut summary = change.summary.replace(char::is_control, " ");
-    summary.truncate(summary.floor_char_boundary(SUMMARY_BYTES_MAX));
+    let summary = clean_summary(&change.summary);
     match Box::pin(send(context, form, Change { summary, ..change })).await {
         Err(error) if error.status.is_client_error() && !error.is_forbidden() => Ok(Err(Rejected(error))),
         result => result.map(Ok),
+    }
+}
+
+/// A summary or a draft's name, within the API's limits.
+pub(super) fn clean_summary(text: &str) -> String {
+    let mut summary = text.replace(char::is_control, " ");
+    summary.truncate(summary.floor_char_boundary(SUMMARY_BYTES_MAX));
+    summary
+}
+
+/// A new draft takes the form's idempotency key as its id, so that a double click creates only one draft.
+pub(super) fn new_draft_id(form: &Form) -> Result<String, ApiError> {
+    match form.idempotency_key() {
+        "" => new_secret().map_err(|error| ApiError::internal(&error)),
+        key => Ok(key.to_owned()),
     }
 }
 
@@ -161,11 +180,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
     let Change { summary, edits, success_path } = change;
     let base_id = Some(base(context, Some(form)));
     if matches!(action, "draft" | "submit") {
-        // A new draft takes the form's idempotency key as its id, so that a double click creates only one draft.
-        let chosen_id = [form.text("draft_id"), form.idempotency_key()].into_iter().find(|id| !id.is_empty());
-        let id = chosen_id
-            .map_or_else(new_secret, |id| Ok(id.to_owned()))
-            .map_err(|error| ApiError::internal(&error))?;
+        let id = if form.has("draft_id") { form.text("draft_id").to_owned() } else { new_draft_id(form)? };
         let name = if form.has("draft_name") { form.text("draft_name").to_owned() } else { summary };
         let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from: base_id };
         context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
@@ -189,6 +204,9 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
         accept_breaks: form.has(review::ACCEPT_BREAKS),
     };
     if edit.activate {
+        if launch_check::blocks(context, &edit.edits).await {
+            return Err(Problem::bad_request("bad_request", launch_check::BLOCKED).into());
+        }
         context.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
         return Ok(context.redirect_with_notice(&success_path, &format!("Published: {summary}")));
     }
@@ -211,7 +229,8 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
             .any(|draft_edit| working_draft::touches(&edit.edits, &draft_edit.section, &draft_edit.id));
         draft.state != DraftState::Scheduled && !overlaps
     });
-    Ok(review_page(context, form, &summary, &checked, &open_drafts))
+    let launch = Checked::run(context, &working_draft::with_edits(context, &edit.edits)).await;
+    Ok(review_page(context, form, &summary, &checked, &launch, &open_drafts))
 }
 
 /// Like [`submit`], but turns a rejection into an error page. For buttons without a form to return to.
@@ -237,6 +256,7 @@ fn review_page(
     form: &Form,
     summary: &str,
     checked: &EditAnswer,
+    launch: &Checked,
     open_drafts: &[DraftAnswer],
 ) -> HttpResponse {
     let choices =
@@ -261,12 +281,14 @@ fn review_page(
                     }
                 }
             }))
+            (launch.render(context))
             (advice::warnings(&checked.playbook.warnings))
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
             (review::patch(&checked.patch))
             (review::acknowledgement(&checked.items, &checked.playbook.breaks))
-            @if checked.playbook.approvals_missing > 0 {
+            @if launch.is_blocked() { p.bad { (capitalize(launch_check::BLOCKED)) "." } }
+            @else if checked.playbook.approvals_missing > 0 {
                 p.quiet { "Somebody else has to approve this change before it is published." }
             }
             @let working = working_draft::get(context);
@@ -281,8 +303,10 @@ fn review_page(
             }
             div.actions {
                 @if working.is_some() { button.primary name="do" value="draft" { "Save to draft" } } @else {
-                    @if may_publish { button.primary name="do" value="publish" { "Publish" } }
-                    button.primary[!may_publish] name="do" value="submit" { "Submit for review" }
+                    @if !launch.is_blocked() {
+                        @if may_publish { button.primary name="do" value="publish" { "Publish" } }
+                        button.primary[!may_publish] name="do" value="submit" { "Submit for review" }
+                    }
                     button name="do" value="draft" { "Save as draft" }
                 }
                 button name="do" value="edit" formnovalidate { "Go back" }

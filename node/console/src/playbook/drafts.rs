@@ -1,5 +1,6 @@
 //! A draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
+use super::launch_check::{self, Checked};
 use super::{approvals, impact, review, working_draft};
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -114,6 +115,13 @@ pub(super) async fn handle_action(
     };
     calls.extend(call);
 
+    if matches!(action, "publish" | "schedule")
+        && let Ok(draft) = context.api.get::<DraftAnswer>(&api_path(&id, "")).await
+        && launch_check::blocks(&context, &draft.edits).await
+    {
+        form.fail("", format!("{}.", capitalize(launch_check::BLOCKED)));
+    }
+
     let reason = (action == "reject").then(|| RefusalBody { reason: form.required("reason").into() });
     for (method, call) in calls {
         if !form.is_valid() {
@@ -160,6 +168,8 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     } else {
         None
     };
+    let to_check = if draft.conflicts.is_empty() { &draft.edits[..] } else { &[] };
+    let launch = Checked::run(context, to_check).await;
     let may_edit =
         context.may(Right::Draft) && (draft.state != DraftState::Scheduled || draft.error.is_some());
     let button =
@@ -188,6 +198,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         (notices(context, &draft))
         (used_by::breakage_warnings(&draft.breaks))
         (review::warnings(context, &items, ""))
+        (launch.render(context))
         div.columns {
             div {
                 @if items.is_empty() { (ui::card("", ui::empty("No differences", "The playbook already has these changes.", ""))) }
@@ -199,7 +210,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                 (ui::card("In this draft", html! {
                     ul.plain { @for edit in &draft.edits { (entry(context, &draft, edit, may_edit)) } }
                 }))
-                @if context.may(Right::Publish) { (ui::card("Decision", decision(context, &draft, form, &items))) }
+                @if context.may(Right::Publish) { (ui::card("Decision", decision(context, &draft, form, &items, &launch))) }
             }
         }
     };
@@ -257,7 +268,13 @@ fn entry(context: &PageContext, draft: &DraftAnswer, edit: &ItemEdit, may_edit: 
     }
 }
 
-fn decision(context: &PageContext, draft: &DraftAnswer, form: &Form, items: &[ItemChange]) -> Markup {
+fn decision(
+    context: &PageContext,
+    draft: &DraftAnswer,
+    form: &Form,
+    items: &[ItemChange],
+    launch: &Checked,
+) -> Markup {
     let has_agreed =
         draft.authors.iter().chain(&draft.approved_by).any(|name| **name == *context.caller.name());
     let approves = draft.approvals_missing > 0 && !has_agreed;
@@ -266,7 +283,8 @@ fn decision(context: &PageContext, draft: &DraftAnswer, form: &Form, items: &[It
     let fields = html! { (context.form_fields()) input type="hidden" name="version" value=(draft.version); };
     let zone = format!("Time zone: {}.", context.formatter.now().time_zone().iana_name().unwrap_or("UTC"));
     html! {
-        @if draft.conflicts.is_empty() {
+        @if launch.is_blocked() { p.bad { (capitalize(launch_check::BLOCKED)) "." } }
+        @else if draft.conflicts.is_empty() {
             form method="post" action=(path(&draft.id)) {
                 (fields) (review::acknowledgement(items, &draft.breaks))
                 @if approves { input type="hidden" name="approve" value="true"; }

@@ -48,6 +48,8 @@ pub(super) struct Version {
     pub(super) entry: PlaybookEntry,
     pub(super) state: State,
     pub(super) published_at: Option<Time>,
+    /// The version that was active before its first publication.
+    pub(super) replaced: Option<String>,
     pub(super) schedule: Option<ScheduledEntry>,
 }
 
@@ -96,7 +98,10 @@ pub(super) async fn load(context: &PageContext) -> Result<Vec<Version>, ApiError
             () if entry.approvals_missing == 0 && !entry.approved_by.is_empty() => State::Approved,
             () => State::Waiting,
         };
-        Version { entry, state, published_at, schedule }
+        let first = stored.activations.iter().position(|activation| activation.id == entry.id);
+        let replaced =
+            first.and_then(|index| Some(stored.activations.get(index.checked_sub(1)?)?.id.clone()));
+        Version { entry, state, published_at, replaced, schedule }
     };
     let mut versions = Vec::from_iter(stored.playbooks.into_iter().rev().map(version));
     // Drafts have pages of their own.
@@ -127,7 +132,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
     let header = Header::new("Versions").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
-        (header.description("Every change makes a new version of the playbook. Open an earlier one to roll back to it."))
+        (header.description("Every change makes a new version of the playbook. Open one to undo its change, or to roll back to it."))
         @for version in &versions { (version.schedule_notice(&context)) }
         (table.render(&context))
         (findings)

@@ -349,6 +349,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             json!({"name": "Spring", "edits": edits, "began_from": active}),
             &["name", "began_from"],
         ),
+        object("checkLaunch", "POST", "/v1/launch-checks".into(), json!({"edits": edits}), &[]),
         object("checkPlaybookEdit", "POST", "/v1/playbooks/edits/check".into(), edit, OF_AN_EDIT),
         object(
             "rejectPlaybook",

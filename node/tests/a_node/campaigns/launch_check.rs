@@ -1,7 +1,8 @@
 //! The launch check, in the API and in the console's review.
 
 use super::team::Team;
-use super::{NIGHT, with_customers};
+use super::tenant::Tenant;
+use super::{DAY, NIGHT, with_customers};
 use crate::{Json, json};
 
 const CHECK: &str = "/v1/campaign-checks";
@@ -117,6 +118,23 @@ fn messages_that_wait_for_the_morning_count_as_sent_and_journeys_count_their_ent
     let check = tenant.post(CHECK, &json!({"run": "renew", "journey": "renewal"}));
     assert_eq!([&check["recipients"], &check["excluded"]["entry_condition"]], [3, 2], "{check}");
     assert_eq!(tenant.outbox(0)["deferred"], json!([]));
+    tenant.stop();
+}
+
+#[test]
+fn a_scheduled_campaign_is_checked_against_the_caps_at_its_start() {
+    let tenant = Tenant::start(1, DAY, "caps: [{id: week, match: 'true', limit: 1, window: {rolling: 7d}}]");
+    tenant.populate([1.0, 2.0, 3.0]);
+    tenant.begin("first", &json!({}));
+    tenant.ended("first");
+
+    for (start, recipients) in [(None, 0), (Some("2031-03-12T12:00"), 0), (Some("2031-03-19T12:00"), 3)] {
+        let mut body = campaign("sms");
+        body["start"] = json!(start);
+        let check = tenant.post(CHECK, &body);
+        assert_eq!([&check["customers"], &check["recipients"]], [3, recipients], "{check}");
+        assert_eq!(check["starts_at"].is_string(), start.is_some(), "{check}");
+    }
     tenant.stop();
 }
 
