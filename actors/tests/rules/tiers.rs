@@ -5,6 +5,7 @@ use crate::fixture::{Subject, request};
 use compiler::compile::compile;
 use engine::decision::{DecisionEnv, Revision, decide};
 use engine::effects::logged_decision::LoggedDecision;
+use engine::turn::Command;
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
@@ -160,6 +161,39 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
         let [dense, sparse] = [0, 300].map(|unused| propensities(unused, n));
         assert!((0..OFFERS).all(|ix| (dense[ix] - sparse[ix]).abs() < 1e-5), "{dense:?} {sparse:?}");
     }
+}
+
+#[test]
+fn only_numbers_that_nothing_computes_with_are_rounded() {
+    let playbook = world(OFFERS, "model: interactions", 0.1);
+    let table = learned(&playbook, 600, ChallengerResult::default(), TableSupplement::default());
+    let (mut subject, _) = new_subject(&playbook, 1);
+    subject.active = subject.active.clone().with_models(table);
+    let outcome = subject.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
+    let logged = &outcome.effects.decisions[0];
+    let replay = |revision| {
+        let logged = LoggedDecision { revision, ..logged.clone() };
+        logged.replay(&subject.id, &playbook, &subject.active.priors).expect("readable").items
+    };
+    let is_short = |number: f64| number.to_string().len() <= "0.0012345".len();
+
+    for (items, is_rounded) in [(replay(2), false), (replay(3), true)] {
+        let mut reasons = items.iter().flat_map(|item| &item.reasons).peekable();
+        assert!(reasons.peek().is_some());
+        assert_eq!(
+            reasons.all(|reason| reason.contribution < 0.001 || is_short(reason.contribution)),
+            is_rounded
+        );
+        assert_eq!(items[1..].iter().all(|item| is_short(item.shown_probability)), is_rounded, "{items:?}");
+        assert!(!is_short(items[0].shown_probability) && !is_short(items[1].propensity), "{items:?}");
+    }
+
+    let fact = format!("{:?}", outcome.effects.facts[0].body);
+    let is_in_fact = |propensity: f64| fact.contains(&format!("(\"propensity\", Number({propensity}))"));
+    let items = &logged.decision.items;
+    assert!(is_in_fact(items[0].propensity), "{fact}");
+    let rounded = format!("{:.5}", items[1].propensity).parse().expect("a number");
+    assert!(is_in_fact(rounded) && !is_in_fact(items[1].propensity), "{fact}");
 }
 
 /// Inverse propensity weights of impressions sum to the number of decisions, for every offer regardless of its rank.

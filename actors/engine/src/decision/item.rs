@@ -5,7 +5,8 @@ use crate::decision::objectives::incremental;
 use crate::decision::{ListedOffer, Ranker, price_plan, script};
 use crate::effects::Item;
 use crate::rendering::localiser::Localiser;
-use crate::state::PlanTerms;
+use crate::state::encoding::compact::round_to_short;
+use crate::state::{PlanTerms, Revision};
 use playbook::Name;
 use playbook::base::decision_request::Direction;
 use std::sync::LazyLock;
@@ -27,7 +28,16 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
         let ItemWriter { cx, ranker, localiser } = self;
         let offer = &cx.inputs.playbook.offers[listed.scored.ix];
         let request = cx.inputs.request;
-        let reasons = script::reasons(cx, listed.scored.ix, *ranker, localiser);
+        let mut reasons = script::reasons(cx, listed.scored.ix, *ranker, localiser);
+        let mut shown_probability = listed.shown_probability;
+        // A model changes these numbers with every decision, and nothing computes with them, so all their digits would only fill the log.
+        if cx.revision >= Revision::R3 {
+            reasons.iter_mut().for_each(|reason| reason.contribution = round_to_short(reason.contribution));
+            if position > 0 && cx.learned_model().is_some() {
+                shown_probability = round_to_short(shown_probability);
+            }
+        }
+
         let new_terms = || price_plan::terms(offer, &cx.inputs.with_offer(offer), cx.decision_id());
         let plan = presented_terms.cloned().or_else(new_terms);
         let price = presented_price.or(offer.price);
@@ -43,7 +53,7 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
             value: listed.scored.value,
             lever: listed.scored.lever,
             priority: listed.scored.priority,
-            shown_probability: listed.shown_probability,
+            shown_probability,
             price: plan.as_ref().map(PlanTerms::price).or(offer.price),
             content: rendered.content,
             reference: rendered.reference.map(Box::new),

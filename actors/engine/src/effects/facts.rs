@@ -4,8 +4,9 @@
 
 use crate::effects::decision::Decision;
 use crate::inputs::{Event, Response};
+use crate::state::encoding::compact::round_to_short;
 use crate::state::{
-    Contact, Fact, FactFields, FactKind, JourneyInstance, LedgerEntry, Order, OrderState, Override,
+    Contact, Fact, FactFields, FactKind, JourneyInstance, LedgerEntry, Order, OrderState, Override, Revision,
 };
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
@@ -26,11 +27,13 @@ pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFiel
         )
 }
 
-pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> Fact {
+pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest, revision: Revision) -> Fact {
     let offers = decision.items.iter().map(|item| {
+        // Only the first item is learned from, and compared with its outcome.
+        let is_exact = item.rank == 1 || revision < Revision::R3;
         FactFields::new()
             .with("offer", &item.offer)
-            .with("propensity", item.propensity)
+            .with("propensity", if is_exact { item.propensity } else { round_to_short(item.propensity) })
             .with("shown_probability", item.shown_probability)
             .with_optional_field("price", item.price)
     });

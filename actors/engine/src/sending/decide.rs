@@ -130,7 +130,7 @@ impl SendingMut<'_> {
 
         let reserved =
             decided.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
-        let mut decision_fact = facts::from_decision(&decision, &request);
+        let mut decision_fact = facts::from_decision(&decision, &request, env.revision);
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
 
         // A request that waits is recorded when it is given up.

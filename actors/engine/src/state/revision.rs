@@ -29,6 +29,7 @@ impl Revision {
     /// An opt-out for an SMS or e-mail channel covers its siblings.
     /// Linear tiers rank all offers, instead of rescoring the best 80 of the base tier.
     /// A contact that is dated more than a week ahead counts in caps from when that was noticed.
+    /// Reasons' contributions have five significant digits. Below the first item, so have a model's `shown_probability` and a fact's propensity.
     pub const R3: Revision = Revision(3);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -73,6 +73,18 @@ pub fn put_number(out: &mut Vec<u8>, number: f64, predicted: f64) {
     }
 }
 
+/// Rounds to at least five significant digits, for which [`put_number`] needs four bytes instead of eight. A number that it could not write
+/// as a short decimal stays exact.
+pub fn round_to_short(number: f64) -> f64 {
+    let scale = match number {
+        0.001..0.01 => POWERS[7],
+        0.01..0.1 => POWERS[6],
+        0.1..20.0 => POWERS[5],
+        _ => return number,
+    };
+    (number * scale).round() / scale
+}
+
 /// The number, or 0 for one that is not finite: the bits of a computed NaN differ between processors.
 pub fn finite(number: f64) -> f64 {
     if number.is_finite() { number } else { 0.0 }
@@ -223,6 +235,15 @@ mod tests {
             let mut input = Input::new(&out, "test");
             prop_assert_eq!(input.number(predicted).map(f64::to_bits).ok(), Some(number.to_bits()));
             prop_assert!(input.is_at_end());
+        }
+
+        #[test]
+        fn a_rounded_number_is_close_and_short(exponent in -3.0..1.3_f64) {
+            let number = 10_f64.powf(exponent);
+            let mut out = Vec::new();
+            put_number(&mut out, round_to_short(number), 0.0);
+            prop_assert!((round_to_short(number) / number - 1.0).abs() <= 5.1e-5);
+            prop_assert!(out.len() <= 4, "{out:?}");
         }
 
         #[test]
