@@ -47,8 +47,8 @@ pub enum BenchCommand {
         /// Number of offers
         #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(1..=200_000))]
         offers: u32,
-        /// Number of tags in the dictionary that offers use
-        #[arg(long, default_value_t = 12_000, value_parser = clap::value_parser!(u32).range(600..=90_000))]
+        /// Number of tags in the dictionary that offers use. With 540, all customers have the same 600 tags
+        #[arg(long, default_value_t = 12_000, value_parser = clap::value_parser!(u32).range(540..=90_000))]
         dictionary: u32,
         /// The same seed writes the same playbook
         #[arg(long, default_value_t = 7)]

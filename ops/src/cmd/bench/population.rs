@@ -31,7 +31,7 @@ pub struct PopulationArgs {
     #[arg(long, default_value_t = 7)]
     pub seed: u64,
     /// Tags in the dictionary: the same number as for `bench world`
-    #[arg(long, default_value_t = 12_000, value_parser = clap::value_parser!(u32).range(600..=90_000))]
+    #[arg(long, default_value_t = 12_000, value_parser = clap::value_parser!(u32).range(540..=90_000))]
     pub dictionary: u32,
 }
 
@@ -70,6 +70,8 @@ pub fn customer_id(number: u64) -> String {
 pub struct Population {
     customers: u32,
     tags: u32,
+    /// Whether every customer has the whole dictionary.
+    is_dense: bool,
     seed: u64,
     zipf: Zipf,
 }
@@ -89,9 +91,10 @@ impl Population {
         let Some(zipf) = Zipf::new(args.dictionary.into(), 1.0) else {
             unreachable!("the command line bounds the dictionary from below");
         };
+        let is_dense = tags >= CORE_TAGS + args.dictionary;
         // Sampling distinct tags would be very slow if a customer needed most of the dictionary.
-        let tags = tags.min(CORE_TAGS + args.dictionary / 2);
-        Population { customers: args.customers, tags, seed: args.seed, zipf }
+        let tags = tags.min(CORE_TAGS + if is_dense { args.dictionary } else { args.dictionary / 2 });
+        Population { customers: args.customers, tags, is_dense, seed: args.seed, zipf }
     }
 
     /// Imports the customers from number `from` on, and records consents for those below `consent_end`. Repeating it changes only
@@ -157,7 +160,11 @@ impl Population {
         }
         let mut weighted_tags = BTreeSet::new();
         while weighted_tags.len() < self.tags.saturating_sub(CORE_TAGS) as usize {
-            weighted_tags.insert(self.zipf.sample(&mut rng));
+            weighted_tags.insert(if self.is_dense {
+                weighted_tags.len() as u64
+            } else {
+                self.zipf.sample(&mut rng)
+            });
         }
         for tag in weighted_tags {
             let value = if is_bool_tag(tag) {
