@@ -90,6 +90,9 @@ use crate::outcomes::ResultRules;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+/// The declared tags by number. Every tag that a rule reads is looked up here, and the numbers are our own, so the hash is a cheap one.
+pub type DeclaredTags = HashMap<TagNumber, Tag, foldhash::fast::FixedState>;
+
 /// One version of all configuration, compiled.
 #[derive(Debug)]
 pub struct Playbook {
@@ -103,7 +106,7 @@ pub struct Playbook {
     /// Numbers of tags and of enum values, also those of earlier playbooks.
     pub dictionary: Arc<Dictionary>,
     /// The declared tags.
-    pub tags: HashMap<TagNumber, Tag>,
+    pub tags: DeclaredTags,
     /// Numbers of the declared tags by id.
     pub tag_numbers: HashMap<Name, TagNumber>,
     /// Declared events by type.

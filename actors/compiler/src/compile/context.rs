@@ -16,7 +16,9 @@ use playbook::conditions::Conditions;
 use playbook::placeholder;
 use playbook::rules::{RuleError, Scope, parse};
 use playbook::vocabulary::PURPOSES;
-use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Timestamp, Vocabulary};
+use playbook::{
+    DataField, DeclaredTags, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Timestamp, Vocabulary,
+};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -48,7 +50,7 @@ impl<'a> CompileContext<'a> {
     pub fn new(
         source: &'a Source,
         dictionary: &'a Dictionary,
-        declared: &'a HashMap<TagNumber, Tag>,
+        declared: &'a DeclaredTags,
         vocabulary: &'a Vocabulary,
         diagnostics: &'a mut DiagnosticSink,
     ) -> Self {

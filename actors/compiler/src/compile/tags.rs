@@ -11,7 +11,7 @@ use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::PURPOSES;
 use playbook::{
-    Dictionary, LawfulBasis, LawfulBasisKind, Playbook, Tag, TagGovernance, TagKind, TagNumber,
+    DeclaredTags, Dictionary, LawfulBasis, LawfulBasisKind, Playbook, Tag, TagGovernance, TagKind,
     TagTranslation, ValueRange,
 };
 use std::collections::{HashMap, HashSet};
@@ -59,12 +59,8 @@ pub fn dictionary(
 }
 
 /// The declared tags with their numbers.
-pub fn declared(
-    source: &Source,
-    dictionary: &Dictionary,
-    diagnostics: &mut DiagnosticSink,
-) -> HashMap<TagNumber, Tag> {
-    let mut tags = HashMap::with_capacity(source.tags.len());
+pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut DiagnosticSink) -> DeclaredTags {
+    let mut tags = DeclaredTags::default();
     for raw in &source.tags {
         let Some(kind) = TagKind::from_name(&raw.kind.value) else { continue };
         let Some(number) = dictionary.number(&raw.id.value, kind) else { continue };

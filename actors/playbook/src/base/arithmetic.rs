@@ -38,6 +38,10 @@ impl Arithmetic {
         if self == Arithmetic::Binary {
             return result;
         }
+        // Counts are the most common sums, and a whole number is its own decimal.
+        if result == result as i32 as f64 {
+            return result + 0.0;
+        }
         let Some(scale) = POWERS_OF_TEN.iter().rfind(|scale| magnitude * **scale < SIGNIFICAND_MAX) else {
             return result;
         };

@@ -2,8 +2,7 @@
 //!
 //! A decision looks up hundreds of scattered tags, so entries are kept small.
 
-use crate::{Tag, TagNumber};
-use std::collections::HashMap;
+use crate::{DeclaredTags, TagNumber};
 use std::ops::Range;
 
 /// The predicates and features of each tag, by tag number.
@@ -37,6 +36,11 @@ impl TagSlots {
         self.slots.get(tag.0 as usize).filter(|slot| !slot.is_empty())
     }
 
+    /// Whether an offer reads any tag with one of these numbers.
+    pub fn reads_any(&self, numbers: Range<u32>) -> bool {
+        self.slots.iter().take(numbers.end as usize).skip(numbers.start as usize).any(|slot| !slot.is_empty())
+    }
+
     /// The maximum age of the tag's values, if limited.
     #[inline]
     pub fn age_max_ms(&self, tag: TagNumber) -> Option<i64> {
@@ -54,7 +58,7 @@ impl TagSlots {
     }
 
     /// Copies the maximum ages from the tag declarations.
-    pub fn load_max_ages(&mut self, tags: &HashMap<TagNumber, Tag>) {
+    pub fn load_max_ages(&mut self, tags: &DeclaredTags) {
         for tag in tags.values().filter(|tag| tag.age_max_ms.is_some()) {
             if self.get(tag.number).is_some() {
                 self.ages_max_ms.resize(self.slots.len(), None);

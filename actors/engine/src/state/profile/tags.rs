@@ -18,6 +18,7 @@ use block::Block;
 use playbook::{Name, TagNumber, TagValue, Timestamp};
 use sources::{SourceNumber, Sources};
 use std::fmt;
+use std::ops::Range;
 use std::sync::LazyLock;
 
 /// A block is split above this many tags.
@@ -106,12 +107,33 @@ impl TagVector {
 
     /// Calls `visit` for each tag, in order of number.
     pub fn for_each(&self, visit: impl FnMut(&TagEntry)) {
-        if self.transient.is_empty() {
-            // Fast path: no time-dependent values to merge in.
-            self.blocks.iter().flat_map(Block::entries).for_each(visit);
-        } else {
-            self.iter().for_each(visit);
+        self.for_each_wanted(|_| true, visit);
+    }
+
+    /// Like [`TagVector::for_each`], but does not decode a block unless `is_wanted` accepts its range of numbers.
+    pub fn for_each_wanted(&self, is_wanted: impl Fn(Range<u32>) -> bool, mut visit: impl FnMut(&TagEntry)) {
+        let mut transient = self.transient.as_slice();
+        for (ix, block) in self.blocks.iter().enumerate() {
+            let end = self.blocks.get(ix + 1).map_or(u32::MAX, |next| next.first().0);
+            if !is_wanted(block.first().0..end) {
+                continue;
+            }
+
+            for entry in block.entries() {
+                let mut is_shadowed = false;
+                while let [first, rest @ ..] = transient
+                    && first.number <= entry.number
+                {
+                    is_shadowed = first.number == entry.number;
+                    visit(first);
+                    transient = rest;
+                }
+                if !is_shadowed {
+                    visit(entry);
+                }
+            }
         }
+        transient.iter().for_each(visit);
     }
 
     pub fn len(&self) -> usize {

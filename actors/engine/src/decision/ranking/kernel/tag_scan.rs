@@ -13,7 +13,8 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
     scratch.reset(index);
     let inputs = &cx.inputs;
     if inputs.basis == Basis::Full {
-        inputs.customer.tags.for_each(|entry| {
+        let is_read = |numbers| index.slots.reads_any(numbers);
+        inputs.customer.tags.for_each_wanted(is_read, |entry| {
             let Some(slot) = index.slots.get(entry.number) else { return };
             let age_max_ms = index.slots.age_max_ms(entry.number);
             if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.lacks_lawful_basis(entry.number) {

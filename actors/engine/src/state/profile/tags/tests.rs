@@ -315,3 +315,24 @@ fn merge_equals_sequential_writes() {
         assert_eq!(merged.sources.slots(), written.sources.slots(), "round {round}");
     }
 }
+
+#[test]
+fn a_scan_merges_time_dependent_values_and_skips_unwanted_blocks() {
+    let at = Timestamp::from_ms(5);
+    let mut tags = TagVector::default();
+    for number in 1..200 {
+        tags.put(TagNumber(2 * number), TagValue::Int(0), at, &"crm".into());
+    }
+    for number in [0, 3, 4, 5, 200, 201, 999] {
+        tags.set_transient(TagNumber(number), TagValue::Int(1), at);
+    }
+
+    let mut all = Vec::new();
+    tags.for_each(|entry| all.push(entry.clone()));
+    assert!(all.iter().eq(tags.iter()));
+
+    let mut visited = Vec::new();
+    tags.for_each_wanted(|numbers| numbers.contains(&4), |entry| visited.push(entry.clone()));
+    all.retain(|entry| entry.number.0 <= 2 * BLOCK_TAGS as u32 || entry.value == TagValue::Int(1));
+    assert_eq!(visited, all);
+}
