@@ -1,6 +1,6 @@
 //! Old customers: their packed state and their logged decisions come back exactly, and stay small.
 
-use crate::fixture::{ExplainExactly, Subject, map, playbook_after, playbook_of, request, response};
+use crate::fixture::{ExplainExactly, Subject, id, map, playbook_after, playbook_of, request, response};
 use crate::replays::ReplayRng;
 use crate::sample_playbook::telco_without_exploring;
 use engine::decision::{Decision, PlanTerms};
@@ -10,7 +10,9 @@ use engine::inputs::event::Event;
 use engine::inputs::response::Response;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
+use engine::state::policy::contact_history::ContactHistory;
 use engine::state::section::{Section, SectionFormat};
+use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Playbook;
@@ -63,7 +65,7 @@ impl Checked {
             assert_eq!(read.decision, taken.decision);
             *logged = vec![read];
         }
-        *snapshot = customer.encode();
+        *snapshot = customer.snapshot_under(ClusterVersion::active()).bytes().to_vec();
         let read = Customer::decode(id, snapshot).expect("readable");
         assert_eq!(read.derivations, customer.derivations);
         assert_eq!(read.contacts, customer.contacts);
@@ -138,6 +140,55 @@ fn months_with_the_sample_playbook_come_back_exactly_and_are_packed() {
     let stored_bytes = ann.subject.snapshot.len() - rest.encode().len();
     let plain_bytes = encoded(&*customer.experiments).len() + encoded(&*customer.plans).len();
     assert!(stored_bytes * 2 < plain_bytes, "{stored_bytes} of {plain_bytes} bytes");
+}
+
+#[test]
+fn a_customer_of_0_3_0_gets_records_once_the_upgrade_is_finalised() {
+    for name in ["sample-playbook", "impressions"] {
+        let stored =
+            std::fs::read(format!("../tests/data/released/old-customers-0.3.0/{name}.packed.bin")).unwrap();
+        let customer = Customer::decode(&id("ann"), &stored).expect("readable");
+        assert_eq!(**customer.snapshot_under(ClusterVersion::V2).bytes(), *stored, "{name}");
+
+        let converted = customer.snapshot_under(ClusterVersion::V3);
+        assert_ne!(**converted.bytes(), *stored, "{name}");
+        assert!(
+            converted.len() < stored.len() * 11 / 10,
+            "{name}: {} of {} bytes",
+            converted.len(),
+            stored.len()
+        );
+        assert_eq!(Customer::decode(&id("ann"), converted.bytes()).expect("readable"), customer, "{name}");
+    }
+}
+
+#[test]
+fn a_turn_saves_the_encodings_of_its_cluster_version() {
+    let ann = Subject::consenting(impression_playbook("1d"));
+    let command = Command::Decide(Box::new(request("app", Direction::Inbound)));
+    for version in [ClusterVersion::V2, ClusterVersion::V3] {
+        let turn = Turn { before: &ann.snapshot, ..Turn::new(&ann.active, ann.now, version) };
+        let entry = StoredEntry::Customer(Box::new(ann.customer()));
+        let (_, EntryUpdate::Save(saved)) = entry.apply(&ann.id, &command, None, turn) else {
+            panic!("not saved")
+        };
+
+        let mut rewritten = saved.open(&ann.id);
+        rewritten.contacts = ContactHistory::clone(&rewritten.contacts).into();
+        assert_eq!(rewritten.snapshot_under(ClusterVersion::V2) == saved, version == ClusterVersion::V2);
+    }
+}
+
+#[test]
+fn a_sweep_rewrites_only_the_sections_that_have_expired_data() {
+    let mut ann = Checked::new(telco_without_exploring(), 0x5eed_5ca9);
+    ann.play_sample(5);
+    let Subject { active, now, .. } = &ann.subject;
+    for (days, is_untouched) in [(1, true), (200, false)] {
+        let mut customer = ann.subject.customer();
+        customer.refresh(&active.playbook, now.plus_ms(days * DAY_MS));
+        assert_eq!(Section::is_untouched(&customer.contacts), is_untouched, "after {days} days");
+    }
 }
 
 #[test]

@@ -12,13 +12,13 @@ pub mod plans;
 use crate::state::area::area;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets::Targets;
-use crate::state::{Plans, Section};
+use crate::state::{Plans, Records, Section};
 
 area! {
     as_offers: OffersMut
     changes {
         recommendations_mut: recommendations as Section<TopRecommendations>,
-        plans_mut: plans as Section<Plans>,
+        plans_mut: plans as Section<Records<Plans>>,
         targets_mut: targets as Section<Targets>,
     }
     calls {}

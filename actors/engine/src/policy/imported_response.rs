@@ -49,7 +49,7 @@ impl PolicyMut<'_> {
             self.record_for_suppression(input, &ResponseSubject::from(offer), None, playbook);
             self.refusals_mut().remove_expired(turn.now);
         }
-        let mut applied = *self.refusals != before;
+        let mut applied = self.refusals.0 != before;
         if applied {
             self.invalidate_recommendations();
         }

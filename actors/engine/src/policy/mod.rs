@@ -23,13 +23,13 @@ use crate::state::area::area;
 use crate::state::policy::first_places::FirstPlaces;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
-use crate::state::{ContactHistory, Refusals, Section};
+use crate::state::{ContactHistory, Records, Refusals, Section};
 
 area! {
     as_policy: PolicyMut
     changes {
         contacts_mut: contacts as Section<ContactHistory>,
-        refusals_mut: refusals as Section<Refusals>,
+        refusals_mut: refusals as Section<Records<Refusals>>,
         past_responses_mut: past_responses as Section<PastResponses>,
         first_places_mut: first_places as Section<FirstPlaces>,
         overrides_mut: overrides as Section<Overrides>,

@@ -71,11 +71,13 @@ pub(crate) mod encoding {
     pub(crate) mod packed_msgpack;
     pub(crate) mod log_chain;
     pub(crate) mod compact;
+    pub(crate) mod records;
 }
 
 // The types that most areas use.
 pub(crate) use dedupe::{FingerprintMatch, IdHash};
 pub(crate) use encoding::compact::Input;
+pub(crate) use encoding::records::Records;
 pub(crate) use fact::{Fact, FactFields, FactKind};
 pub(crate) use journey::{JourneyInstance, Journeys};
 pub(crate) use measurement::results::ReportOutcome;
@@ -148,7 +150,7 @@ pub struct Customer {
     pub derivations: Section<Derivations>,
     pub consents: Section<Consents>,
     pub contacts: Section<ContactHistory>,
-    pub refusals: Section<Refusals>,
+    pub refusals: Section<Records<Refusals>>,
     /// Products owned.
     pub products: Section<BTreeSet<Name>>,
     /// Recently received ids, for deduplication.
@@ -168,7 +170,7 @@ pub struct Customer {
     /// Inbound impressions of top recommendations.
     pub impressions: Section<InboundImpressions>,
     /// Price plans presented and issued.
-    pub plans: Section<Plans>,
+    pub plans: Section<Records<Plans>>,
     pub outbox: Section<OutboxWithDrafts>,
     /// Unacknowledged billing events, and orders to other systems.
     pub billing: Section<BillingWithOrders>,

@@ -3,6 +3,7 @@
 //! The cost of a turn thus depends on what it touches, not on the customer's size. For the layout, see [`super::snapshot`].
 
 use crate::state::encoding::packed_msgpack::unpack_if_packed;
+use crate::state::encoding::records;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use serde::de::DeserializeOwned;
@@ -17,7 +18,11 @@ pub trait SectionFormat: Default + PartialEq {
     /// Appends the encoded section to `out`.
     fn encode_section(&self, out: &mut Vec<u8>);
 
-    /// Decodes the complete output of [`SectionFormat::encode_section`]. The result may keep references into the shared snapshot.
+    /// Appends the section as records (`crate::state::encoding::records`), or nothing if it is empty or has no such encoding.
+    /// Since `ClusterVersion::V3`.
+    fn encode_records(&self, _out: &mut Vec<u8>) {}
+
+    /// Decodes the complete output of either encoding. The result may keep references into the shared snapshot.
     ///
     /// # Errors
     /// [`Unreadable`] if the section is corrupt or from a newer version. Never panics, and allocations are bounded by the input size.
@@ -161,6 +166,17 @@ impl<T: SectionFormat> Section<T> {
     /// The encoded size, without decoding; 0 if the section is new or dirty.
     pub(crate) fn stored_bytes(this: &Self) -> usize {
         this.stored.as_ref().map_or(0, |stored| stored.len())
+    }
+
+    /// Appends the section as records if it was changed, or was read from an earlier encoding. Returns whether it did.
+    pub(crate) fn write_records(this: &Self, out: &mut Vec<u8>) -> bool {
+        let start = out.len();
+        if let Some(value) = this.value.get()
+            && !Self::stored(this).is_some_and(|stored| stored.starts_with(&[records::MARKER]))
+        {
+            value.encode_records(out);
+        }
+        out.len() > start
     }
 
     /// Appends the section to `out`. A default value takes no bytes.

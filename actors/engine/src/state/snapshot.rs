@@ -9,7 +9,8 @@
 //! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
 //! cluster version is active.
 //!
-//! Large lists are packed (`crate::state::encoding::packed_msgpack`).
+//! The sections that grow with age are written as records (`crate::state::encoding::records`). Other large lists, and all of them before
+//! cluster version 3, are packed (`crate::state::encoding::packed_msgpack`).
 //!
 //! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
 //! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
@@ -27,6 +28,7 @@ use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
+use playbook::base::version::ClusterVersion;
 use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -60,12 +62,18 @@ macro_rules! sections {
         }
 
         /// Writes all sections and returns their numbers and lengths.
-        fn write_sections(customer: &Customer, out: &mut Vec<u8>) -> [(u8, usize); NUMBERS.len()] {
+        fn write_sections(
+            customer: &Customer,
+            version: ClusterVersion,
+            out: &mut Vec<u8>,
+        ) -> [(u8, usize); NUMBERS.len()] {
             [$({
                 let start = out.len();
-                Section::write(&customer.$field, out);
-                if PACKED.contains(&$number) && !Section::is_untouched(&customer.$field) {
-                    pack_if_large(out, start);
+                if version < ClusterVersion::V3 || !Section::write_records(&customer.$field, out) {
+                    Section::write(&customer.$field, out);
+                    if PACKED.contains(&$number) && !Section::is_untouched(&customer.$field) {
+                        pack_if_large(out, start);
+                    }
                 }
                 ($number, out.len() - start)
             }),+]
@@ -216,13 +224,19 @@ impl Customer {
         with_sections(id, &SectionRanges::default())
     }
 
+    /// Encodes the customer. Changed sections get the encodings that every supported cluster version reads.
     pub fn encode(&self) -> Vec<u8> {
-        assemble(|bytes| write_sections(self, bytes), <[u8]>::to_vec)
+        assemble(|bytes| write_sections(self, ClusterVersion::V2, bytes), <[u8]>::to_vec)
     }
 
-    /// Encodes the customer as a shareable snapshot.
+    /// Like [`Customer::encode`], as a shareable snapshot.
     pub fn snapshot(&self) -> Snapshot {
-        Snapshot(assemble(|bytes| write_sections(self, bytes), |bytes| bytes.into()))
+        self.snapshot_under(ClusterVersion::V2)
+    }
+
+    /// Encodes the customer as a turn of this cluster version saves it.
+    pub fn snapshot_under(&self, version: ClusterVersion) -> Snapshot {
+        Snapshot(assemble(|bytes| write_sections(self, version, bytes), |bytes| bytes.into()))
     }
 
     /// Decodes and validates all sections of a snapshot of any supported version.
@@ -327,7 +341,9 @@ impl SectionRanges {
     fn section<T: super::section::SectionFormat>(&self, number: u8) -> Section<T> {
         let range = NUMBERS.binary_search(&number).map(|ix| self.ranges[ix].clone());
         match (&self.snapshot, range) {
-            (Some(snapshot), Ok(range)) => Section::from_stored(SectionBytes::new(snapshot, range)),
+            (Some(snapshot), Ok(range)) if !range.is_empty() => {
+                Section::from_stored(SectionBytes::new(snapshot, range))
+            }
             _ => Section::default(),
         }
     }

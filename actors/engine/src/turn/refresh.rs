@@ -2,7 +2,7 @@
 
 use crate::inputs::Turn;
 use crate::state::encoding::log_chain;
-use crate::state::{Customer, Revision, Section, contact_retention_ms};
+use crate::state::{Customer, Revision, contact_retention_ms};
 use crate::turn::command::Command;
 use playbook::Playbook;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -61,8 +61,12 @@ impl Customer {
     /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
     fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
         self.recent.remove_expired(now);
-        Section::update(&mut self.refusals, |refusals| refusals.remove_expired(now));
-        self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        if self.refusals.has_expired(now) {
+            self.refusals.remove_expired(now);
+        }
+        if self.contacts.has_expired(contact_retention_ms(playbook), now) {
+            self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        }
         self.as_policy().remove_unneeded_impressions(playbook, now);
         self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);

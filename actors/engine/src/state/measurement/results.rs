@@ -16,6 +16,7 @@ pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub use programme::{final_test_day, period_id};
 pub use rounds::{NET_SERIES, ROUNDS_SERIES, amount_series};
 
+use crate::state::encoding::records::{Field, Reader, Writer, as_msgpack, record, variants};
 use crate::state::fact::FactFields;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
@@ -24,6 +25,7 @@ use playbook::base::msgpack;
 use playbook::base::origin::RunRound;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Timestamp};
+use rounds::RoundTotals;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -365,6 +367,15 @@ pub struct ExperimentsWithResults {
     pub results: ReportMemberships,
 }
 
+record!(ExperimentsWithResults {} optional { experiments, results });
+record!(ReportMemberships {} optional {
+    memberships, events, programme, diverged, baseline_products, open_trials, frozen,
+});
+record!(Covariate { owner, value } optional {});
+record!(FrozenValue { owner, tag } optional { value });
+variants!(ReportKind { UseCase = 0, Offer = 1, Campaign = 2, Journey = 3, Experiment = 4 });
+as_msgpack!(ExperimentTallies, OpenTrials, RoundTotals);
+
 impl Deref for ExperimentsWithResults {
     type Target = ExperimentTallies;
 
@@ -388,7 +399,16 @@ impl SectionFormat for ExperimentsWithResults {
         }
     }
 
+    fn encode_records(&self, out: &mut Vec<u8>) {
+        if !self.experiments.is_empty() || !self.results.is_empty() {
+            self.write(&mut Writer::new(out));
+        }
+    }
+
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        if let Some(input) = Reader::open(section) {
+            return input.read_all();
+        }
         let (experiments, results) = read_with_extension(section, ["trials", "results"])?;
         Ok(ExperimentsWithResults { experiments, results })
     }

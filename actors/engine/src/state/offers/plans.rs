@@ -5,6 +5,7 @@
 //! a replaced plan never resumes. The state depends on the set of entries, not on their arrival order.
 
 use crate::state::Customer;
+use crate::state::encoding::records::record;
 use crate::state::orders::billing::BillingState;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -125,6 +126,13 @@ pub enum NoPlan {
     /// The last plan was cancelled at this time.
     Cancelled(Timestamp),
 }
+
+record!(Plans {} optional { presented, issued, ledger_entry_count, complete_since });
+record!(OfferedPlan { terms, decisions } optional {});
+record!(IssuedPlan { terms, holder, accepted_at, by } optional { cancelled_at });
+record!(PlanTerms {
+    instance, plan, offer, unit, volume, price_minor, price_decimals, currency, playbook, valid_from, accept_until, valid_to,
+} optional { line });
 
 impl OfferedPlan {
     /// The (decision, offer) pairs that presented it.

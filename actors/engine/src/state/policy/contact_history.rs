@@ -8,6 +8,7 @@ mod history;
 mod packed_contacts;
 mod summary;
 
+use crate::state::encoding::records::{Field, Reader, Writer, as_msgpack, record, variants};
 use crate::state::offers::recommendations::PresentedPrice;
 pub use history::ContactHistory;
 pub(crate) use history::PlainContacts;
@@ -88,6 +89,26 @@ pub struct Charge {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 struct ReceivedReceipts(u16);
+
+record!(Contact {
+    id, decision_id, offer, family, group, owner, kind, channel, purpose, direction, reserved_at, expires_at,
+} optional {
+    sent_at, receipts, origin, charge, price, matched_caps, response_window_ms, line, provider, units,
+});
+record!(Charge { parts, cost } optional { offer_cost });
+record!(PresentedPrice {} optional { amount });
+variants!(Direction { Inbound = 0, Outbound = 1 });
+as_msgpack!(Origin, Unit);
+
+impl Field for ReceivedReceipts {
+    fn write<'a>(&'a self, out: &mut Writer<'a>) {
+        self.0.write(out);
+    }
+
+    fn read(input: &mut Reader<'_>) -> Option<Self> {
+        u16::read(input).map(ReceivedReceipts)
+    }
+}
 
 impl ReceivedReceipts {
     fn has(self, kind: ResponseKind) -> bool {

@@ -2,6 +2,7 @@
 //!
 //! A refused offer is never made again. Only erasing the customer removes a permanent refusal.
 
+use crate::state::encoding::records::{record, variants};
 use crate::state::policy::contact_history::{Contact, MESSAGE};
 use crate::state::profile::consent::is_service;
 use crate::state::revision::Revision;
@@ -65,6 +66,16 @@ struct CountedResponse {
     #[serde(default)]
     by: ResponseBy,
 }
+
+record!(Refusals {} optional { suppressed, responses });
+record!(OfferSuppression { scope, id, at } optional { channels, until, sale });
+record!(ResponseSubject { offer, family, group, owner } optional {});
+record!(CountedResponse { kind, subject, at } optional { by });
+variants!(SuppressScope { Offer = 0, Family = 1, Group = 2, Partner = 3, All = 4 });
+variants!(ResponseBy { Customer = 0, Agent = 1 });
+variants!(ResponseKind {
+    Sent = 0, Delivered = 1, Seen = 2, Clicked = 3, Accepted = 4, Rejected = 5, Ignored = 6, Failed = 7, Expired = 8, Cancelled = 9,
+});
 
 /// The fields of a response that suppression rules read.
 #[derive(Clone, Copy, Debug)]
@@ -385,6 +396,12 @@ impl Refusals {
     pub fn remove_expired(&mut self, now: Timestamp) {
         self.suppressed.retain(|suppression| suppression.is_active_at(now));
         self.responses.retain(|response| now.since_ms(response.at) <= RESPONSE_RETENTION_MS);
+    }
+
+    /// Whether [`Refusals::remove_expired`] would drop something.
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.suppressed.iter().any(|suppression| !suppression.is_active_at(now))
+            || self.responses.iter().any(|response| now.since_ms(response.at) > RESPONSE_RETENTION_MS)
     }
 
     /// Adds a suppression or extends the existing one, keeping the earlier start.

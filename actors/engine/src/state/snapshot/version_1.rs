@@ -4,6 +4,7 @@ mod tags;
 
 use crate::state::Customer;
 use crate::state::dedupe::{RecentIds, RecentIdsV1};
+use crate::state::encoding::records::Records;
 use crate::state::offers::recommendations::{TopRecommendation, TopRecommendations};
 use crate::state::policy::contact_history::{Contact, ContactHistory, PlainContacts};
 use crate::state::policy::suppression::Refusals;
@@ -46,7 +47,7 @@ pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadabl
         derivations: derivations.into(),
         consents: body.consents.into(),
         contacts: ContactHistory::from(body.contacts).into(),
-        refusals: body.refusals.into(),
+        refusals: Records(body.refusals).into(),
         products: body.products.into(),
         recent: RecentIds::from(body.recent).into(),
         recommendations: TopRecommendations::from(body.recommendations).into(),

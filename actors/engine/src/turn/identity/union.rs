@@ -273,7 +273,7 @@ impl Customer {
 
     /// Adopts a merged customer's plans.
     pub(crate) fn merge_plans(&mut self, other: &Customer) {
-        if *other.plans != Plans::default() {
+        if other.plans.0 != Plans::default() {
             self.plans.absorb_presented(&other.plans);
             self.plans.absorb(&other.plans, |holder| other.owns_id(holder));
         }

@@ -2,6 +2,7 @@
 
 use super::rounds::{ROUNDS_SERIES, RoundTotals, series_values};
 use super::{AssignedGroup, Covariate, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
+use crate::state::encoding::records::record;
 use crate::state::fact::FactFields;
 use playbook::base::day::Day;
 use playbook::{Name, Timestamp};
@@ -66,6 +67,11 @@ pub(crate) struct ReportMembership {
     pub(super) covariate: Option<Covariate>,
 }
 
+record!(ReportMembership { kind, id, group, channel, day, since } optional {
+    rule, probability, tallies, last_ms, streak_start_ms, segments, round, repeats, until, last_day, earlier_totals, dropped_totals, offer,
+    covariate,
+});
+
 /// The totals of one kind of outcome.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ResultTally {
@@ -81,6 +87,8 @@ struct ResultTally {
     #[serde(rename = "s", default, skip_serializing_if = "is_default")]
     is_score: bool,
 }
+
+record!(ResultTally { metric, count } optional { sum, worth, is_score });
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()

@@ -7,6 +7,7 @@ use super::Contact;
 use super::packed_contacts::{ContactEntry, PackedContacts};
 use super::summary::ContactSummary;
 use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
+use crate::state::encoding::records;
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
@@ -14,6 +15,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::OnceLock;
@@ -160,6 +162,11 @@ impl ContactHistory {
         *self = ContactHistory { newer: contacts, ..ContactHistory::default() };
     }
 
+    /// Whether a contact is older than `retention_ms`.
+    pub fn has_expired(&self, retention_ms: i64, now: Timestamp) -> bool {
+        self.entries().any(|contact| now.since_ms(contact.progress.span().1) > retention_ms)
+    }
+
     /// Drops contacts older than `retention_ms`.
     pub fn remove_expired(&mut self, retention_ms: i64, now: Timestamp) {
         self.retain(|contact| now.since_ms(contact.progress.span().1) <= retention_ms);
@@ -202,6 +209,16 @@ impl ContactHistory {
         let ix = self.newer.partition_point(|contact| contact.reserved_at < reserved_at);
         self.newer.splice(ix..ix, unpacked);
         self.cached_contact = OnceLock::new();
+    }
+
+    /// The history as it is stored, with no more than a few unpacked contacts.
+    fn packed(&self) -> Cow<'_, ContactHistory> {
+        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { UNPACKED_TAIL_MAX };
+        let mut packed = Cow::Borrowed(self);
+        if self.newer.len() > newer_max {
+            packed.to_mut().pack(NEWEST);
+        }
+        packed
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -248,7 +265,7 @@ const SUMMARY_MARKER: u8 = 2;
 /// Since `ClusterVersion::V2`, in place of [`PACKED_MARKER`].
 const DELTAS_MARKER: u8 = 3;
 
-const FORMAT_NAME: &str = "contacts";
+pub(super) const FORMAT_NAME: &str = "contacts";
 
 impl SectionFormat for ContactHistory {
     fn encode_section(&self, out: &mut Vec<u8>) {
@@ -256,13 +273,14 @@ impl SectionFormat for ContactHistory {
             out.push(SUMMARY_MARKER);
             return write_plain(out, summary);
         }
-        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { UNPACKED_TAIL_MAX };
-        if self.newer.len() <= newer_max {
-            return self.write(out);
+        self.packed().write(out);
+    }
+
+    fn encode_records(&self, out: &mut Vec<u8>) {
+        if self.summary.is_none() && !self.is_empty() {
+            let packed = self.packed();
+            packed.older.write_records(&packed.newer, out);
         }
-        let mut packed = self.clone();
-        packed.pack(NEWEST);
-        packed.write(out);
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
@@ -275,7 +293,12 @@ impl SectionFormat for ContactHistory {
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }
             Some(&DELTAS_MARKER) => {
-                let (older, newer) = PackedContacts::read_deltas(&section[1..], FORMAT_NAME)?;
+                let (older, newer) = PackedContacts::read_deltas(&section[1..])?;
+                Ok(ContactHistory { older, newer, ..ContactHistory::default() })
+            }
+            Some(&records::MARKER) => {
+                let (older, newer) =
+                    PackedContacts::read_records(section).ok_or_else(records::corrupt_error)?;
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }
             Some(&SUMMARY_MARKER) => {
@@ -286,6 +309,10 @@ impl SectionFormat for ContactHistory {
                 msgpack::from_slice::<PlainContacts<_>>(&plain).map(ContactHistory::from).map_err(unreadable)
             }
         }
+    }
+
+    fn validate_section(&self) -> Result<(), Unreadable> {
+        self.older.check()
     }
 }
 

@@ -7,7 +7,8 @@ mod deltas;
 
 use super::{Contact, ContactProgress, ReceivedReceipts};
 use crate::state::encoding::packed::SectionReader;
-use crate::state::section::SectionBytes;
+use crate::state::section::{Section, SectionBytes};
+use deltas::RecordList;
 use playbook::Timestamp;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
@@ -34,7 +35,8 @@ const NOT_SENT: u64 = (1 << 48) - 1;
 #[derive(Default)]
 pub(super) struct PackedContacts {
     kinds: Vec<ContactKind>,
-    records: Vec<Record>,
+    /// Decoded only when a turn looks beyond the unpacked contacts.
+    records: Section<RecordList>,
     /// Cache of all contacts, unpacked.
     unpacked: OnceLock<Vec<Contact>>,
 }
@@ -95,11 +97,11 @@ impl<'a> ContactEntry<'a> {
 
 impl PackedContacts {
     pub fn len(&self) -> usize {
-        self.records.len()
+        Section::stored(&self.records).map_or_else(|| self.records.len(), RecordList::stored_len)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.records.is_empty()
+        self.len() == 0
     }
 
     /// When the newest packed contact was reserved.
@@ -157,7 +159,7 @@ impl PackedContacts {
                 .push(ContactKind::new(template.map_err(|error| Unreadable::new(format_name, error))?));
         }
         let records = input.count(RECORD_BYTES)?;
-        older.records = input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec();
+        older.records = RecordList(input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec()).into();
         if older.records.iter().all(|record| kind(record) < older.kinds.len()) {
             Ok((older, input.rest()))
         } else {
@@ -209,7 +211,7 @@ impl PackedContacts {
             used.saturating_sub(1)
         };
         let new_indexes: Vec<usize> = is_used.iter().map(next_index).collect();
-        for record in &mut self.records {
+        for record in self.records.iter_mut() {
             let ix = new_indexes[kind(record)];
             write_uint(&mut record[KIND], ix as i64).expect("no more kinds than before");
         }

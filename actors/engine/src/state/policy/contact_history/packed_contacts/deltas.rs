@@ -4,7 +4,8 @@
 //! therefore takes two bytes.
 //!
 //! Format: the record count; for each record, its kind with [`HAS_DECISION_ID`], a byte of rank and changed fields, and what those call for.
-//! The kinds and the unpacked contacts follow as [packed MessagePack](crate::state::encoding::packed_msgpack).
+//! The kinds and the unpacked contacts follow as [packed MessagePack](crate::state::encoding::packed_msgpack). Since `ClusterVersion::V3` they come
+//! first instead, as [records](crate::state::encoding::records), so that they can be read alone.
 
 use super::{
     ContactKind, DIGITS, KIND, LIFETIME_MS, PackedContacts, RECEIPTS, RECORD_BYTES, RESERVED_AT, Record,
@@ -12,10 +13,13 @@ use super::{
 };
 use crate::state::encoding::compact::{Input, put_count, put_signed};
 use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
+use crate::state::encoding::records::{Field, Reader, Writer, corrupt_error};
 use crate::state::policy::contact_history::Contact;
+use crate::state::policy::contact_history::history::FORMAT_NAME;
+use crate::state::section::{Section, SectionBytes, SectionFormat};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use std::ops::Range;
+use std::ops::{Deref, DerefMut, Range};
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -30,12 +34,77 @@ const RANK_BITS: usize = 4;
 const RANK_MAX: u8 = (1 << RANK_BITS) - 1;
 
 impl PackedContacts {
+    pub fn write_records(&self, newer: &[Contact], out: &mut Vec<u8>) {
+        let mut writer = Writer::new(out);
+        writer.list(self.kinds.iter().map(|kind| &kind.template));
+        writer.list(newer.iter());
+        Section::write(&self.records, out);
+    }
+
+    /// Reads the output of [`PackedContacts::write_records`], which must be [checked](PackedContacts::check) once.
+    pub fn read_records(section: &SectionBytes) -> Option<(Self, Vec<Contact>)> {
+        let mut input = Reader::open(section)?;
+        let kinds = Vec::<Contact>::read(&mut input)?.into_iter().map(ContactKind::new).collect();
+        let newer = Field::read(&mut input)?;
+        let records = Section::from_stored(section.slice(section.len() - input.rest().len()..section.len()));
+        Some((PackedContacts { kinds, records, unpacked: OnceLock::new() }, newer))
+    }
+
+    pub fn check(&self) -> Result<(), Unreadable> {
+        Section::check(&self.records)?;
+        let has_kinds = self.records.iter().all(|record| kind(record) < self.kinds.len());
+        has_kinds.then_some(()).ok_or_else(corrupt_error)
+    }
+
     pub fn write_deltas(&self, newer: &[Contact], out: &mut Vec<u8>) {
+        Section::write(&self.records, out);
+        let start = out.len();
+        let contacts = self.kinds.iter().map(|kind| &kind.template).chain(newer);
+        msgpack::write(out, &(self.kinds.len(), Vec::from_iter(contacts)));
+        pack_if_large(out, start);
+    }
+
+    /// Reads the output of [`PackedContacts::write_deltas`].
+    pub fn read_deltas(bytes: &[u8]) -> Result<(Self, Vec<Contact>), Unreadable> {
+        let mut input = Input::new(bytes, FORMAT_NAME);
+        let records = RecordList::read(&mut input)?;
+        let (kind_count, mut contacts): (usize, Vec<Contact>) =
+            msgpack::from_slice(&unpack_if_packed(input.rest())?)
+                .map_err(|error| Unreadable::new(FORMAT_NAME, error))?;
+        if kind_count > contacts.len() || records.iter().any(|record| kind(record) >= kind_count) {
+            return Err(input.corrupt_error());
+        }
+        let newer = contacts.split_off(kind_count);
+        let kinds = contacts.into_iter().map(ContactKind::new).collect();
+        Ok((PackedContacts { kinds, records: records.into(), unpacked: OnceLock::new() }, newer))
+    }
+}
+
+/// The records of the packed contacts.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct RecordList(pub Vec<Record>);
+
+impl Deref for RecordList {
+    type Target = Vec<Record>;
+
+    fn deref(&self) -> &Vec<Record> {
+        &self.0
+    }
+}
+
+impl DerefMut for RecordList {
+    fn deref_mut(&mut self) -> &mut Vec<Record> {
+        &mut self.0
+    }
+}
+
+impl SectionFormat for RecordList {
+    fn encode_section(&self, out: &mut Vec<u8>) {
         put_count(out, self.len());
         let mut previous = &[0; RECORD_BYTES];
         let mut decision = DecisionId::from_record(previous);
         let mut rank = 0;
-        for record in &self.records {
+        for record in &self.0 {
             let is_new_decision = record[DECISION_ID] != previous[DECISION_ID];
             put_count(out, kind(record) << 1 | usize::from(is_new_decision));
             if is_new_decision {
@@ -43,7 +112,9 @@ impl PackedContacts {
                 decision = DecisionId::from_record(record);
                 rank = 0;
             }
-            let mut ranks = (rank..rank + RANK_MAX).map(|before| before % RANK_MAX + 1);
+            // A message without a decision has no rank.
+            let rank_count = if record[DECISION_ID] == [0; 16] { 0 } else { RANK_MAX };
+            let mut ranks = (rank..rank + rank_count).map(|before| before % RANK_MAX + 1);
             rank = ranks.find(|rank| decision.contact_id(*rank) == record[ID]).unwrap_or(0);
             let head = out.len();
             out.push(rank);
@@ -60,15 +131,22 @@ impl PackedContacts {
             }
             previous = record;
         }
-        let start = out.len();
-        let contacts = self.kinds.iter().map(|kind| &kind.template).chain(newer);
-        msgpack::write(out, &(self.kinds.len(), Vec::from_iter(contacts)));
-        pack_if_large(out, start);
     }
 
-    /// Reads the output of [`PackedContacts::write_deltas`].
-    pub fn read_deltas(bytes: &[u8], format_name: &'static str) -> Result<(Self, Vec<Contact>), Unreadable> {
-        let mut input = Input::new(bytes, format_name);
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let mut input = Input::new(section, FORMAT_NAME);
+        let records = RecordList::read(&mut input)?;
+        if input.is_at_end() { Ok(records) } else { Err(input.corrupt_error()) }
+    }
+}
+
+impl RecordList {
+    /// The number of records in their encoding.
+    pub fn stored_len(stored: &[u8]) -> usize {
+        Input::new(stored, FORMAT_NAME).index().expect("sections are checked before they are used")
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, Unreadable> {
         let count = input.count()?;
         let mut records = Vec::with_capacity(count);
         let mut record = [0; RECORD_BYTES];
@@ -93,15 +171,7 @@ impl PackedContacts {
             }
             records.push(record);
         }
-        let (kind_count, mut contacts): (usize, Vec<Contact>) =
-            msgpack::from_slice(&unpack_if_packed(input.rest())?)
-                .map_err(|error| Unreadable::new(format_name, error))?;
-        if kind_count > contacts.len() || records.iter().any(|record| kind(record) >= kind_count) {
-            return Err(input.corrupt_error());
-        }
-        let newer = contacts.split_off(kind_count);
-        let kinds = contacts.into_iter().map(ContactKind::new).collect();
-        Ok((PackedContacts { kinds, records, unpacked: OnceLock::new() }, newer))
+        Ok(RecordList(records))
     }
 }
 
