@@ -217,10 +217,6 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
             "Priority",
             html! { @if offer.lever == 0.0 { "Normal" } @else { (format!("{:+}\u{a0}%", offer.lever)) } },
         ),
-        (
-            "Priority",
-            html! { @if offer.lever == 0.0 { "Normal" } @else { (format!("{:+}\u{a0}%", offer.lever)) } },
-        ),
         ("Starts", time_or(offer.valid.from(), "Open")),
         ("Ends", time_or(offer.valid.to(), "Open")),
         ("Control group", html! { (control.as_deref().unwrap_or("None of its own")) }),
