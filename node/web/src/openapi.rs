@@ -2,6 +2,7 @@
 //!
 //! It uses only the constructs that all client generators support (see `simplify`).
 
+mod examples;
 mod simplify;
 
 use crate::access::rights::Right;
@@ -42,8 +43,8 @@ const WEBHOOKS: &[(&str, &str, &str, SchemaWriter)] = &[
 
 /// Route groups, each of which becomes a class in generated clients. A route belongs to the group with the longest matching path prefix.
 const GROUPS: &[(&str, &str, &[&str])] = &[
-    ("events", "Customer events.", &["/v1/events", "/v1/cloudevents"]),
-    ("imports", "Bulk imports, as streams of lines.", &["/v1/imports/"]),
+    ("events", "Customer events.", &["/v1/events", "/v1/cloudevents", "/segment/"]),
+    ("imports", "Bulk imports, as streams of lines.", &["/v1/imports"]),
     ("customers", "One customer: decisions, responses, data, history and identity.", &["/v1/customers/"]),
     (
         "scans",
@@ -56,16 +57,52 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
             "/v1/messages",
             "/v1/unsent",
             "/v1/engaged",
+            "/v1/erasure-requests",
             "/v1/export/customers",
             "/v1/plans",
             "/v1/tags",
         ],
     ),
+    ("audiences", "Audiences, their members and their reach.", &["/v1/audiences", "/v1/reach"]),
+    ("campaigns", "Campaign runs, their drafts and launch checks.", &["/v1/campaign"]),
+    (
+        "channels",
+        "Receipts and replies of gateways, previews and test messages.",
+        &[
+            "/v1/channel",
+            "/v1/responses",
+            "/v1/replies",
+            "/v1/bounces",
+            "/v1/message-previews",
+            "/v1/test-recipients",
+        ],
+    ),
+    ("blocklists", "Addresses that must not be contacted.", &["/v1/blocklists"]),
+    ("vouchers", "Pools of voucher codes.", &["/v1/vouchers"]),
+    ("partners", "The offers that partners propose, and their leads.", &["/v1/proposals", "/v1/leads"]),
     ("facts", "The fact log and its feeds.", &["/v1/facts", "/v1/feeds", "/v1/hubs"]),
     ("holds", "Holds, which pause sending.", &["/v1/holds"]),
-    ("playbooks", "Playbooks: offers, rules and journeys.", &["/v1/playbooks", "/v1/drafts"]),
-    ("results", "Models, experiments and reports.", &["/v1/learning", "/v1/experiments", "/v1/journeys/"]),
-    ("cluster", "Nodes and shards.", &["/v1/cluster"]),
+    (
+        "playbooks",
+        "Playbooks: offers, rules and journeys.",
+        &["/v1/playbooks", "/v1/drafts", "/v1/journey-previews", "/v1/launch-checks"],
+    ),
+    (
+        "results",
+        "Models, experiments and reports.",
+        &[
+            "/v1/learning",
+            "/v1/experiments",
+            "/v1/journeys/",
+            "/v1/reports",
+            "/v1/kpis",
+            "/v1/overview",
+            "/v1/attention",
+            "/v1/backtests",
+            "/v1/what-ifs",
+        ],
+    ),
+    ("cluster", "Nodes, shards, background jobs and recovery.", &["/v1/cluster", "/v1/jobs", "/v1/journal"]),
     ("access", "Tokens and the audit log.", &["/v1/access", "/v1/audit"]),
     ("node", "Status and metrics of this node.", &["/"]),
 ];
@@ -232,6 +269,11 @@ fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
             json!({"schema": body(content_type, writers.request(*write_schema))}),
         );
     }
+    if let Some((example, body)) =
+        examples::request_body(route.operation).zip(content.get_mut(route.request_bodies[0].0))
+    {
+        body["example"] = example;
+    }
     let mut spec = json!({"required": true, "content": content});
     if !alternatives.is_empty() {
         let content_types: Vec<String> =
@@ -259,6 +301,9 @@ fn parameters(route: &Route, writers: &mut SchemaWriters) -> Vec<Json> {
     let mut parameters: Vec<Json> = in_path
         .map(|name| json!({"name": name, "in": "path", "required": true, "schema": path_segment(name)}))
         .collect();
+    if route.path.starts_with("/v1/customers/{id}") && examples::request_body(route.operation).is_some() {
+        parameters[0]["example"] = examples::CUSTOMER.into();
+    }
     if let Some(query) = route.query {
         parameters.extend(query_parameters(query, writers));
     }

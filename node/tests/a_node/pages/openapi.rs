@@ -94,3 +94,52 @@ fn optional_response_fields_are_not_required() {
     check("DecisionQuestion", "limit", false);
     check("DecisionQuestion", "channel", true);
 }
+
+#[test]
+fn the_group_node_has_no_business_routes() {
+    let paths = ROUTES.description()["paths"].as_object().unwrap();
+    let is_in_node = |methods: &Json| {
+        methods.as_object().unwrap().values().any(|operation| operation["tags"][0] == "node")
+    };
+    let in_node = paths.iter().filter(|(_, methods)| is_in_node(methods)).map(|(path, _)| path.as_str());
+
+    assert_eq!(
+        BTreeSet::from_iter(in_node),
+        BTreeSet::from(["/healthz", "/metrics", "/openapi.json", "/readyz"])
+    );
+}
+
+#[test]
+fn the_prefilled_examples_work_with_the_starter_playbook() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) =
+        crate::start_with(dir.path(), include_str!("../../../../playbooks/starter/playbook.yaml"));
+
+    let try_out = |operation_id: &str, decision_id: &Json| {
+        let route = ROUTES.described().find(|route| route.operation == operation_id).unwrap();
+        let operation =
+            &ROUTES.description()["paths"][route.path][route.method.as_str().to_ascii_lowercase()];
+        let path =
+            route.path.replace("{id}", operation["parameters"][0]["example"].as_str().unwrap_or_default());
+        let (content_type, body) =
+            operation["requestBody"]["content"].as_object().unwrap().iter().next().unwrap();
+
+        let mut example = body["example"].clone();
+        if let Some(placeholder) = example.get_mut("decision_id") {
+            placeholder.clone_from(decision_id);
+        }
+
+        let headers = [("content-type", content_type.as_str())];
+        let reply = client.send(route.method.as_str(), &path, &headers, example.to_string().as_bytes());
+        assert_eq!(reply.status, 200, "{operation_id}: {}", reply.json());
+        reply.json()
+    };
+
+    for operation_id in ["putConsents", "patchTags", "lookAhead"] {
+        try_out(operation_id, &Json::Null);
+    }
+    assert_eq!(try_out("postEvents", &Json::Null)["accepted"], 1);
+    let decision = try_out("decide", &Json::Null);
+    assert_eq!(try_out("postResponse", &decision["decision_id"])["applied"], true, "{decision}");
+    node.stop().unwrap();
+}
