@@ -49,6 +49,7 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
             window_closes_at: silent_at,
             ..Impression::default()
         },
+        is_repeat: false,
     }
 }
 

@@ -83,6 +83,9 @@ pub struct OutcomeChange {
     /// The impression's attributes, including its response window.
     #[serde(rename = "showing")]
     pub impression: Impression,
+    /// Since `ClusterVersion::V3`: whether it is a message that is known to have no prediction, because it repeats a top recommendation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_repeat: bool,
 }
 
 /// The counts of an offer in a channel.
@@ -265,6 +268,7 @@ mod tests {
             channel: format!("c{channel}").into(),
             outcomes: Outcomes::new(shown, 0, accepted),
             impression: Impression::default(),
+            is_repeat: false,
         }
     }
 

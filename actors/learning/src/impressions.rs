@@ -34,7 +34,8 @@ pub struct Impression {
     /// Since `ClusterVersion::V2`: the end of the response window that applied when the offer was presented.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matures_at: Option<Timestamp>,
-    /// Since `ClusterVersion::V2`: the prediction for an inbound impression that is no repeat. Requires `matures_at`.
+    /// Since `ClusterVersion::V2`: the prediction for an impression that is no repeat. Requires `matures_at`. A message lacks it if it was
+    /// decided before cluster version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prediction: Option<LoggedPrediction>,
 }

@@ -68,6 +68,7 @@ mod tests {
             channel: "app".into(),
             outcomes: Outcomes::new(shown, 0, 1),
             impression: Impression::default(),
+            is_repeat: false,
         });
         counts
     }

@@ -155,6 +155,7 @@ fn models(now: Timestamp) -> Vec<(&'static str, Vec<u8>)> {
         channel: "sms".into(),
         outcomes: Outcomes::new(3, 2, 1),
         impression: Default::default(),
+        is_repeat: false,
     });
     let model = InteractionTable::train(&[], 7, now, Default::default(), Default::default());
     vec![

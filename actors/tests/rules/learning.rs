@@ -150,6 +150,7 @@ fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<OutcomeCountsTable> {
             channel: (*channel).into(),
             outcomes,
             impression: Impression::default(),
+            is_repeat: false,
         });
     }
     Arc::new(OutcomeCountsTable::freeze(counts))

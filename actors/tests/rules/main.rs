@@ -107,6 +107,7 @@ mod kernel;
 mod experiments;
 mod phases;
 mod learning;
+mod message_predictions;
 mod history;
 mod exact_ranking;
 mod replays;

@@ -169,6 +169,28 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
 }
 
 #[test]
+fn the_predictions_of_messages_are_counted_without_reading_decisions() {
+    let playbook = "tags: [{id: age, type: int}]
+channels: {sms: {kind: file, path: sms.ndjson}}
+offers: [{id: pack, purpose: service, value: {clv: '1'}, content: {sms: {text: Hi}}}]";
+    let site = new_site("").with_playbook(playbook);
+    let (cluster, clients) = start_nodes(&site, 1);
+    let request = json!({"channel": "sms", "direction": "outbound", "deliver": true});
+    // Each customer's second message repeats the first one's recommendation.
+    for number in [0, 1, 2, 0, 1, 2] {
+        call(&clients[0], "POST", &format!("/v1/customers/c{number}/decisions"), &request);
+    }
+    wait_until("the messages are counted", || {
+        cluster.catch_up().is_ok() && clients[0].get("/v1/learning").json()["impressions"] == 6
+    });
+
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let rows = runtime.block_on(site.store.rows(RowRange::all("learner/predictions"), 0)).unwrap();
+    assert_eq!((rows.len(), site.store.calls(Operation::Decision)), (1, 0));
+    cluster.stop().unwrap();
+}
+
+#[test]
 fn a_model_ages_while_the_learner_is_stopped() {
     tests::isolate!();
     const DAY_S: f64 = 86_400.0;

@@ -201,6 +201,7 @@ pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -
         channel: Name::clone(channel),
         outcomes,
         impression: Impression::default(),
+        is_repeat: false,
     };
     (!outcomes.is_zero()).then(change)
 }

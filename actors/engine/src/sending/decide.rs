@@ -8,18 +8,21 @@ use crate::decision::{DecisionEffects, DecisionEnv, decide};
 use crate::effects::regulatory::MissedMessage;
 use crate::effects::{Decision, Effects, LoggedDecision, Trial, TurnMetrics, UnitChanges, facts};
 use crate::inputs::{Turn, UnitsLeft};
+use crate::measurement::outcome_counting::is_learning_channel;
 use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::policy::quiet_hours::QuietHold;
 use crate::policy::totals::CONTACT_CAPACITY;
 use crate::sending::SendingMut;
 use crate::sending::send_and_retry::PendingRequest;
+use crate::state::sending::outbox::predictions::PendingPrediction;
 use crate::state::snapshot::logged::decision_inputs;
-use crate::state::{ContactHistory, Customer, IdHash, Revision};
+use crate::state::{Contact, ContactHistory, Customer, IdHash, Revision};
 use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::origin::Origin;
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::active_tzdb_version;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
@@ -171,6 +174,9 @@ impl SendingMut<'_> {
             revision: env.revision.0,
             inputs_expired: false,
         };
+        if let Some(contact) = decided.contacts.first() {
+            self.keep_prediction(contact, &logged, turn);
+        }
 
         let mut effects = Effects {
             facts: new_facts,
@@ -191,6 +197,22 @@ impl SendingMut<'_> {
             self.use_address(&contact, turn, &mut effects);
         }
         RecordedDecision { result: Ok(decision), parts: None, effects }
+    }
+
+    /// Keeps the prediction of an outbound contact for the turn that counts it as an impression.
+    fn keep_prediction(&mut self, contact: &Contact, logged: &LoggedDecision, turn: Turn<'_>) {
+        if turn.version < ClusterVersion::V3
+            || contact.direction != Direction::Outbound
+            || !is_learning_channel(&turn.active.playbook, &contact.channel)
+        {
+            return;
+        }
+
+        self.outbox_mut().predictions.insert(PendingPrediction {
+            contact_id: contact.id.clone(),
+            prediction: logged.prediction(),
+            until: contact.expires_at.plus_ms(contact.response_window_ms.unwrap_or(0)),
+        });
     }
 }
 

@@ -7,7 +7,8 @@ use crate::inputs::event::check_timestamp;
 use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::sending::SendingMut;
 use crate::state::sending::feedback::AgentFeedback;
-use crate::state::{Outbox, ReceiptEffect, ResponseSubject, SuppressionInput};
+use crate::state::{Contact, Outbox, ReceiptEffect, ResponseSubject, SuppressionInput};
+use learning::OutcomeChange;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
 use playbook::{Name, Timestamp};
@@ -66,12 +67,8 @@ impl SendingMut<'_> {
             .as_ref()
             .and_then(|id| self.as_policy().record_on_contact(id, response.kind, at, &mut effects.units));
         let transition = update.as_ref().map(|update| (&update.contact, update.outcomes_before));
-        effects.count_changes.extend(self.as_measurement().count_response_outcome(
-            response,
-            target,
-            transition,
-            turn.active,
-        ));
+        let change = self.as_measurement().count_response_outcome(response, target, transition, turn.active);
+        effects.count_changes.extend(change);
 
         let effect = update.as_ref().map_or(ReceiptEffect::First, |update| update.effect);
         if effect == ReceiptEffect::Duplicate {
@@ -119,6 +116,7 @@ impl SendingMut<'_> {
 
         if let Some(contact) = contact {
             Outbox::set_response_deadline(self.outbox_mut(), &contact.id, contact.ignored_at());
+            self.settle_prediction(&contact, effects.count_changes.first_mut());
             self.revise_not_sent(&contact, turn.now, &mut effects);
             effects.contacts.push(contact);
         }
@@ -136,6 +134,20 @@ impl SendingMut<'_> {
             effects.emit(fact);
         }
         RecordedResponse { effect, suppressed, effects }
+    }
+
+    /// Moves a message's prediction to the change that counts its impression, or drops it if the message has failed.
+    fn settle_prediction(&mut self, contact: &Contact, change: Option<&mut OutcomeChange>) {
+        let is_impression = contact.outcomes().signed()[0] > 0;
+        if !is_impression && contact.holds_slot() {
+            return;
+        }
+
+        let pending = self.outbox_mut().predictions.take(&contact.id);
+        if let Some((pending, change)) = pending.zip(change).filter(|_| is_impression) {
+            change.impression.prediction = pending.prediction;
+            change.is_repeat = pending.prediction.is_none();
+        }
     }
 }
 

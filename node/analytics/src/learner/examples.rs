@@ -245,8 +245,8 @@ mod tests {
                         offer: offer.map(Name::from),
                         at,
                         matures_at: at,
-                        is_outbound: false,
                         prediction: None,
+                        needs_lookup: false,
                     };
                     examples.sampled.insert(pointer, Some(("ann".into(), sampled)));
                     entries.push(Entry { pointer, matures_at: at, level, levels: [4, 0, 0, 0, 0, 0] });

@@ -20,7 +20,7 @@ pub const PREDICTIONS_PARTITION: &str = "learner/predictions";
 const WINDOW_MS: i64 = 7 * DAY_MS;
 /// Offers with their own counts in an hour's row, at about 300 bytes each.
 const OFFERS_MAX: usize = 256;
-/// A message's prediction costs a read of its decision, so at most this many stand for all of an offer and hour in one page of turns.
+/// An older message's prediction costs a read of its decision, so at most this many stand for all of an offer and hour in one page of turns.
 const LOOKUPS_MAX: usize = 16;
 
 /// An impression or acceptance of a top recommendation.
@@ -44,7 +44,7 @@ pub async fn count(
 ) -> Result<(), StoreError> {
     let mut messages: BTreeMap<(i64, Option<Name>), Vec<&CountedResponse>> = BTreeMap::new();
     for response in responses {
-        if response.decision.is_outbound && !response.is_acceptance {
+        if response.decision.needs_lookup {
             messages.entry((response.hour(), response.decision.offer.clone())).or_default().push(response);
         } else {
             response.add_to(hours, response.decision.prediction, 1.0);

@@ -31,9 +31,10 @@ pub struct SampledDecision {
     pub at: Timestamp,
     /// When the response window closes.
     pub matures_at: Timestamp,
-    pub is_outbound: bool,
-    /// `None` for a repeat, and for the impression of a message, whose turn does not know the prediction.
+    /// `None` for a repeat, and if it needs a lookup.
     pub prediction: Option<LoggedPrediction>,
+    /// Whether only the decision log has the prediction, as for a message that was decided before cluster version 3.
+    pub needs_lookup: bool,
 }
 
 /// An impression or acceptance in a turn, which refers to a decision that may be sampled.
@@ -135,8 +136,10 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<SampleSource> 
                 offer: Some(change.offer.clone()),
                 at,
                 matures_at,
-                is_outbound: change.impression.is_outbound,
                 prediction: change.impression.prediction,
+                needs_lookup: change.impression.is_outbound
+                    && change.impression.prediction.is_none()
+                    && !change.is_repeat,
             }));
         }
         if accepted > 0 {
@@ -224,8 +227,8 @@ impl SampleSource {
                 offer,
                 at: decision.at,
                 matures_at,
-                is_outbound: decision.direction == Direction::Outbound,
                 prediction: row.prediction(),
+                needs_lookup: false,
             })
         }))
     }

@@ -60,6 +60,7 @@ fn impression(n: i64) -> OutcomeChange {
         channel: "app".into(),
         outcomes: Outcomes::new(1, 0, 0),
         impression,
+        is_repeat: false,
     }
 }
 

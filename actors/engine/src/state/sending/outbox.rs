@@ -5,6 +5,7 @@
 //! [`crate::sending::send_and_retry`]; for re-rendering, see `drafts`.
 
 pub(crate) mod drafts;
+pub(crate) mod predictions;
 
 use crate::state::section::Section;
 use drafts::{MessageStepRef, OutboxWithDrafts};

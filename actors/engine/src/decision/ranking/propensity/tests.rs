@@ -38,12 +38,14 @@ fn outcome_counts(channel: &str, shown: i64, accepted: i64) -> OutcomeCountsTabl
         channel: channel.into(),
         outcomes,
         impression: Impression::default(),
+        is_repeat: false,
     });
     counts.add(&OutcomeChange {
         offer: "gone".into(),
         channel: channel.into(),
         outcomes,
         impression: Impression::default(),
+        is_repeat: false,
     });
     OutcomeCountsTable::freeze(counts)
 }

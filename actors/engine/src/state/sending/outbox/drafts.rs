@@ -3,11 +3,12 @@
 //! Drafts are stored after the outbox. A message without one is sent as first rendered.
 
 use super::Outbox;
+use super::predictions::PendingPredictions;
 use crate::state::orders::order::JourneyRef;
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use playbook::{Name, Value};
+use playbook::{Name, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -37,11 +38,13 @@ pub struct MessageStepRef {
     pub instance: Option<JourneyRef>,
 }
 
-/// An outbox and the drafts of its messages.
+/// An outbox, and the drafts and predictions of its messages.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OutboxWithDrafts {
     outbox: Outbox,
     drafts: Vec<MessageDraft>,
+    /// Since `ClusterVersion::V3`: stored after the drafts.
+    pub predictions: PendingPredictions,
 }
 
 impl OutboxWithDrafts {
@@ -57,9 +60,20 @@ impl OutboxWithDrafts {
         self.drafts.push(draft);
     }
 
-    /// Like [`Outbox::absorb`], including the drafts.
+    /// Like [`Outbox::has_expired`], including the predictions.
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.outbox.has_expired(now) || self.predictions.next_expiry().is_some_and(|at| at <= now)
+    }
+
+    pub fn remove_expired(&mut self, now: Timestamp) {
+        self.outbox.remove_expired(now);
+        self.predictions.remove_expired(now);
+    }
+
+    /// Like [`Outbox::absorb`], including the drafts and predictions.
     pub fn absorb(&mut self, other: &OutboxWithDrafts) {
         self.outbox.absorb(&other.outbox);
+        self.predictions.absorb(&other.predictions);
         for draft in &other.drafts {
             if self.draft(&draft.contact_id).is_none() {
                 self.insert_draft(draft.clone());
@@ -87,25 +101,32 @@ impl SectionFormat for OutboxWithDrafts {
         self.outbox.encode_section(out);
         let drafts: Vec<&MessageDraft> =
             self.drafts.iter().filter(|draft| self.outbox.contains(&draft.contact_id)).collect();
-        if !drafts.is_empty() {
+        if !drafts.is_empty() || !self.predictions.is_empty() {
             msgpack::write(out, &drafts);
+        }
+        if !self.predictions.is_empty() {
+            msgpack::write(out, &self.predictions);
         }
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
         let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
-        // If the drafts are missing or in an unknown format, the messages are sent as they are.
-        let drafts = Vec::deserialize(&mut input).unwrap_or_default();
-        Ok(OutboxWithDrafts { outbox, drafts })
+        let drafts = read_optional(&mut input);
+        let predictions = read_optional(&mut input);
+        Ok(OutboxWithDrafts { outbox, drafts, predictions })
     }
+}
+
+/// Messages can be sent without the parts after the outbox, so these may be missing or in an unknown format.
+fn read_optional<'a, T: Deserialize<'a> + Default>(input: &mut msgpack::Reader<'a>) -> T {
+    if input.is_at_end() { T::default() } else { T::deserialize(input).unwrap_or_default() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
-    use playbook::base::timestamp::Timestamp;
     use std::sync::Arc;
 
     fn read(bytes: Vec<u8>) -> OutboxWithDrafts {
