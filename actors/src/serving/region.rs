@@ -152,9 +152,8 @@ impl Region {
 
         let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
         let deadline = call.deadline + Duration::from_millis(DEADLINE_GRACE_MS);
-        if call.priority == CallPriority::Interactive {
-            self.shared.bulk_turns.record_interactive_call(self.shared.uptime_ms());
-        }
+        let _interactive = (call.priority == CallPriority::Interactive)
+            .then(|| self.shared.bulk_turns.begin_interactive_call(&call.command, self.shared.uptime_ms()));
 
         let receiver = self.send_to_shard(shard, call, routed_epoch).await?;
         match tokio::time::timeout_at(deadline, receiver).await {

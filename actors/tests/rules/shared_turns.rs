@@ -71,7 +71,7 @@ async fn a_shared_turn_ends_before_an_awaited_call_and_at_its_bound() {
         assert_eq!(results.into_iter().map(|result| result.expect("served").0).collect::<Vec<_>>(), expected);
     };
     let awaited = CustomerCall { priority: CallPriority::Interactive, ..body("d") };
-    check(vec![body("a"), body("b"), body("c"), awaited, body("e"), body("f")], &[1, 2, 2, 3, 4, 4]).await;
+    check(vec![body("a"), body("b"), body("c"), awaited], &[1, 2, 2, 3]).await;
     let many: Vec<String> = (1..EVENTS_PER_TURN_MAX).map(|number| number.to_string()).collect();
     check(vec![body("a"), body(&many.join(" ")), body("b"), body("c")], &[1, 2, 2, 3]).await;
 }

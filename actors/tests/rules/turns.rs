@@ -286,6 +286,37 @@ async fn bulk_import_does_not_evict_the_working_set() {
 }
 
 #[actix::test]
+async fn a_bulk_turn_starts_after_the_call_that_is_waiting() {
+    tokio::time::pause();
+    let bench = bench_with(RegionOptions { thread_count: 0, ..RegionOptions::default() });
+    let gate = storage::faulty::Gate::new();
+    bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
+
+    let bulk_call = async {
+        gate.wait_for_arrival().await;
+        let call = CustomerCall {
+            customer: id("bob"),
+            via: None,
+            traceparent: None,
+            command: Arc::new(usage("e1")),
+            deadline: Instant::now() + Duration::from_secs(10),
+            priority: CallPriority::Bulk,
+        };
+        bench.region.call(call).await
+    };
+    let slow_save = async {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        let loads = bench.store.calls(Operation::Load);
+        gate.open();
+        loads
+    };
+
+    let (interactive, bulk, loads_meanwhile) = tokio::join!(bench.record("ann", "e1"), bulk_call, slow_save);
+    assert!(interactive.is_ok() && bulk.is_ok());
+    assert_eq!((loads_meanwhile, bench.store.calls(Operation::Load)), (1, 2));
+}
+
+#[actix::test]
 async fn draining_finishes_in_flight_calls_and_accepts_no_more() {
     let bench = bench();
     let gate = storage::faulty::Gate::new();
