@@ -107,16 +107,18 @@ impl SharedLog<'_> {
     ) -> Result<PendingFacts, StoreError> {
         let (reply, mut reply_rx) = oneshot::channel();
         lock(&self.state.waiting).push(WaitingTurn { customer, after_us, facts, reply });
+
+        let cancelled = |_| StoreError::Unavailable("the write of the turn's facts was cancelled".into());
         loop {
-            let _append_guard = self.state.append_lock.lock().await;
-            match reply_rx.try_recv() {
-                Ok(result) => return result,
-                Err(oneshot::error::TryRecvError::Empty) => self.send_batch().await,
-                Err(oneshot::error::TryRecvError::Closed) => {
-                    return Err(StoreError::Unavailable(
-                        "the write of the turn's facts was cancelled".into(),
-                    ));
-                }
+            // A turn that another has written does not wait for the lock, which would pass through every earlier turn's thread first.
+            let _append_guard = tokio::select! {
+                biased;
+                result = &mut reply_rx => return result.map_err(cancelled)?,
+                guard = self.state.append_lock.lock() => guard,
+            };
+            // The reply may have arrived just before the lock.
+            if reply_rx.is_empty() {
+                self.send_batch().await;
             }
         }
     }
@@ -182,6 +184,10 @@ impl SharedLog<'_> {
             let count = waiting.iter().take(BATCH_MAX.0).take_while(fits).count();
             waiting.drain(..count).collect()
         };
+        if batch.is_empty() {
+            return;
+        }
+
         let write_result = match open_result {
             Ok(()) => self.write(&batch).await,
             Err(error) => Err(error),
