@@ -90,15 +90,14 @@ async fn render(
     let title = display_name(customer);
     let history = Box::pin(history::section(context, customer, &decisions)).await;
     let why_not = Box::pin(why_not::section(context, &dry_run_path)).await;
+    let whole_decision = Box::pin(ranking::section(context, preview.as_ref().ok(), decisions.first())).await;
     let body = html! {
         (header(context, customer, &title))
         @if let Some(error) = failure {
             (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (capitalize(error.detail())) }))
         }
         (profile::summary(context, customer))
-        @if let Ok(preview) = &preview {
-            @if ranking::is_open(context) { (ranking::section(context, preview)) }
-        }
+        (whole_decision)
         div.columns {
             div {
                 @match &preview {

@@ -1,6 +1,7 @@
 //! The customer's page shows the whole decision.
 
-use super::{RawClient, json};
+use super::access::{ADMIN, call_with_token, start_with_auth, token};
+use super::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
@@ -35,17 +36,11 @@ offers:
     (site, cluster, client)
 }
 
-fn text(client: &RawClient, path: &str) -> String {
-    let page = String::from_utf8(client.get(path).body).unwrap();
-    let texts = page.split('<').filter_map(|part| part.split_once('>'));
-    Vec::from_iter(texts.flat_map(|(_, text)| text.split_whitespace())).join(" ")
-}
-
 #[test]
 fn every_offer_is_listed_with_its_score_or_counted_as_removed() {
     let (_site, cluster, client) = start();
 
-    let page = text(&client, "/console/customers/ann?why_not=n4&whole=1");
+    let page = client.get("/console/customers/ann?why_not=n4&whole=1").page_text();
     for expected in [
         "7 more Offer n9",
         "Offer n4 : chosen. It is in place 12 of 13.",
@@ -57,7 +52,75 @@ fn every_offer_is_listed_with_its_score_or_counted_as_removed() {
         assert!(page.contains(expected), "{expected}: {page}");
     }
 
-    let framed = text(&client, "/console/frame/ann?whole=1");
+    let framed = client.get("/console/frame/ann?whole=1").page_text();
     assert!(framed.contains("Offer n3") && !framed.contains("Propensity"), "{framed}");
     cluster.stop().unwrap();
+}
+
+/// A private attribute decides every factor of `gold`, and excludes `platinum`.
+const PRIVATE_PLAYBOOK: &str = r#"
+tenant: {currency: EUR}
+tags: [{id: income, type: int, private: true}]
+purposes: {profiling: {default_basis: legitimate_interest}}
+learning: {enabled: false}
+explore: {start: 0, steady: 0, ramp: 1d}
+channels: {desk: {kind: inbound}}
+context_weights: [{when: "t.income > 4500", offer: gold, weight: 37}]
+offers:
+  - id: gold
+    title: Gold
+    purpose: service
+    price: 9.9
+    value: {clv: "t.income / 10"}
+    prior: {default: 0.5}
+    affinity: [{tag: income, weight: 1, center: 3711, scale: 1000}]
+  - id: silver
+    title: Silver
+    purpose: service
+    value: {clv: 2}
+    prior: {default: 0.1}
+    content: {default: {text: Silver suits everybody.}}
+  - {id: platinum, purpose: service, value: {clv: 1}, rules: {eligible: "t.income > 9000"}}
+"#;
+
+#[test]
+fn private_factors_are_hidden_from_readers_and_agents_get_the_simple_page() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = start_with_auth(dir.path(), PRIVATE_PLAYBOOK, |_| {});
+    let as_admin = |method: &str, path: &str, body: Json| {
+        assert_eq!(call_with_token(&client, ADMIN, method, path, &body).status, 200, "{path}");
+    };
+    as_admin("PATCH", "/v1/customers/ann/tags", json!({"source": "crm", "set": {"income": 4711}}));
+    as_admin("POST", "/v1/customers/ann/decisions", json!({"channel": "desk"}));
+
+    let page = |role: &str| {
+        let (_, secret) = token(&client, &json!({"name": role, "role": role}));
+        call_with_token(
+            &client,
+            &secret,
+            "GET",
+            "/console/customers/ann?whole=1&why_not=platinum",
+            &Json::Null,
+        )
+        .page_text()
+    };
+    let [admin, reader, agent] = ["admin", "reader", "agent"].map(page);
+
+    for secret in ["4,711", "73 %", "471.10", "× 1.37"] {
+        assert!(admin.contains(secret), "{secret}: {admin}");
+        assert!(!reader.contains(secret) && !agent.contains(secret), "{secret}: {reader}\n{agent}");
+    }
+    for expected in
+        ["1. Gold Private Private Private × 1 Private", "2. Silver 10 % 2.00 × 1 × 1 0.20", "Not eligible 1"]
+    {
+        assert!(reader.contains(expected), "{expected}: {reader}");
+    }
+
+    for expected in ["I can offer you “Gold” for EUR 9.90.", "Silver suits everybody.", "not eligible"] {
+        assert!(agent.contains(expected), "{expected}: {agent}");
+    }
+    for unexpected in ["whole decision", "Propensity", "each stage", "Already told", "4711"] {
+        assert!(!agent.contains(unexpected), "{unexpected}: {agent}");
+    }
+    node.stop().unwrap();
 }

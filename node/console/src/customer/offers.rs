@@ -10,6 +10,7 @@ use node_api::customer::CustomerAnswer;
 use node_api::decision::ItemAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_web::access::rights::Right;
+use playbook::offer::OfferKind;
 
 /// Further alternatives are collapsed.
 const VISIBLE_ALTERNATIVES: usize = 5;
@@ -79,10 +80,10 @@ fn offer(
     let quoted = item.price.map(|price| price.to_string()).unwrap_or_default();
     let offer_fields = [("offer", &*item.offer)];
     let priced_fields = [("offer", &*item.offer), ("price", &*quoted)];
-    let script = item.content["script"].as_str().unwrap_or(&item.script);
+    let script = script(context, item);
     html! {
         @if is_first { h3 { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) } }
-        @if !script.is_empty() { blockquote dir="auto" { (script) } }
+        @if let Some(script) = script { blockquote dir="auto" { (script) } }
         (reasons(context, preview, customer, item))
         @if context.may(Right::Respond) {
             div.actions {
@@ -98,6 +99,24 @@ fn offer(
             }
         }
     }
+}
+
+/// A sentence that the agent can say. The decision's own `script` appends notes for the agent, which [`reasons`] lists instead.
+fn script(context: &PageContext, item: &ItemAnswer) -> Option<String> {
+    let mut texts = ["script", "text", "body"].into_iter().filter_map(|key| item.content[key].as_str());
+    if let Some(text) = texts.find(|text| !text.is_empty()) {
+        return Some(text.to_owned());
+    }
+
+    let offer = context.formatter.playbook()?.offer(&item.offer)?;
+    let title = context.formatter.offer_title(&item.offer, item.title.as_deref());
+    let price = item
+        .price
+        .filter(|price| *price != 0.0)
+        .map(|price| format!(" for {}", context.formatter.money(price)));
+
+    matches!(offer.kind, OfferKind::Offer | OfferKind::Retention)
+        .then(|| format!("I can offer you “{title}”{}.", price.unwrap_or_default()))
 }
 
 /// The reasons for an offer, and where it was presented before.

@@ -1,14 +1,17 @@
 //! The whole decision: the score of every listed offer, and how many others each stage removed.
 
-use super::is_framed;
-use crate::formatting::{capitalize, format_count, format_decimal, format_number, pluralize};
+use super::{api_path, is_framed};
+use crate::api_client::ApiError;
+use crate::formatting::{capitalize, channel, format_count, format_decimal, format_number, pluralize};
+use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use maud::{Markup, html};
 use node_api::code_labels::{arm, basis, reason};
-use node_api::decision::ItemAnswer;
+use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
+use node_api::url::encode;
 use node_web::access::rights::Right;
 
 /// The query parameter that opens the section.
@@ -32,7 +35,31 @@ pub(super) fn link(context: &PageContext) -> Markup {
     }
 }
 
-pub(super) fn section(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+/// Explains the page's dry run. A user who may not request one, such as a `reader`, gets the latest recorded decision.
+pub(super) async fn section(
+    context: &PageContext,
+    preview: Option<&ExplanationAnswer>,
+    latest: Option<&DecisionAnswer>,
+) -> Markup {
+    match (preview, latest) {
+        _ if !is_open(context) => html! {},
+        (Some(preview), _) => explain(context, preview),
+        (None, None) => html! { p.quiet { "No decision is recorded for this customer." } },
+        (None, Some(latest)) => match replay(context, latest).await {
+            Ok(replayed) => html! {
+                p { "The latest recorded decision, by " (channel(&latest.channel)) ", " (context.formatter.timestamp(latest.at)) "." }
+                (explain(context, &replayed))
+            },
+            Err(error) => error_notice("The latest decision", &error),
+        },
+    }
+}
+
+async fn replay(context: &PageContext, decision: &DecisionAnswer) -> Result<ExplanationAnswer, ApiError> {
+    context.api.get(&api_path(context, &format!("/decisions/{}", encode(&decision.decision_id)))?).await
+}
+
+fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let decision = &preview.decision;
     let formula = if decision.items.iter().any(|item| item.effect.is_some()) {
         "Priority is the effect, or else propensity × value, times context weight and boost."
