@@ -36,10 +36,27 @@ impl RuleVocabulary<'_> {
             (_, RuleTree::All(children)) => list(children, " and "),
             (_, RuleTree::Any(children)) => list(children, " or "),
             (_, RuleTree::Not(inner)) if matches!(**inner, RuleTree::All(_) | RuleTree::Any(_)) => {
-                format!("not ({})", self.condition(inner))
+                self.opposite_or_unknown(inner).unwrap_or_else(|| format!("not ({})", self.condition(inner)))
             }
             _ => self.expression(tree).unwrap_or_else(|| "a private condition holds".to_owned()),
         }
+    }
+
+    /// Describes the negation of `has(t.x) && COMPARISON`, which discovered rules are made of. `None` for any other `tree`.
+    fn opposite_or_unknown(&self, tree: &RuleTree) -> Option<String> {
+        let RuleTree::All(pair) = tree else { return None };
+        let [guard, comparison] = &pair[..] else { return None };
+        let guard = self.row(guard).filter(|guard| guard.operator == "has")?;
+        let mut row = self.row(comparison).filter(|row| row.subject == guard.subject)?;
+
+        match (self.tag(&row.subject)?.kind, row.operator.as_str()) {
+            (TagKind::Time, _) => return None,
+            (TagKind::Bool, "==") => row.values = vec![(row.value() != "true").to_string()],
+            (_, "==") => row.operator = "!=".to_owned(),
+            (_, ">=") => row.operator = "<".to_owned(),
+            _ => return None,
+        }
+        Some(format!("{} (or unknown)", self.describe_row(&row)))
     }
 
     /// `None` if it reads a hidden tag.

@@ -72,6 +72,21 @@ fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
 }
 
 #[test]
+fn discovered_rules_read_without_their_guards() {
+    with_terms(|terms| {
+        for (rule, sentence) in [
+            ("has(t.age) && t.age >= 30.0 && has(t.city)", "Age is at least 30 and city is known"),
+            ("!(has(t.age) && t.age >= 30.0)", "Age is less than 30 (or unknown)"),
+            ("!(has(t.contract) && t.contract == 'prepaid')", "Contract is not prepaid (or unknown)"),
+            ("!(has(t.app) && t.app == false)", "Uses the app (or unknown)"),
+            ("!(has(t.city) && t.age >= 30)", "Not (city is known and age is at least 30)"),
+        ] {
+            assert_eq!(terms.sentence(rule), sentence);
+        }
+    });
+}
+
+#[test]
 fn other_rules_stay_code_and_name_no_private_tag() {
     with_terms(|terms| {
         let check = |rule: &str, sentence: &str| {
