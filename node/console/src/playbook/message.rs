@@ -127,8 +127,10 @@ fn previews(
         }
     };
 
-    let (title_only, shown): (Vec<_>, Vec<_>) =
-        response.messages.iter().partition(|message| message.title_only && response.messages.len() > 1);
+    let has_nothing_to_show = |message: &&PreviewedMessage| {
+        message.title_only && message.not_sent.is_none() && response.messages.len() > 1
+    };
+    let (title_only, shown): (Vec<_>, Vec<_>) = response.messages.iter().partition(has_nothing_to_show);
     let without_text = Vec::from_iter(title_only.into_iter().map(heading));
 
     html! {
