@@ -12,6 +12,7 @@ mod drafts;
 mod first_run;
 mod goals;
 mod journeys;
+mod learning;
 mod offers;
 mod operator;
 mod phone;

@@ -42,6 +42,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/reports", web::get().to(report::programme))
         .route("/reports/audiences", web::get().to(audiences::show))
         .route("/reports/learning", web::get().to(learning::show))
+        .route("/reports/learning", web::post().to(learning::history::start))
         .route("/reports/{kind:offer|campaign|journey|use-case}s/id/{id:[^/]*}", web::get().to(report::show))
         .route("/experiments", web::get().to(experiments::list))
         .route("/experiments/new", web::get().to(new_experiment::show))

@@ -34,6 +34,7 @@ fn model_cards_for_web_pages_have_plain_words_and_charts() {
         browser.see(&format!("This model {:.0} %", auc * 100.0));
     }
     browser.see("<script>plan 100 %");
+    browser.press("Personalised model");
     let dots = browser.run("return document.querySelectorAll('.agreement circle').length");
     assert_eq!(dots, card["calibration"].as_array().expect("bands").len());
     browser.press_in("Personalised model", "It uses 1 attribute");
