@@ -352,7 +352,7 @@ impl DryRun {
 
     /// Moves the simulator's new records into the response.
     fn read_timeline(&mut self) {
-        for record in std::mem::take(&mut self.simulator.timeline) {
+        for record in std::mem::take(&mut self.simulator.timeline).into_records() {
             match record.kind {
                 RecordKind::Message(message) => self.record_message(&message),
                 RecordKind::Withheld { subject, code, .. } => self.record_withheld(&subject, code),

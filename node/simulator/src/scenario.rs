@@ -31,6 +31,7 @@ pub struct Scenario {
     pub until: Timestamp,
     /// The ids of the customers, by name. An id determines its customer's control groups.
     pub customers: BTreeMap<String, CustomerId>,
+    customer_names: BTreeMap<CustomerId, String>,
     /// The customers' initial state, followed by the timeline.
     pub inputs: Vec<Input>,
     expectations: Vec<Expectation>,
@@ -67,6 +68,6 @@ pub struct Mismatch {
 impl Scenario {
     /// The name under which the scenario declares a customer.
     pub fn customer_name<'a>(&'a self, id: &'a CustomerId) -> &'a str {
-        self.customers.iter().find(|(_, other)| *other == id).map_or(id.as_str(), |(name, _)| name.as_str())
+        self.customer_names.get(id).map_or(id.as_str(), String::as_str)
     }
 }

@@ -9,7 +9,7 @@ mod recording;
 
 pub use gateways::GatewayBehaviour;
 
-use crate::timeline::{Record, RecordKind};
+use crate::timeline::{Record, RecordKind, Timeline};
 use engine::inputs::{Turn, UnitsLeft};
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
@@ -40,7 +40,7 @@ pub struct TooManyTurns;
 pub struct Simulator {
     pub active: PlaybookState,
     pub now: Timestamp,
-    pub timeline: Vec<Record>,
+    pub timeline: Timeline,
     /// The time of each turn and of each pass over the customers.
     pub turn_times: Vec<Timestamp>,
     /// The times of those passes alone.
@@ -54,7 +54,7 @@ pub struct Simulator {
     /// The next round of `entry.daily`, by minute of the day.
     daily_rounds: BTreeMap<u16, Timestamp>,
     /// The waiting messages of each customer that the timeline already shows.
-    waiting: BTreeMap<CustomerId, Vec<(Timestamp, String, &'static str)>>,
+    waiting: BTreeSet<(CustomerId, Timestamp, String, &'static str)>,
 }
 
 /// Scheduled work, in the order in which it runs at the same instant.
@@ -70,7 +70,7 @@ impl Simulator {
         Simulator {
             active,
             now,
-            timeline: Vec::new(),
+            timeline: Timeline::default(),
             turn_times: Vec::new(),
             scan_times: Vec::new(),
             gateways: Gateways::default(),
@@ -79,7 +79,7 @@ impl Simulator {
             quotas: Quotas::default(),
             runs: Vec::new(),
             daily_rounds: BTreeMap::new(),
-            waiting: BTreeMap::new(),
+            waiting: BTreeSet::new(),
         }
     }
 

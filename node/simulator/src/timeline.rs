@@ -1,5 +1,9 @@
 //! The records of a simulation, and their descriptions.
 
+mod index;
+
+pub use index::{Timeline, Topic};
+
 use engine::decision::reasons::main_reason::main_reason;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::state::orders::order::Order;

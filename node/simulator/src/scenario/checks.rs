@@ -3,47 +3,40 @@
 use super::expectations::{Expectation, ExpectationKind, ExpectedJourney, ExpectedState, RecordPattern};
 use super::{Mismatch, Scenario, format_offset};
 use crate::simulator::Simulator;
-use crate::timeline::{Record, RecordKind, decided_offers, order_data};
-use engine::state::orders::order::Order;
+use crate::timeline::{RecordKind, Timeline, Topic, decided_offers, order_data};
 use engine::turn::{Command, Reply};
 use node_api::value::to_json;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::origin::Origin;
 use playbook::{Name, Timestamp, Value};
 use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Checks the tags or the journey's state that are expected at the simulator's current time.
+pub(super) fn check_state(expectation: &Expectation, simulator: &Simulator) -> Option<Mismatch> {
+    let ExpectationKind::State { customer, state, .. } = &expectation.kind else { return None };
+    let actual = match state {
+        ExpectedState::Tags(tags) => differing_tags(tags, customer, simulator),
+        ExpectedState::Journey(journey) => differing_journey(journey, customer, simulator),
+    }?;
+    let message = format!("expected {{{}}}, but {actual}", expectation.description);
+    Some(Mismatch { line: expectation.line, message })
+}
 
 impl Scenario {
-    /// Checks the tags and journey states that are expected at the simulator's current time.
-    pub(super) fn check_states(&self, simulator: &Simulator) -> Vec<Mismatch> {
-        let check = |expectation: &Expectation| {
-            let ExpectationKind::State { at, customer, state } = &expectation.kind else { return None };
-            let actual = match state {
-                _ if *at != simulator.now => None,
-                ExpectedState::Tags(tags) => differing_tags(tags, customer, simulator),
-                ExpectedState::Journey(journey) => differing_journey(journey, customer, simulator),
-            }?;
-            Some(Mismatch {
-                line: expectation.line,
-                message: format!("expected {{{}}}, but {actual}", expectation.description),
-            })
-        };
-        self.expectations.iter().filter_map(check).collect()
-    }
-
     /// Gives each expectation records of its own. Reports those that lack some, and the messages and orders that are left over.
-    pub(super) fn check_records(&self, timeline: &[Record]) -> Vec<Mismatch> {
-        let candidates = Vec::from_iter(
-            self.expectations.iter().map(|expectation| expectation.matching_records(timeline)),
-        );
-        let mut owners = vec![None; timeline.len()];
+    pub(super) fn check_records(&self, timeline: &Timeline) -> Vec<Mismatch> {
+        let mut matching = Matching {
+            expectations: &self.expectations,
+            timeline,
+            owners: vec![None; timeline.records().len()],
+            free_records: BTreeMap::new(),
+        };
         let mut mismatches = Vec::new();
         for (index, expectation) in self.expectations.iter().enumerate() {
             let ExpectationKind::Records { count, .. } = expectation.kind else { continue };
-            let found = (0..count)
-                .take_while(|_| {
-                    assign_record(index, &candidates, &mut owners, &mut vec![false; candidates.len()])
-                })
-                .count();
+            let found =
+                (0..count).take_while(|_| matching.assign_record(index, &mut BTreeSet::new())).count();
             if found < count {
                 let share = if count > 1 { format!(" {} of", count - found) } else { String::new() };
                 mismatches.push(Mismatch {
@@ -52,7 +45,7 @@ impl Scenario {
                 });
             }
         }
-        for (record, owner) in timeline.iter().zip(owners) {
+        for (record, owner) in timeline.records().iter().zip(matching.owners) {
             if owner.is_none() && matches!(record.kind, RecordKind::Message(_) | RecordKind::Order(_)) {
                 let customer = record.customer.as_ref().map_or("", |id| self.customer_name(id));
                 let offset = format_offset(record.at, self.start);
@@ -65,43 +58,67 @@ impl Scenario {
     }
 }
 
-/// Finds an augmenting path of the bipartite matching, so that a vague expectation does not take the only record of a precise one.
-fn assign_record(
-    expectation: usize,
-    candidates: &[Vec<usize>],
-    owners: &mut [Option<usize>],
-    visited: &mut [bool],
-) -> bool {
-    if std::mem::replace(&mut visited[expectation], true) {
-        return false;
-    }
-    let mut records = candidates[expectation].iter().copied();
-    let free = records.clone().find(|record| owners[*record].is_none());
-    let record = free.or_else(|| {
-        records.find(|record| {
-            let owner = owners[*record];
-            owner.is_some_and(|owner| assign_record(owner, candidates, owners, visited))
-        })
-    });
-    let Some(record) = record else { return false };
-    owners[record] = Some(expectation);
-    true
+/// A bipartite matching of expectations and records.
+struct Matching<'a> {
+    expectations: &'a [Expectation],
+    timeline: &'a Timeline,
+    /// By record: the expectation that has it. A record may change its owner, but never becomes free again.
+    owners: Vec<Option<usize>>,
+    /// The records of a customer and topic, without those that a search has found to be taken.
+    free_records: BTreeMap<(Option<&'a CustomerId>, Topic), BTreeSet<usize>>,
 }
 
-impl Expectation {
-    fn matching_records(&self, timeline: &[Record]) -> Vec<usize> {
-        let ExpectationKind::Records { at, customer, pattern, .. } = &self.kind else { return Vec::new() };
-        let is_match = |record: &Record| {
-            at.as_ref().is_none_or(|range| range.contains(&record.at))
-                && (customer.is_none() || *customer == record.customer)
-                && pattern.matches(&record.kind, timeline)
+impl Matching<'_> {
+    /// Finds an augmenting path, so that a vague expectation does not take the only record of a precise one.
+    fn assign_record(&mut self, expectation: usize, visited: &mut BTreeSet<usize>) -> bool {
+        let Matching { expectations, timeline, .. } = *self;
+        let ExpectationKind::Records { at, customer, pattern, .. } = &expectations[expectation].kind else {
+            return false;
         };
-        (0..timeline.len()).filter(|index| is_match(&timeline[*index])).collect()
+        if !visited.insert(expectation) {
+            return false;
+        }
+
+        let records = timeline.records();
+        let positions = timeline.positions(customer.as_ref(), pattern.topic());
+        let in_time = at.as_ref().map_or(positions, |range| {
+            let from_start = &positions[positions.partition_point(|ix| records[*ix].at < *range.start())..];
+            &from_start[..from_start.partition_point(|ix| records[*ix].at <= *range.end())]
+        });
+        let (Some(&first), Some(&last)) = (in_time.first(), in_time.last()) else { return false };
+        let is_match = |position: usize| pattern.matches(&records[position].kind, timeline);
+
+        let free_records = self
+            .free_records
+            .entry((customer.as_ref(), pattern.topic()))
+            .or_insert_with(|| positions.iter().copied().collect());
+        let free = free_records
+            .extract_if(first..=last, |position| self.owners[*position].is_some() || is_match(*position))
+            .find(|position| self.owners[*position].is_none());
+
+        let record = free.or_else(|| {
+            in_time.iter().copied().find(|position| {
+                let owner = self.owners[*position].filter(|owner| !visited.contains(owner));
+                owner.is_some_and(|owner| is_match(*position) && self.assign_record(owner, visited))
+            })
+        });
+        let Some(record) = record else { return false };
+        self.owners[record] = Some(expectation);
+        true
     }
 }
 
 impl RecordPattern {
-    fn matches(&self, record: &RecordKind, timeline: &[Record]) -> bool {
+    fn topic(&self) -> Topic {
+        match self {
+            RecordPattern::Message { channel, .. } => Topic::Message(Name::clone(channel)),
+            RecordPattern::Order { order, .. } => Topic::Order(Some(Name::clone(order))),
+            RecordPattern::Decision { channel, .. } => Topic::Decision(Name::clone(channel)),
+            RecordPattern::Withheld { code } => Topic::Code(code.as_str().into()),
+        }
+    }
+
+    fn matches(&self, record: &RecordKind, timeline: &Timeline) -> bool {
         match (self, record) {
             (
                 RecordPattern::Message { channel, contains, offer, journey, to },
@@ -123,7 +140,7 @@ impl RecordPattern {
                     && allows(journey, order.journey.as_ref().map(|instance| &instance.journey))
                     && state
                         .as_deref()
-                        .is_none_or(|state| state == latest_state(order, timeline).state.as_str())
+                        .is_none_or(|state| state == timeline.latest_state(order).state.as_str())
             }
             (RecordPattern::Decision { channel, offers }, RecordKind::Decision(logged)) => {
                 *channel == logged.decision.channel && *offers == decided_offers(logged)
@@ -132,15 +149,6 @@ impl RecordPattern {
             _ => false,
         }
     }
-}
-
-/// The order after its last change.
-pub fn latest_state<'a>(order: &'a Order, timeline: &'a [Record]) -> &'a Order {
-    let changed = timeline.iter().rev().find_map(|record| match &record.kind {
-        RecordKind::OrderState(changed) if changed.key == order.key => Some(&**changed),
-        _ => None,
-    });
-    changed.unwrap_or(order)
 }
 
 fn differing_tags(expected: &[(String, Value)], id: &CustomerId, simulator: &Simulator) -> Option<String> {
@@ -158,25 +166,16 @@ fn differing_tags(expected: &[(String, Value)], id: &CustomerId, simulator: &Sim
 
 fn differing_journey(expected: &ExpectedJourney, id: &CustomerId, simulator: &Simulator) -> Option<String> {
     let customer = simulator.customer(id);
-    let details = |wanted_event: &str| -> Vec<Name> {
-        let records = simulator
-            .timeline
-            .iter()
-            .filter(|record| record.customer.as_ref() == Some(customer.customer_id()));
-        let details = records.filter_map(|record| match &record.kind {
-            RecordKind::Journey { journey, event, detail }
-                if *journey == expected.journey && **event == *wanted_event =>
-            {
-                Some(Name::clone(detail))
-            }
+    let details = |event: &str| {
+        let topic = Topic::Journey { journey: Name::clone(&expected.journey), event: event.into() };
+        simulator.timeline.about(customer.customer_id(), topic).filter_map(|record| match record {
+            RecordKind::Journey { detail, .. } => Some(Name::clone(detail)),
             _ => None,
-        });
-        details.collect()
+        })
     };
     let running = customer.journeys.running().filter(|instance| instance.journey == expected.journey);
     let steps = Vec::from_iter(running.map(|instance| Name::clone(&instance.step)));
-    let reason = details("ended").pop();
-    let goals = details("goal");
+    let reason = details("ended").next_back();
     let (state, description) = match &reason {
         _ if !steps.is_empty() => ("running", format!("it is running at step {}", steps.join(", "))),
         Some(reason) => ("ended", format!("it has ended with reason {reason}")),
@@ -184,9 +183,9 @@ fn differing_journey(expected: &ExpectedJourney, id: &CustomerId, simulator: &Si
     };
     let is_met = expected.state.as_deref().is_none_or(|expected| expected == state)
         && expected.step.as_ref().is_none_or(|step| steps.contains(step))
-        && expected.goal.as_ref().is_none_or(|goal| goals.contains(goal))
+        && expected.goal.as_ref().is_none_or(|goal| details("goal").rev().any(|reached| reached == *goal))
         && allows(&expected.reason, reason.as_ref());
-    (!is_met).then(|| format!("{description}; goals: [{}]", goals.join(", ")))
+    (!is_met).then(|| format!("{description}; goals: [{}]", Vec::from_iter(details("goal")).join(", ")))
 }
 
 fn allows(expected: &Option<Name>, actual: Option<&Name>) -> bool {

@@ -7,7 +7,7 @@ use playbook::Playbook;
 use playbook::arms::{assign_arm, is_in_holdout, is_in_run_control};
 use playbook::base::customer_id::CustomerId;
 use playbook::experiments::Experiment;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Enough to hit the smallest possible group, one bucket of 10,000.
 const CANDIDATES_MAX: usize = 200_000;
@@ -22,6 +22,7 @@ pub fn choose_ids(
     let holdouts = playbook.holdouts.iter().map(|holdout| &*holdout.id);
     let group_names = Vec::from_iter(holdouts.chain(runs.iter().map(|(run, _)| *run)));
     let mut ids = BTreeMap::<String, CustomerId>::new();
+    let mut taken_ids = BTreeSet::<String>::new();
     for &customer in customers {
         customer.allow_keys(&["tags", "consents", "lists", "aliases", "control_groups", "arms"])?;
         let groups = customer
@@ -35,7 +36,7 @@ pub fn choose_ids(
             playbook.holdouts.iter().all(|holdout| is_in_holdout(holdout, id) == is_stated(&holdout.id))
                 && runs.iter().all(|(run, buckets)| is_in_run_control(run, *buckets, id) == is_stated(run))
                 && arms.iter().all(|(experiment, arm)| is_in_arm(experiment, arm, id))
-                && ids.values().all(|other| other.as_str() != id.as_str())
+                && !taken_ids.contains(id)
         };
         let missed_rollouts = |id: &String| {
             playbook
@@ -58,7 +59,9 @@ pub fn choose_ids(
                 "change its control_groups or arms",
             )
         })?;
-        ids.insert(customer.key.to_owned(), parse_id(customer, &id, playbook)?);
+        let id = parse_id(customer, &id, playbook)?;
+        taken_ids.insert(id.as_str().to_owned());
+        ids.insert(customer.key.to_owned(), id);
     }
     Ok(ids)
 }

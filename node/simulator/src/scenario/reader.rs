@@ -105,13 +105,16 @@ fn read_scenario(
     }
     let customer_fields = entry.require("customers")?.entries()?;
     let timeline = entry.list("timeline")?;
+    let name = entry.require("name")?.text()?.to_owned();
+    let customers = customers::choose_ids(&customer_fields, &timeline, &active.playbook)?;
     let scenario = Scenario {
-        name: entry.require("name")?.text()?.to_owned(),
+        name,
         file: file.to_owned(),
         line: entry.node.at.line,
         start,
         until,
-        customers: customers::choose_ids(&customer_fields, &timeline, &active.playbook)?,
+        customer_names: customers.iter().map(|(name, id)| (id.clone(), name.clone())).collect(),
+        customers,
         inputs: Vec::new(),
         expectations: Vec::new(),
     };
@@ -172,10 +175,13 @@ impl Reader<'_> {
     }
 
     pub fn read_customer(&self, entry: Field<'_>) -> Parsed<Option<CustomerId>> {
-        let names =
-            Vec::from_iter(self.scenario.customers.keys().chain(self.aliases.keys()).map(String::as_str));
-        let name = entry.optional_name("customer", &names)?;
-        Ok(name.and_then(|name| self.scenario.customers.get(&*name).or(self.aliases.get(&*name)).cloned()))
+        let Some(name) = entry.optional_text("customer")? else { return Ok(None) };
+        let id = self.scenario.customers.get(name).or(self.aliases.get(name));
+        if id.is_none() {
+            let names = self.scenario.customers.keys().chain(self.aliases.keys());
+            entry.optional_name("customer", &Vec::from_iter(names.map(String::as_str)))?;
+        }
+        Ok(id.cloned())
     }
 
     pub fn require_customer(&self, entry: Field<'_>) -> Parsed<CustomerId> {

@@ -1,10 +1,10 @@
 //! Plays a scenario's inputs on a simulator.
 
-use super::checks::latest_state;
-use super::expectations::{ExpectationKind, RecordPattern};
+use super::checks::check_state;
+use super::expectations::{Expectation, ExpectationKind, RecordPattern};
 use super::{Action, Input, Mismatch, Report, Scenario, format_offset};
 use crate::simulator::{Simulator, TURNS_MAX, TooManyTurns};
-use crate::timeline::{RecordKind, decided_offers};
+use crate::timeline::{RecordKind, Topic, decided_offers};
 use engine::inputs::event::EventOutcome;
 use engine::inputs::response::Presentation;
 use engine::profile::audiences::{Membership, MembershipChange};
@@ -16,8 +16,8 @@ use node_api::text_reply::ReplyReport;
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Delivery;
-use playbook::{Name, Playbook, Value};
-use std::collections::BTreeSet;
+use playbook::{Name, Playbook, Timestamp, Value};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Scenario {
@@ -44,7 +44,7 @@ impl Scenario {
         }
         Report {
             failures,
-            timeline: simulator.timeline,
+            timeline: simulator.timeline.into_records(),
             turn_times: simulator.turn_times,
             scan_times: simulator.scan_times,
         }
@@ -56,44 +56,49 @@ impl Scenario {
         intervene: &mut dyn FnMut(&mut Simulator),
         failures: &mut Vec<Mismatch>,
     ) -> Result<(), TooManyTurns> {
-        let check_times = self.expectations.iter().filter_map(|expectation| match expectation.kind {
-            ExpectationKind::State { at, .. } => Some(at),
-            ExpectationKind::Records { .. } => None,
-        });
-        let times = BTreeSet::from_iter(
-            self.inputs.iter().map(|input| input.at).chain(check_times).chain([self.until]),
-        );
+        // The times at which the clock stops, with the states that are expected then.
+        let times = self.inputs.iter().map(|input| input.at).chain([self.until]);
+        let mut stops: BTreeMap<Timestamp, Vec<&Expectation>> = times.map(|at| (at, Vec::new())).collect();
+        let mut expected_codes = BTreeSet::new();
+        for expectation in &self.expectations {
+            match &expectation.kind {
+                ExpectationKind::State { at, .. } => stops.entry(*at).or_default().push(expectation),
+                ExpectationKind::Records { pattern: RecordPattern::Withheld { code }, .. } => {
+                    expected_codes.insert(code.as_str());
+                }
+                ExpectationKind::Records { .. } => {}
+            }
+        }
+
         let mut inputs = self.inputs.iter().peekable();
-        for at in times {
+        for (at, expectations) in stops {
             simulator.advance_to(at)?;
             intervene(simulator);
             while let Some(input) = inputs.next_if(|input| input.at == at) {
-                failures.extend(self.apply_input(simulator, input));
+                // A refused input fails the scenario, unless its code is expected.
+                if let Err(problem) = apply_input(simulator, input)
+                    && !expected_codes.contains(problem.code())
+                {
+                    failures.push(Mismatch { line: input.line, message: problem.to_string() });
+                }
                 simulator.advance_to(at)?;
             }
-            failures.extend(self.check_states(simulator));
+            failures.extend(expectations.into_iter().filter_map(|expected| check_state(expected, simulator)));
         }
         Ok(())
     }
+}
 
-    /// A refused input fails the scenario, unless its code is expected.
-    fn apply_input(&self, simulator: &mut Simulator, input: &Input) -> Option<Mismatch> {
-        simulator.record(input.customer.as_ref(), RecordKind::Input(input.description.clone()));
-        let result = match &input.customer {
-            Some(customer) => apply_to_customer(simulator, customer, &input.action),
-            None => apply_to_all(simulator, &input.action),
-        };
-        let problem = result.err()?;
-        simulator
-            .record(input.customer.as_ref(), RecordKind::withheld("input", problem.code(), Some("refused")));
-        let is_expected = self.expectations.iter().any(|expectation| match &expectation.kind {
-            ExpectationKind::Records { pattern: RecordPattern::Withheld { code }, .. } => {
-                code == problem.code()
-            }
-            _ => false,
-        });
-        (!is_expected).then(|| Mismatch { line: input.line, message: problem.to_string() })
-    }
+fn apply_input(simulator: &mut Simulator, input: &Input) -> Result<(), Problem> {
+    let customer = input.customer.as_ref();
+    simulator.record(customer, RecordKind::Input(input.description.clone()));
+    let result = match customer {
+        Some(customer) => apply_to_customer(simulator, customer, &input.action),
+        None => apply_to_all(simulator, &input.action),
+    };
+    result.inspect_err(|problem| {
+        simulator.record(customer, RecordKind::withheld("input", problem.code(), Some("refused")));
+    })
 }
 
 fn apply_to_all(simulator: &mut Simulator, action: &Action) -> Result<(), Problem> {
@@ -189,7 +194,7 @@ fn respond(simulator: &mut Simulator, id: &CustomerId, report: &ResponseReport) 
         report.channel.as_ref().is_none_or(|wanted| wanted == channel)
             && report.offer.as_deref().is_none_or(|wanted| *wanted == **offer)
     };
-    let target = records_of(simulator, id).into_iter().rev().find_map(|record| match record {
+    let target = latest_presentations(simulator, id).find_map(|record| match record {
         RecordKind::Message(message) if fits(&message.channel, &message.offer) => {
             Some((ResponseReport { contact_id: Some(message.contact_id.clone()), ..report.clone() }, None))
         }
@@ -220,7 +225,7 @@ fn respond(simulator: &mut Simulator, id: &CustomerId, report: &ResponseReport) 
 }
 
 fn latest_channel(simulator: &Simulator, id: &CustomerId) -> Result<Name, Problem> {
-    let channel = records_of(simulator, id).into_iter().rev().find_map(|record| match record {
+    let channel = latest_presentations(simulator, id).find_map(|record| match record {
         RecordKind::Message(message) => Some(Name::clone(&message.channel)),
         _ => None,
     });
@@ -236,26 +241,28 @@ fn find_order(
     name: Option<&Name>,
     number: Option<usize>,
 ) -> Result<String, Problem> {
-    let orders = Vec::from_iter(records_of(simulator, id).into_iter().filter_map(|record| match record {
-        RecordKind::Order(order) if name.is_none_or(|name| *name == order.order) => {
-            Some(latest_state(order, &simulator.timeline))
-        }
-        _ => None,
-    }));
+    let timeline = &simulator.timeline;
+    let customer = simulator.customer(id);
+    let positions = timeline.positions(Some(customer.customer_id()), Topic::Order(name.cloned()));
+    let order_at = |position: &usize| timeline.order_at(*position);
     let order = match number {
-        Some(number) => orders.get(number - 1),
-        None => orders.iter().find(|order| order.is_open()).or(orders.last()),
+        Some(number) => positions.get(number - 1).and_then(order_at),
+        None => timeline
+            .open_orders(customer.customer_id())
+            .find(|order| name.is_none_or(|name| *name == order.order))
+            .or_else(|| positions.last().and_then(order_at)),
     };
     order.map(|order| order.key.to_string()).ok_or_else(|| {
         invalid_input("no such order was sent before this result; correct its order, number or time")
     })
 }
 
-fn records_of<'a>(simulator: &'a Simulator, id: &CustomerId) -> Vec<&'a RecordKind> {
-    let customer = simulator.customer(id);
-    let records =
-        simulator.timeline.iter().filter(|record| record.customer.as_ref() == Some(customer.customer_id()));
-    records.map(|record| &record.kind).collect()
+/// The customer's messages and decisions, newest first.
+fn latest_presentations<'a>(
+    simulator: &'a Simulator,
+    id: &CustomerId,
+) -> impl Iterator<Item = &'a RecordKind> + use<'a> {
+    simulator.timeline.about(simulator.customer(id).customer_id(), Topic::Presentation).rev()
 }
 
 fn invalid_input(detail: &str) -> Problem {

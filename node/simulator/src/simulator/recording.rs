@@ -37,10 +37,8 @@ impl Simulator {
             let subject =
                 pending.origin.as_ref().map_or_else(|| pending.channel.to_string(), ToString::to_string);
             let code = pending.reason.as_str();
-            let key = (pending.since, subject.clone(), code);
-            let recorded = self.waiting.entry(id.clone()).or_default();
-            if pending.reason != WaitReason::InFlight && !recorded.contains(&key) {
-                recorded.push(key);
+            let key = (id.clone(), pending.since, subject.clone(), code);
+            if pending.reason != WaitReason::InFlight && self.waiting.insert(key) {
                 self.record(Some(id), RecordKind::Waiting { subject, code });
             }
         }
