@@ -209,6 +209,14 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "adjust_by",
+        request: |client| {
+            let text = "experiments: [{id: adjusted, salt: a, adjust_by: age, arms: [{id: a, share: 1}]}]";
+            store_playbook(client, text)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
