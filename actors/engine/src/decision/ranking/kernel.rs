@@ -85,14 +85,10 @@ struct Scratch {
     values: Vec<ValueBound>,
     /// Per offer: the approximate sum of the terms that were added by postings. Empty if there are none.
     posting_sums: Vec<f32>,
-    /// By position: the approximate sum of a row in `summed`.
-    row_sums: Vec<f32>,
     /// Per offer: its approximate log-odds without affinities. Empty if these are just the priors.
     offsets: Vec<f32>,
     /// Bounds the error of `offsets`.
     offset_slack: f32,
-    /// The positions of the rows that have been summed.
-    summed: Bits,
     /// By class of context weights: upper bound of the logarithm of C.
     context: Vec<f32>,
     candidates: Vec<Candidate>,
@@ -228,8 +224,6 @@ impl Scratch {
         if self.row_strengths.is_empty() {
             self.row_strengths = vec![0.0; ROW_FEATURES];
         }
-        self.row_sums.resize(offers, 0.0);
-        self.summed.reset(offers);
         for (layer, _) in index.rules.used_layers.iter().enumerate().filter(|(_, is_used)| **is_used) {
             self.fail[layer].reset(offers);
             self.unknown[layer].reset(offers);

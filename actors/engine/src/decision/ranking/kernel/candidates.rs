@@ -13,8 +13,8 @@ use playbook::index::values::Factor;
 use playbook::offer::Offer;
 use std::f32::consts::LN_2;
 
-/// Offers that are bounded together. Their rows take about 8 KB, which stays in the L1 cache until it is summed.
-pub const BATCH_SIZE: usize = 64;
+/// Offers that are bounded together, so that their cache misses overlap.
+const BATCH_SIZE: usize = 64;
 
 /// An offer that may be among the best.
 #[derive(Clone, Copy, Debug)]

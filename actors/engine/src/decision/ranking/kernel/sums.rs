@@ -6,10 +6,10 @@
 //! The last bits of these sums depend on the processor. They only prune, within an error bound that holds for any order of the additions, so
 //! decisions do not.
 
-use super::candidates::{BATCH_SIZE, Visit};
-use super::{ActiveFeature, Scratch, SumStrategy};
+use super::candidates::Visit;
+use super::{ActiveFeature, Scratch, SumStrategy, VectorLevel};
 use fearless_simd::prelude::*;
-use fearless_simd::{Level, dispatch, f32x8, i16x8};
+use fearless_simd::{dispatch, f32x8, i16x8};
 use playbook::index::OfferIndex;
 use playbook::index::rows::{ROW_FEATURES, Rows, TermBlock};
 
@@ -18,6 +18,8 @@ const ROW_TERM_COST: f64 = 0.5;
 const POSTING_COST: f64 = 1.0;
 /// The cost of clearing one offer's sum before postings are added.
 const CLEAR_COST: f64 = 0.03;
+/// Rows are mostly cold in a node, so each is prefetched this many rows ahead: their sums take about as long as a read from memory.
+const PREFETCH_DISTANCE: usize = 16;
 
 /// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`add_row_sums`].
 pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, strategy: SumStrategy, is_control: bool) {
@@ -46,42 +48,37 @@ fn is_cheaper_by_rows(index: &OfferIndex, scratch: &Scratch, is_control: bool) -
     })
 }
 
-/// Adds the sums of their rows to the log-odds of at most [`BATCH_SIZE`] offers. A decision sums each row once.
-pub fn add_row_sums(rows: &Rows, scratch: &mut Scratch, visits: &mut [Visit]) {
+/// Adds the sums of their rows to the log-odds of these offers.
+pub fn add_row_sums(rows: &Rows, scratch: &Scratch, visits: &mut [Visit]) {
     if !scratch.sums_rows {
         return;
     }
 
-    // Rows are mostly cold in a node. Reading a little of each first lets their cache misses overlap; the hardware prefetcher loads the
-    // rest of a long row.
-    let mut missing = [0; BATCH_SIZE];
-    let mut count = 0;
-    let mut touched = 0;
-    for visit in visits.iter().filter(|visit| !scratch.summed.contains(visit.position)) {
-        missing[count] = visit.position;
-        count += 1;
-        let blocks = rows.blocks(rows.at(visit.position));
-        if let Some(last) = blocks.last() {
-            touched ^= blocks[0].features[0] ^ blocks[blocks.len() / 2].features[0] ^ last.features[0];
-        }
-    }
-    std::hint::black_box(touched);
-
+    let level = scratch.level;
     let strengths = scratch.row_strengths.first_chunk().expect("sized by `reset`");
-    sum_rows(scratch.level.0, rows, &missing[..count], strengths, &mut scratch.row_sums);
-    for visit in visits {
-        scratch.summed.insert(visit.position);
-        visit.logit += scratch.row_sums[visit.position as usize];
+    for visit in visits.iter().take(PREFETCH_DISTANCE) {
+        prefetch_row(level, rows, visit);
     }
-}
-
-fn sum_rows(level: Level, rows: &Rows, positions: &[u32], strengths: &[f32; ROW_FEATURES], sums: &mut [f32]) {
-    dispatch!(level, simd => {
-        for &position in positions {
-            let row = rows.at(position);
-            sums[position as usize] = sum_blocks(simd, rows.blocks(row), strengths) * row.step;
+    dispatch!(level.0, simd => {
+        for ix in 0..visits.len() {
+            if let Some(later) = visits.get(ix + PREFETCH_DISTANCE) {
+                prefetch_row(level, rows, later);
+            }
+            let row = rows.at(visits[ix].position);
+            visits[ix].logit += sum_blocks(simd, rows.blocks(row), strengths) * row.step;
         }
     });
+}
+
+/// The hardware prefetcher loads the rest of a long row.
+#[inline(always)]
+fn prefetch_row(level: VectorLevel, rows: &Rows, visit: &Visit) {
+    let blocks = rows.blocks(rows.at(visit.position));
+    if let Some(last) = blocks.last() {
+        level.prefetch(&blocks[0]);
+        level.prefetch(&blocks[blocks.len() / 2]);
+        level.prefetch(last);
+    }
 }
 
 /// Always inlined, so that it is compiled with the instructions of the caller's level.

@@ -37,14 +37,13 @@ fn active(offers: usize) -> PlaybookState {
 fn capacities() -> Vec<usize> {
     SCRATCH.with_borrow(|scratch| {
         let sets = scratch.fail.iter().chain(&scratch.unknown);
-        let sets = sets.chain([&scratch.survivors, &scratch.held_out, &scratch.marked, &scratch.summed]);
+        let sets = sets.chain([&scratch.survivors, &scratch.held_out, &scratch.marked]);
         let lists = [
             scratch.has_value.capacity(),
             scratch.strengths.capacity(),
             scratch.row_strengths.capacity(),
             scratch.active.capacity(),
             scratch.values.capacity(),
-            scratch.row_sums.capacity(),
             scratch.posting_sums.capacity(),
             scratch.context.capacity(),
             scratch.candidates.capacity(),
