@@ -56,7 +56,10 @@ impl PolicyMut<'_> {
         };
         let needed_times: BTreeSet<Timestamp> =
             self.contacts.entries().filter(is_needed).map(|contact| contact.progress.reserved_at).collect();
-        self.contacts_mut().retain(|contact| needed_times.contains(&contact.progress.reserved_at));
+        let is_retained = |contact: &ContactEntry<'_>| needed_times.contains(&contact.progress.reserved_at);
+        if !self.contacts.entries().all(|contact| is_retained(&contact)) {
+            self.contacts_mut().retain(is_retained);
+        }
     }
 }
 
