@@ -1,5 +1,5 @@
 //! What a decision and its fact take in the store, in the world of `rapport bench`: 600 tags, 13 items, and 8 decisions for each
-//! customer with an event between them. `benches/capacity` uses these figures; `--nocapture` prints them.
+//! customer with an event between them. `--nocapture` prints the sizes.
 
 use crate::harness::{Client, Home, rapport};
 use playbook::base::customer_id::CustomerId;
