@@ -54,6 +54,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.check_page("campaign-schedule");
     browser.press("Next");
     browser.choose("Control group of this campaign", "20 %");
+    browser.choose("Goal", "Accepted");
     browser.screenshot("campaign-control");
     browser.press("Next");
     let draft = client.get("/v1/campaign-drafts").ok()["drafts"][0]["campaign"].take();
@@ -87,6 +88,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.screenshot("campaign-scheduled");
     assert_eq!(client.get("/v1/campaigns").ok()["campaigns"].as_array().map(Vec::len), Some(1));
     let run = show("friday-weekend-push");
+    assert_eq!(run["outcome"], "accepted");
     assert_eq!(
         json!([
             run["title"],

@@ -26,6 +26,11 @@ use std::collections::BTreeMap;
 /// The footnote of a list with a choice of period.
 pub const PERIOD_NOTE: &str = "Acceptances, messages and costs are those of the period. Other goals, and uplifts, count from the start.";
 
+const SHARED_CONTROL_NOTE: &str = "This control group also lacks other marketing, which may explain a difference. For a verdict, add a \
+                                   control group of its own.";
+const UNREACHABLE_NOTE: &str =
+    "The control group can't reach this goal in the same way. To compare with it, make an outcome the goal.";
+
 /// The goals of a list's items, with their lifetime reports.
 #[derive(Default)]
 pub struct ListResults {
@@ -106,7 +111,8 @@ impl ListResults {
                 Cell::count(figures.accepted).note(format!("Accepted{}", rate.unwrap_or_default()))
             }
             (_, Some(reached), _) => {
-                let control = reached.control().map(|control| format!(" · control {}", control.describe()));
+                let group = if reached.uplift.has_own_control { "control" } else { "shared control" };
+                let control = reached.control().map(|control| format!(" · {group} {}", control.describe()));
                 Cell::number(reached.goal.count as f64, reached.treated().describe())
                     .note(label(&reached.goal.id) + &control.unwrap_or_default())
             }
@@ -186,13 +192,15 @@ pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Markup)
         }
     };
     let control = reached.control();
+    let control_title = if uplift.has_own_control { "Control group" } else { "Shared control group" };
 
     let body = html! {
         div.headline.goal {
             (side("Customers", reached.treated(), reached.revenue(context)))
-            @if let Some(control) = control { (side("Control group", control, None)) }
+            @if let Some(control) = control { (side(control_title, control, None)) }
         }
-        (reached.comparison(context))
+        (reached.comparison())
+        (reached.notes(context))
     };
     ui::card_with(&format!("Goal: {}", label(&reached.goal.id)), actions, body)
 }
@@ -244,20 +252,28 @@ impl<'a> Reached<'a> {
         (is_revenue && self.goal.kind == GoalKind::Outcome && self.goal.count > 0).then(|| amounts.sum())
     }
 
-    /// The difference to the control group, and what a reader must know to judge it.
-    fn comparison(&self, context: &PageContext) -> Markup {
-        let report = &self.uplift.report;
-        let last_day = self.last_day(context);
-        let is_open = last_day.as_ref().is_some_and(|day| *day >= context.formatter.now().date().to_string());
-        let window = html! { @if let Some(day) = last_day.filter(|_| is_open) { "It counts until " (format_day(&day, "%-d %b %Y")) ". " } };
+    /// What a reader must know to judge the counts.
+    fn notes(&self, context: &PageContext) -> Markup {
+        let today = context.formatter.now().date().to_string();
+        let open_until = self.last_day(context).filter(|day| *day >= today);
+        let caveat = if self.control().is_some() {
+            (!self.uplift.has_own_control).then_some(SHARED_CONTROL_NOTE)
+        } else {
+            let has_control_group = self.uplift.report.against.is_some();
+            (self.goal.kind == GoalKind::Journey && self.goal.count > 0 && has_control_group)
+                .then_some(UNREACHABLE_NOTE)
+        };
 
+        html! { @if open_until.is_some() || caveat.is_some() { p.quiet.small {
+            @if let Some(day) = open_until { "It counts until " (format_day(&day, "%-d %b %Y")) ". " }
+            (caveat.unwrap_or_default())
+        } } }
+    }
+
+    /// The difference to the item's own control group. One to a shared group gets no verdict, since other marketing may have caused it.
+    fn comparison(&self) -> Markup {
         let Some(treated) = self.group(OPTIMISED).filter(|_| self.control().is_some()) else {
-            let is_unreachable =
-                self.goal.kind == GoalKind::Journey && self.goal.count > 0 && report.against.is_some();
-            return html! { @if is_open || is_unreachable { p.quiet.small {
-                (window)
-                @if is_unreachable { "The control group can't reach this goal in the same way. To compare with it, make an outcome the goal." }
-            } } };
+            return html! {};
         };
         if treated.fair == Some(false) {
             return ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING);
@@ -265,24 +281,19 @@ impl<'a> Reached<'a> {
         if !self.uplift.has_reached_anybody() {
             return html! { p.quiet { "Nothing has reached a customer, so it has had no effect." } };
         }
+        let Some(lift) = self.lift(treated).filter(|_| self.uplift.has_own_control) else { return html! {} };
 
         let detectable =
             self.goal.result_in(treated).and_then(|result| result.visible).filter(|share| *share < 1.0);
         html! {
-            @if let Some(lift) = self.lift(treated) {
-                p {
-                    (lift.verdict.badge()) " " strong { (lift.format_difference(lift.lift)) } " against the control group"
-                    @if treated.customers != self.goal.customers { ", among " (pluralize(treated.customers, "comparable customer")) }
-                    span.quiet { " (95 % interval: " (lift.format_interval()) ")" }
-                    @if let Some(share) = detectable.filter(|_| lift.verdict.kind == ResultWord::TooEarly) {
-                        ". Groups of this size detect " (lift.format_difference(share)) " or more."
-                    }
+            p {
+                (lift.verdict.badge()) " " strong { (lift.format_difference(lift.lift)) } " against the control group"
+                @if treated.customers != self.goal.customers { ", among " (pluralize(treated.customers, "comparable customer")) }
+                span.quiet { " (95 % interval: " (lift.format_interval()) ")" }
+                @if let Some(share) = detectable.filter(|_| lift.verdict.kind == ResultWord::TooEarly) {
+                    ". Groups of this size detect " (lift.format_difference(share)) " or more."
                 }
             }
-            @if is_open || !self.uplift.has_own_control { p.quiet.small {
-                (window)
-                @if !self.uplift.has_own_control { "This control group also lacks other marketing, which may explain part of a difference." }
-            } }
         }
     }
 

@@ -210,6 +210,30 @@ fn a_campaigns_goal_counts_its_buyers_and_claims_no_effect_if_the_control_group_
 }
 
 #[test]
+fn a_goal_gets_no_verdict_against_a_shared_control_group() {
+    let tenant =
+        Tenant::start(1, DAY, &format!("{OUTCOMES}holdouts: [{{id: universal, share: 0.4, salt: u}}]\n"));
+    tenant.populate([1.0; 60]);
+    let messages = send(&tenant, 60, "bystander", &json!({}));
+    // Any other marketing could have caused these purchases.
+    for message in &messages {
+        event(&tenant, message["customer"].as_str().unwrap(), "bought", &json!({"worth": 10}));
+    }
+    tenant.catch_up();
+    let report = tenant.client().get("/v1/reports/campaign/bystander").json();
+    assert_eq!(report["groups"][0]["outcomes"]["purchase"]["verdict"], "better");
+
+    let control = format!("0 of {}", 60 - messages.len());
+    check(&visible(&tenant, "campaigns"), &[&format!("shared control {control}")], &["Uplift"]);
+    check(
+        &visible(&tenant, "campaigns/id/bystander"),
+        &[&format!("Shared control group {control}")],
+        &["Better", " pp"],
+    );
+    tenant.stop();
+}
+
+#[test]
 fn a_journeys_own_goal_counts_without_outcomes_and_for_the_run_that_entered_the_customer() {
     let with_goal = [
         ("Renew}}, then: end}", "Renew}}, then: rest}, {id: rest, wait: {for: 3d}, then: end}"),
