@@ -26,8 +26,17 @@ pub(super) enum CallPriority {
 /// Bulk items may fill this percentage of the queue. Alongside interactive items they get `1 / BULK_SHARE_DIVISOR` of a group.
 const BULK_PERCENT_MAX: usize = 75;
 const BULK_SHARE_DIVISOR: usize = 16;
-/// The maximum number of consecutive groups without a bulk item.
+/// The maximum number of consecutive groups that leave all bulk items waiting.
 const GROUPS_WITHOUT_BULK_MAX: u32 = 8;
+/// Fewer interactive items than this are taken without bulk items, unless the last group left these waiting too.
+const SHARED_GROUP_MIN: usize = 4;
+
+/// The queue lengths that end a wait. Either is enough.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TargetLen {
+    pub all: usize,
+    pub interactive: usize,
+}
 
 pub(super) struct Queue<T> {
     state: Mutex<QueueState<T>>,
@@ -42,11 +51,12 @@ struct QueueState<T> {
     /// wait for the whole group. Each group without one doubles it.
     bulk_max: usize,
     groups_without_bulk: u32,
+    last_interactive_count: usize,
     closed: bool,
     /// Tracked to skip needless notifications, which under load would cost a system call per item.
     blocked_consumers: usize,
-    /// The queue length that the consumer is waiting for in [`Queue::wait_for_len`].
-    target_len: Option<usize>,
+    /// What the consumer is waiting for in [`Queue::wait_for_len`].
+    target: Option<TargetLen>,
     /// The keys of the items whose callers have stopped waiting since the last group was taken.
     given_up: HashSet<u64>,
 }
@@ -54,6 +64,10 @@ struct QueueState<T> {
 impl<T> QueueState<T> {
     fn len(&self) -> usize {
         self.interactive.len() + self.bulk.len()
+    }
+
+    fn has_reached(&self, target: TargetLen) -> bool {
+        self.len() >= target.all || self.interactive.len() >= target.interactive
     }
 
     fn take_group(&mut self, group_max: usize) -> Vec<T> {
@@ -66,8 +80,12 @@ impl<T> QueueState<T> {
         } else {
             smallest
         };
-        let bulk = self.bulk.len().min(group_max - interactive).min(self.bulk_max);
-        self.groups_without_bulk = if bulk > 0 { 0 } else { self.groups_without_bulk.saturating_add(1) };
+        let goes_alone = (1..SHARED_GROUP_MIN).contains(&interactive) && self.groups_without_bulk == 0;
+        let room = if goes_alone { 0 } else { group_max - interactive };
+        let bulk = self.bulk.len().min(room).min(self.bulk_max);
+        self.groups_without_bulk =
+            if bulk > 0 || self.bulk.is_empty() { 0 } else { self.groups_without_bulk.saturating_add(1) };
+        self.last_interactive_count = interactive;
 
         self.interactive.drain(..interactive).chain(self.bulk.drain(..bulk)).collect()
     }
@@ -80,9 +98,10 @@ impl<T> Queue<T> {
             bulk: VecDeque::new(),
             bulk_max: usize::MAX,
             groups_without_bulk: 0,
+            last_interactive_count: 0,
             closed: false,
             blocked_consumers: 0,
-            target_len: None,
+            target: None,
             given_up: HashSet::new(),
         });
         Queue { state, not_empty: Condvar::new(), waiting_max }
@@ -109,7 +128,8 @@ impl<T> Queue<T> {
             CallPriority::Bulk => state.bulk.push_back(item),
         }
 
-        let should_notify = state.blocked_consumers > 0 || state.target_len == Some(state.len());
+        let should_notify =
+            state.blocked_consumers > 0 || state.target.is_some_and(|target| state.has_reached(target));
         drop(state);
         if should_notify {
             self.not_empty.notify_one();
@@ -149,13 +169,19 @@ impl<T> Queue<T> {
         self.state().len()
     }
 
-    /// Waits up to `timeout` for `count` items to be queued. Requires a single consumer.
-    pub(super) fn wait_for_len(&self, count: usize, timeout: Duration) {
+    /// The interactive items that are queued, and those of the last group.
+    pub(super) fn interactive_callers(&self) -> usize {
+        let state = self.state();
+        state.interactive.len() + state.last_interactive_count
+    }
+
+    /// Waits up to `timeout` for the queue to reach a length. Requires a single consumer.
+    pub(super) fn wait_for_len(&self, target: TargetLen, timeout: Duration) {
         let mut state = self.state();
-        state.target_len = Some(count);
-        let is_below_target = |state: &mut QueueState<T>| state.len() < count && !state.closed;
+        state.target = Some(target);
+        let is_below_target = |state: &mut QueueState<T>| !state.has_reached(target) && !state.closed;
         self.not_empty.wait_while_for(&mut state, is_below_target, timeout);
-        state.target_len = None;
+        state.target = None;
     }
 
     pub(super) fn close(&self) {
@@ -229,15 +255,16 @@ mod tests {
     #[test]
     fn wait_for_len_ends_on_target_close_or_timeout() {
         let check = |timeout: Duration, concurrent_action: fn(&Queue<i32>), expected: usize| {
-            let queue = queue_of(1, 0);
+            let queue = queue_of(0, 1);
             std::thread::scope(|scope| {
                 scope.spawn(|| concurrent_action(&queue));
-                queue.wait_for_len(3, timeout);
+                queue.wait_for_len(TargetLen { all: 3, interactive: 1 }, timeout);
                 assert_eq!(queue.len(), expected);
             });
         };
         let never = Duration::from_secs(3_600);
         check(never, |queue| (1..3).for_each(|item| queue.put(item, CallPriority::Bulk).unwrap()), 3);
+        check(never, |queue| queue.put(1, CallPriority::Interactive).unwrap(), 2);
         check(never, Queue::close, 1);
         check(Duration::from_millis(1), |_| {}, 1);
     }
@@ -265,7 +292,9 @@ mod tests {
             let taken = next_groups(&queue_of(interactive, bulk), group_max, expected.len());
             assert_eq!(taken, expected, "{interactive} interactive, {bulk} bulk, groups of {group_max}");
         };
-        check(3, 500, 64, &[(3, 4), (0, 8), (0, 16), (0, 32), (0, 64), (0, 64)]);
+        check(3, 500, 64, &[(3, 0), (0, 8), (0, 16), (0, 32), (0, 64), (0, 64)]);
+        check(4, 500, 64, &[(4, 4), (0, 8)]);
+        check(65, 500, 64, &[(64, 0), (1, 4)]);
         check(0, 500, 64, &[(0, 64), (0, 64)]);
         check(70, 500, 64, &[(64, 0), (6, 4)]);
         let one_by_one = [[(1, 0); 8].as_slice(), &[(0, 1)]].concat();

@@ -8,7 +8,7 @@ use super::checkpoint::Checkpoints;
 use super::disk::Disk;
 use super::erasure_marker::ErasureMarker;
 use super::flush::Flushes;
-use super::queue::{AbandonOnDrop, Queue};
+use super::queue::{AbandonOnDrop, Queue, TargetLen};
 use super::schema::{PAGE_BYTES, to_store_error};
 use super::statements::WriterStatements;
 use crate::Row;
@@ -173,11 +173,13 @@ pub(super) fn run(
         let is_rewrite = |queued: &mut QueuedWrite| matches!(queued.write, Write::Rewrite);
         let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();
+        let mut interactive_callers = 0;
         if !group.is_empty() {
             let rows_max = group.len().max(COMPACTED_ROWS_MIN);
             let replies = commit(conn, &mut statements, group, checkpoints, marker, disk);
             // Count before replying, so that a caller who immediately writes again is not counted twice.
             callers += queue.len();
+            interactive_callers = queue.interactive_callers();
             for (reply, result) in replies {
                 drop(reply.send(result));
             }
@@ -192,10 +194,15 @@ pub(super) fn run(
             rewrite(conn, rewrites, checkpoints, marker, disk);
         }
 
+        // A few interactive callers are not expected back soon, and their writes never wait for bulk writes.
+        if interactive_callers < LINGER_CALLERS_MIN {
+            callers = callers.saturating_sub(interactive_callers);
+            interactive_callers = 1;
+        }
         if callers >= LINGER_CALLERS_MIN {
             let count = callers.min(LINGER_CALLERS_MAX).min(group_max);
             let linger = (LINGER_PER_CALLER * count as u32).clamp(LINGER_BOUNDS.0, LINGER_BOUNDS.1);
-            queue.wait_for_len(count, linger);
+            queue.wait_for_len(TargetLen { all: count, interactive: interactive_callers }, linger);
         }
     }
 
