@@ -62,7 +62,7 @@ use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::Method;
 use actix_web::http::header::{AcceptEncoding, CONNECTION, HeaderName, HeaderValue, ORIGIN};
 use actix_web::middleware::Next;
-use actix_web::{HttpMessage, web};
+use actix_web::{HttpMessage, HttpResponse};
 use actors::serving::options::Clock;
 use node_outbound::GatewayOptions;
 use node_outbound::allowlist::{Allowlist, OutboundTarget};
@@ -307,48 +307,49 @@ pub fn node_header(options: &NodeOptions) -> Result<HeaderValue, NodeError> {
     HeaderValue::from_str(&options.node_id).map_err(|error| NodeError::Options(format!("node_id: {error}")))
 }
 
-/// The outermost middleware. It records metrics, names this node in the response, handles compression, and serves HEAD as GET without a
-/// body. Handler errors have already become responses at this point.
+/// Serves a request of a running node. It records metrics, names this node in the response, handles compression, and serves HEAD as GET
+/// without a body. Handler errors have already become responses at this point.
 pub async fn observe_request(
-    core: web::Data<Core>,
+    core: &Core,
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let stopwatch = Stopwatch::start();
-    let in_flight = RequestInFlight::new(Arc::clone(&core));
+    let in_flight = RequestInFlight::new(core);
     let wants_head_only = request.method() == Method::HEAD;
     if wants_head_only {
         request.head_mut().method = Method::GET;
         request.extensions_mut().insert(HeadRequest);
     }
     let accept_encoding = request.get_header::<AcceptEncoding>();
-    let response = match admission::admit(&core, &mut request).await {
-        Ok(()) => match encodings::inflate_body(&mut request) {
-            Ok(()) => match enforce_page_limits(&core, &mut request).await {
-                Ok(()) => {
-                    admission::finish_response(match trace_context::RequestTrace::from_request(&request) {
-                        None => next.call(request).await?.map_into_boxed_body(),
-                        Some(trace) => {
-                            let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };
-                            Box::pin(trace.serve(Box::pin(served))).await?
-                        }
-                    })
+    let direct_route = core.routes.find_direct(request.head());
+
+    let response = match accept_request(core, &mut request).await {
+        Ok(()) => {
+            let trace = trace_context::RequestTrace::from_request(&request);
+            let response = match (trace, direct_route) {
+                (None, Some(route)) => admission::authorize_and_handle(route, request).await?,
+                (None, None) => next.call(request).await?.map_into_boxed_body(),
+                (Some(trace), _) => {
+                    let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };
+                    Box::pin(trace.serve(Box::pin(served))).await?
                 }
-                Err(problem) => request.into_response(problem.response()),
-            },
-            Err(rejection) => request.into_response(*rejection),
-        },
+            };
+            admission::finish_response(response)
+        }
         Err(rejection) => request.into_response(*rejection),
     };
+
     let maps = core.routes.features().iter().filter_map(|feature| feature.map_response);
     let response = maps.fold(response, |response, map| map(response));
-    let response = encodings::compress_response(accept_encoding, buffer_response(&core, response));
+    let response = encodings::compress_response(accept_encoding, buffer_response(core, response));
     let mut response = if wants_head_only { reply::without_body(response) } else { response };
     drop(in_flight);
     let route = if page_session::is_page(response.request().path()) {
         &PAGE_METRICS
     } else {
-        core.routes.metrics_of(response.request().match_name())
+        core.routes
+            .metrics_of(direct_route.map(|route| route.path).or_else(|| response.request().match_name()))
     };
     route.record(response.status().as_u16(), stopwatch.elapsed());
     page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());
@@ -360,6 +361,13 @@ pub async fn observe_request(
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
+}
+
+/// The checks that precede routing.
+async fn accept_request(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
+    admission::admit(core, request).await?;
+    encodings::inflate_body(request)?;
+    enforce_page_limits(core, request).await.map_err(|problem| problem.response().into())
 }
 
 /// Enforces the limits of pages, which are not in the route table.
@@ -390,16 +398,16 @@ fn buffer_response(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceRe
 }
 
 /// Counts a request as in flight until dropped.
-struct RequestInFlight(Arc<Core>);
+struct RequestInFlight<'a>(&'a Core);
 
-impl RequestInFlight {
-    fn new(core: Arc<Core>) -> Self {
+impl<'a> RequestInFlight<'a> {
+    fn new(core: &'a Core) -> Self {
         core.requests_in_flight.fetch_add(1, Ordering::AcqRel);
         RequestInFlight(core)
     }
 }
 
-impl Drop for RequestInFlight {
+impl Drop for RequestInFlight<'_> {
     fn drop(&mut self) {
         self.0.requests_in_flight.fetch_sub(1, Ordering::AcqRel);
     }

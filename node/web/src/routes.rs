@@ -11,7 +11,7 @@ use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
 use crate::openapi;
 use crate::reply::INCOMPLETE;
-use actix_web::dev::{ServiceRequest, ServiceResponse, fn_service};
+use actix_web::dev::{RequestHead, ServiceRequest, ServiceResponse, fn_service};
 use actix_web::guard::{self, GuardContext};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderValue};
@@ -255,6 +255,8 @@ pub struct RouteTable {
     /// Keyed by path, which is also the name under which a route is registered.
     metrics: HashMap<&'static str, RouteMetrics>,
     health_paths: Vec<&'static str>,
+    /// The hot routes whose path has no parameter.
+    direct_routes: Vec<&'static Route>,
     description: OnceLock<serde_json::Value>,
 }
 
@@ -268,6 +270,9 @@ impl RouteTable {
             health_paths: routes()
                 .filter(|route| route.right == Right::Health)
                 .map(|route| route.path)
+                .collect(),
+            direct_routes: routes()
+                .filter(|route| route.is_hot && route.is_disabled.is_none() && !route.path.contains('{'))
                 .collect(),
             description: OnceLock::new(),
         }
@@ -334,6 +339,14 @@ impl RouteTable {
             );
         }
         app.default_service(web::to(no_such_route));
+    }
+
+    /// The hot route that a request names literally. Such a request skips the router, which would allocate a future at each of its levels.
+    pub(crate) fn find_direct(&self, request: &RequestHead) -> Option<&'static Route> {
+        let is_named = |route: &&Route| {
+            route.path == request.uri.path() && route.method.as_str() == request.method.as_str()
+        };
+        self.direct_routes.iter().copied().find(is_named).filter(|_| request.uri.query().is_none())
     }
 
     /// Whether a path is served without a token.

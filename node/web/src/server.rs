@@ -53,7 +53,6 @@ pub fn serve_http(
                 routes.register(app);
                 routes.features().iter().for_each(|feature| (feature.pages)(app));
             })
-            .wrap(middleware::from_fn(crate::observe_request))
             .wrap(middleware::from_fn(pass_gate));
         let app = app.into_factory().map_err(|error: actix_web::Error| error.error_response());
         let set_timeout = write_timeout_hook(stall_timeout);

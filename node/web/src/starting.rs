@@ -4,7 +4,7 @@
 
 use crate::error::Problem;
 use crate::reply;
-use crate::{Core, NODE_HEADER};
+use crate::{Core, NODE_HEADER, observe_request};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{Extensions, ServiceRequest, ServiceResponse};
 use actix_web::http::header::HeaderValue;
@@ -52,7 +52,7 @@ impl StartGate {
 /// A worker thread's copy of the gate. It caches the core as app data for handlers.
 pub struct ThreadGate {
     gate: StartGate,
-    core: OnceCell<Rc<Extensions>>,
+    core: OnceCell<(web::Data<Core>, Rc<Extensions>)>,
 }
 
 impl ThreadGate {
@@ -60,25 +60,26 @@ impl ThreadGate {
         ThreadGate { gate, core: OnceCell::new() }
     }
 
-    fn core(&self) -> Option<&Rc<Extensions>> {
+    fn core(&self) -> Option<&(web::Data<Core>, Rc<Extensions>)> {
         let core = self.gate.core.get()?;
         Some(self.core.get_or_init(|| {
+            let core = web::Data::from(Arc::clone(core));
             let mut extensions = Extensions::new();
-            extensions.insert(web::Data::from(Arc::clone(core)));
-            Rc::new(extensions)
+            extensions.insert(core.clone());
+            (core, Rc::new(extensions))
         }))
     }
 }
 
-/// Middleware that forwards a request to the routes, or responds itself while the node is starting.
+/// The only middleware, since each costs allocations. It passes a request on, or responds itself while the node is starting.
 pub async fn pass_gate(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let gate = Rc::clone(request.app_data::<Rc<ThreadGate>>().expect("every thread has its gate"));
-    if let Some(core) = gate.core() {
-        request.add_data_container(Rc::clone(core));
-        return Ok(next.call(request).await?.map_into_boxed_body());
+    if let Some((core, app_data)) = gate.core() {
+        request.add_data_container(Rc::clone(app_data));
+        return observe_request(core, request, next).await;
     }
     let mut response = match request.path() {
         "/healthz" => reply::json(&StatusAnswer { status: "ok", jobs: None }).http,
