@@ -1,6 +1,9 @@
 //! Clients generated from `/openapi.json` run an end-to-end scenario, including errors.
 //!
 //! Each language has a folder in tests/clients with the scenario and a script that generates, builds and runs the client.
+//! The scenario runs through a proxy that loses responses, and checks that its retries are applied once.
+
+mod lossy_proxy;
 
 use crate::console::browser::Browser;
 use crate::harness::site::serve_files;
@@ -33,6 +36,26 @@ fn a_client_in_java_completes_the_scenario() {
 #[ignore = "needs go, --long"]
 fn a_client_in_go_completes_the_scenario() {
     run_scenario("go");
+}
+
+#[test]
+fn the_guide_shows_the_code_of_the_tested_clients() {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |path: &str| fs::read_to_string(tests.join(path)).expect("a file");
+    let unindent = |code: &str| Vec::from_iter(code.lines().map(str::trim)).join("\n");
+    let guide = read("../docs/how-to/call-from-code.md");
+
+    for (language, file) in
+        [("python", "walk.py"), ("typescript", "walk.ts"), ("java", "Walk.java"), ("go", "walk.go")]
+    {
+        let client = unindent(&read(&format!("clients/{language}/{file}")));
+        let fence = format!("```{language}\n");
+        let blocks = Vec::from_iter(guide.split(&fence).skip(1).filter_map(|rest| rest.split("```").next()));
+        assert!(!blocks.is_empty(), "the guide has no code in {language}");
+        for block in blocks {
+            assert!(client.contains(&unindent(block)), "{file} lacks this code of the guide:\n{block}");
+        }
+    }
 }
 
 #[test]
@@ -121,7 +144,7 @@ fn calls_of_segments_sdk_for_web_pages_arrive() {
 fn send_with_sdk(language: &str) {
     let node = home_for_segment(&[]).start();
     let key = token(&node, "ingest")["token"].as_str().expect("a token").to_owned();
-    run_client(language, &node, &[("WRITE_KEY", &key), ("ADMIN_TOKEN", ADMIN)]);
+    run_client(language, node.server(), &[("WRITE_KEY", &key), ("ADMIN_TOKEN", ADMIN)]);
 }
 
 fn token(node: &Node, role: &str) -> Json {
@@ -144,15 +167,16 @@ fn home_for_segment(settings: &[(&'static str, &str)]) -> Home {
 }
 
 fn run_scenario(language: &str) {
-    run_client(language, &Home::new().start(), &[]);
+    let node = Home::new().start();
+    run_client(language, &lossy_proxy::start(node.client()), &[]);
 }
 
-fn run_client(language: &str, node: &Node, variables: &[(&str, &str)]) {
+fn run_client(language: &str, server: &str, variables: &[(&str, &str)]) {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let work = tests.join("../target/clients").join(language);
     fs::create_dir_all(&work).expect("a directory to work in");
     let mut script = Command::new(tests.join("clients").join(language).join("run"));
-    script.arg(node.client().server()).arg(&work).envs(variables.iter().copied());
+    script.arg(server).arg(&work).envs(variables.iter().copied());
     let ended = script.output().expect("the script runs");
     let output =
         [ended.stdout, ended.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();

@@ -5,7 +5,22 @@ import type { components, paths } from "./rapport.js";
 type Problem = components["schemas"]["ProblemAnswer"];
 declare const process: { argv: string[] };
 
-const client = createClient<paths>({ baseUrl: process.argv[2] });
+async function retrying(request: Request): Promise<Response> {
+  const send = () => fetch(request.clone(), { signal: AbortSignal.timeout(10_000) });
+  for (let attempt = 0; attempt < 4; attempt++) {
+    let delay = 0.2 * 2 ** attempt;
+    try {
+      const response = await send();
+      await response.clone().arrayBuffer();
+      if (![429, 503].includes(response.status)) return response;
+      delay = Number(response.headers.get("retry-after") ?? delay);
+    } catch {}
+    await new Promise((resolve) => setTimeout(resolve, delay * 1000));
+  }
+  return send();
+}
+
+const client = createClient<paths>({ baseUrl: process.argv[2], fetch: retrying });
 const params = { path: { id: "ann-typescript" } };
 
 function done<T>(answer: { data?: T; error?: Problem }): T {
@@ -30,19 +45,23 @@ const consents = await client.PUT("/v1/customers/{id}/consents", {
 expect("noted", done(consents).noted, 2);
 const tags = await client.PATCH("/v1/customers/{id}/tags", { params, body: { source: "crm", set: { age: 31 } } });
 expect("changed", done(tags).changed, 1);
-const event = await client.POST("/v1/events", {
-  body: { specversion: "1.0", id: "1", source: "/test", type: "test.usage", subject: params.path.id, data: { mb: 12000 } },
-});
-expect("accepted", done(event).accepted, 1);
 
-const decision = done(await client.POST("/v1/customers/{id}/decisions", { params, body: { channel: "desk" } }));
+const event = { specversion: "1.0", id: "1", source: "/test", type: "test.usage", subject: params.path.id, data: { mb: 12000 } };
+const counts = done(await client.POST("/v1/events", { body: event }));
+
+const question = { channel: "desk", request_id: "call-1" };
+const decision = done(await client.POST("/v1/customers/{id}/decisions", { params, body: question }));
+
+const offer = decision.items[0]?.offer;
+const response = { decision_id: decision.decision_id, offer, response: "rejected", response_id: "answer-1" } as const;
+const result = done(await client.POST("/v1/customers/{id}/responses", { params, body: response }));
+
+// The node had applied the attempts whose responses were lost.
+expect("accepted", counts.accepted, 0);
+expect("duplicate", counts.duplicate, 1);
+expect("code", result.code, "repeated");
 expect("direction", decision.direction, "inbound");
-expect("offer", decision.items[0]?.offer, "data-xl");
-const responded = await client.POST("/v1/customers/{id}/responses", {
-  params,
-  body: { decision_id: decision.decision_id, offer: "data-xl", response: "rejected" },
-});
-expect("applied", done(responded).applied, true);
+expect("offer", offer, "data-xl");
 const explained = await client.GET("/v1/customers/{id}/decisions/{decision_id}", {
   params: { path: { ...params.path, decision_id: decision.decision_id }, query: { offer: "senior" } },
 });
