@@ -114,7 +114,7 @@ async fn discover(context: &PageContext, request: &DiscoveryRequest) -> Result<D
     loop {
         match context.api.post("/v1/audiences/discoveries", request).await {
             Err(error) if error.status == StatusCode::TOO_MANY_REQUESTS && retries < RETRIES_MAX => {
-                retries += 1
+                retries += 1;
             }
             result => return result,
         }
