@@ -111,7 +111,7 @@ macro_rules! as_msgpack {
 
 pub(crate) use {as_msgpack, record, variants};
 
-/// A section that has this encoding, and was one MessagePack value before.
+/// A section that has this encoding, and was one MessagePack value before. Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Records<T>(pub T);
 
