@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn customer_is_deterministic_and_has_the_requested_tag_count() {
         let args = PopulationArgs { customers: 10, seed: 7, dictionary: 600 };
-        for (tags, expected) in [(5, 5), (60, 60), (200, 200), (2_000, 360)] {
+        for (tags, expected) in [(5, 5), (60, 60), (200, 200), (500, 360), (2_000, 660)] {
             let population = Population::new(&args, tags);
             let line = population.tag_line(3, "2026-03-01T00:00:00Z");
             assert_eq!(line["set"].as_object().map(serde_json::Map::len), Some(expected));
