@@ -229,8 +229,6 @@ impl<'a> Writer<'a> {
         match &item.data {
             _ if is_derived && is_newtype(item) => enter(scope).bind(&item.generics, arguments).body(item),
             _ if is_derived => with_arguments(&format!("{REFERENCE}{path}{REFERENCE}"), &arguments),
-            // A wrapper that adds a gated encoding. Until then its content is stored as it was, which the sample bytes check.
-            _ if is_newtype(item) && !is_released(&item.attrs) && arguments.len() == 1 => arguments.concat(),
             // A hand-written encoding, which has sample bytes. Of its fields, only derived types are sure to be stored.
             Data::Struct(data) if arguments.is_empty() => {
                 let writer = enter(scope);
@@ -247,6 +245,8 @@ impl<'a> Writer<'a> {
 fn library_type(name: &str, arguments: &[String]) -> String {
     match (name, arguments) {
         ("Box" | "Arc" | "Rc" | "Cow" | "OnceLock", [inner]) => inner.clone(),
+        // Unknown until its version is released. Before that, it stores its content unchanged, which the sample bytes check.
+        ("Records", [inner]) => inner.clone(),
         ("Option", [inner]) => format!("{inner}?"),
         ("Vec" | "VecDeque", [inner]) => format!("[{inner}]"),
         ("BTreeSet" | "HashSet", _) => with_arguments("set", arguments),
