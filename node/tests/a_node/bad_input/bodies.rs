@@ -64,6 +64,7 @@ const OF_A_CAMPAIGN: &[&str] = &[
     "best_first",
     "audience",
     "journey",
+    "outcome",
 ];
 const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate", "accept_breaks"];
 
@@ -697,7 +698,8 @@ fn campaign() -> Json {
         "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
         "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
         "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-        "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null, "notice": false
+        "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null, "notice": false,
+        "outcome": null
     })
 }
 

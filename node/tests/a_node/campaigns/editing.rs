@@ -30,7 +30,10 @@ fn a_raised_budget_continues_the_round_and_nobody_is_contacted_or_counted_twice(
     until("the messages are counted", || (tenant.show("spring")["messages"]["sent"] == 40).then_some(()));
     tenant.clock.advance(Duration::from_secs(40 * 86_400));
     let list = String::from_utf8(tenant.client().get("/console/campaigns?csv=campaigns").body).unwrap();
-    assert!(list.contains(",40,40,0,"), "an old campaign keeps its figures: {list}");
+    assert!(
+        list.contains("Z,40,0,") && list.contains(",40,0,0,0,2,"),
+        "an old campaign keeps its figures: {list}"
+    );
     tenant.stop();
 }
 
