@@ -22,6 +22,7 @@ use std::sync::{Arc, LazyLock};
 
 pub use node_recovery::backup::back_up_store;
 pub use node_recovery::keyspace::{Keyspace, KeyspaceReport, RecoveryOptions, RecoveryOutcome};
+pub use node_runtime::embedding::{self, Embedding};
 pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;
 pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind};
@@ -41,7 +42,14 @@ pub use test_clock::TestClock;
 pub const FEATURES: &[Feature] = &[
     node_ingest::FEATURE,
     node_customers::FEATURE,
-    Feature { routes: routes::ROUTES, ..Feature::NONE },
+    Feature {
+        routes: routes::ROUTES,
+        erase: Some(|core, ids| {
+            core.embedding.report_erasure(ids);
+            Box::pin(async { Ok(()) })
+        }),
+        ..Feature::NONE
+    },
     node_web::FEATURE,
     node_delivery::FEATURE,
     node_delivery::LINKS,

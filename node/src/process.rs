@@ -168,8 +168,10 @@ impl Node {
             &states,
         ));
         let is_loopback = address.ip().is_loopback();
-        let (core, audit_writer) =
-            Core::new(CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback })?;
+        let embedding = environment.embedding;
+        let dependencies =
+            CoreDependencies { options, node, store, clock, jobs, routes, states, embedding, is_loopback };
+        let (core, audit_writer) = Core::new(dependencies)?;
         let core = Arc::new(core);
         core.serve_reports(WorkKind::Health, health_check::report);
         core.serve_reports(WorkKind::Diagnostics, bundle::diagnostics);

@@ -5,7 +5,7 @@ use crate::formatting::{capitalize, with_code_spans};
 use crate::page_context::PageContext;
 use crate::playbook::working_draft;
 use crate::ui::{self, Tone};
-use crate::{assets, search};
+use crate::{assets, banner, search, tour};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderValue, LOCATION};
@@ -79,9 +79,7 @@ pub fn start_path(context: &PageContext) -> Option<String> {
 pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Markup) -> Markup {
     let is_embedded = context.request.path().starts_with("/console/frame/");
     let is_signing_in = context.request.path().starts_with("/console/sign-in");
-    let banner = html! {
-        @if let Some(text) = context.core.options.console_banner.as_deref().or(context.core.options.staging.then_some("Staging")) { aside.banner aria-label="About this installation" { (text) } }
-    };
+    let banner = banner::section(context);
     if is_embedded || is_signing_in || matches!(context.caller, Caller::Unauthenticated) {
         return document(title, false, &banner, body);
     }
@@ -106,7 +104,12 @@ pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Markup
         }
         (banner)
     };
-    document(title, true, &frame, &html! { (working_draft::banner(context)) (body) })
+    document(
+        title,
+        true,
+        &frame,
+        &html! { (working_draft::banner(context)) (tour::page_guide(context)) (body) },
+    )
 }
 
 /// The product's name and logo.

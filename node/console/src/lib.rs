@@ -9,6 +9,7 @@
 mod api_client;
 mod formatting;
 mod layout;
+mod banner;
 mod ui;
 mod form;
 mod table;
@@ -32,6 +33,7 @@ mod upload;
 mod import;
 mod used_by;
 mod search;
+mod tour;
 mod playbook;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -68,7 +70,9 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/sign-out", web::post().to(sign_in::sign_out))
         .route("/import", web::get().to(import::show))
         .route("/import", web::post().to(import::submit))
+        .route("/banner", web::get().to(banner::fragment))
         .route("/search", web::get().to(search::page))
+        .route("/search/offers", web::get().to(search::offer_suggestions))
         .configure(customer::configure)
         .configure(campaigns::configure)
         .configure(operations::configure)

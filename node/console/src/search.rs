@@ -69,6 +69,16 @@ pub async fn page(context: PageContext) -> Result<HttpResponse, ApiError> {
     Ok(context.page("Search", MenuItem::NoItem, &body))
 }
 
+/// `GET /console/search/offers?q=WORDS`: the options that a script suggests for a field with `data-offers`.
+pub async fn offer_suggestions(context: PageContext) -> Result<HttpResponse, ApiError> {
+    context.require(Right::SeePlaybooks)?;
+    let hits = matching_offers(&context, context.query().text("q"));
+
+    let options =
+        html! { @for hit in hits.iter().take(LISTED_MAX) { option value=(hit.id) { (hit.title) } } };
+    Ok(context.respond(&options))
+}
+
 async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
     let Some(playbook) = context.formatter.playbook() else { return Vec::new() };
     let mut groups = Vec::new();
@@ -81,8 +91,7 @@ async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<V
         };
         groups.push(("Customers", matches.map(|matches| matches.customers.into_iter().map(hit).collect())));
     }
-    let offers = playbook.offers.iter().map(|offer| (&*offer.id, offer.title.to_string()));
-    groups.push(("Offers", Ok(matching(query, offers, offer_path))));
+    groups.push(("Offers", Ok(matching_offers(context, query))));
     if context.may(Right::Report) {
         let hits = campaigns::all_runs(context).await.map(|runs| {
             matching(query, runs.iter().map(|run| (&*run.run, campaigns::title(run))), campaigns::path)
@@ -101,6 +110,11 @@ async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<V
         groups.push(("Audiences", Ok(matching(query, audiences, audience::path))));
     }
     groups
+}
+
+fn matching_offers(context: &PageContext, query: &str) -> Vec<Hit> {
+    let offers = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.offers);
+    matching(query, offers.map(|offer| (&*offer.id, offer.title.to_string())), offer_path)
 }
 
 /// The items whose id or title has all words of the query. The shortest title is the closest match.

@@ -1,8 +1,10 @@
 //! A node's external dependencies: clocks, the store and the peer network.
 
 use crate::clock;
+use crate::embedding::Embedding;
 use crate::peer::in_process::InProcessNetwork;
 use actors::serving::options::{Clock, Uptime};
+use cluster::Epoch;
 use cluster::clock::MemberClock;
 use playbook::Timestamp;
 use std::sync::Arc;
@@ -20,15 +22,27 @@ pub struct Environment {
     pub uptime: Uptime,
     /// The store; `None`: the one that the options name. Nodes that share one and have a peer address form a cluster.
     pub store: Option<Arc<dyn Store>>,
+    /// The epoch at which a new cluster on `store` starts: higher than any that has written to it.
+    pub first_epoch: Epoch,
     /// The peer network; `None`: TCP.
     pub network: Option<InProcessNetwork>,
+    /// What the program that embeds the node supplies while it runs.
+    pub embedding: Embedding,
 }
 
 impl Environment {
     /// The system's clocks, the configured store, and TCP.
     pub fn system() -> Environment {
         let (clock, clock_jumps_ms) = clock::wall_with_jumps();
-        Environment { clock, clock_jumps_ms, uptime: clock::uptime(), store: None, network: None }
+        Environment {
+            clock,
+            clock_jumps_ms,
+            uptime: clock::uptime(),
+            store: None,
+            first_epoch: Epoch(1),
+            network: None,
+            embedding: Embedding::default(),
+        }
     }
 
     /// Replaces `clock` with one that the cluster corrects, and returns what the member needs for that.

@@ -12,6 +12,7 @@ pub mod time_zones;
 pub mod metrics;
 pub mod telemetry;
 pub mod start_wait;
+pub mod embedding;
 pub mod environment;
 pub mod store;
 pub mod version;

@@ -54,6 +54,7 @@ mod tmf;
 mod masking;
 mod discoveries;
 mod destinations;
+mod embedding;
 mod environments;
 mod erasures;
 mod sign_on;

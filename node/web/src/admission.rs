@@ -14,7 +14,7 @@ use crate::metrics;
 use crate::page_session;
 use crate::request::{customer_id, percent_decoded};
 use crate::routes::{Method, Route};
-use crate::{Core, origins, revocation};
+use crate::{Core, freeze, origins, revocation};
 use actix_web::body::BoxBody;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::StatusCode;
@@ -185,7 +185,10 @@ pub async fn authorize_and_handle(
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("the server registers the core");
 
-    let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
+    let allowed = require(&caller, route.right)
+        .and_then(|()| require_loaded(&core, route))
+        .and_then(|()| freeze::check_route(&core, route, request.request()));
+    let admitted = match allowed {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         denied => denied,
     };

@@ -12,6 +12,7 @@ pub mod routes;
 pub mod page_session;
 pub mod sealed_row;
 pub mod admission;
+pub mod freeze;
 mod origins;
 mod revocation;
 pub mod channel_access;
@@ -69,6 +70,7 @@ use node_outbound::allowlist::{Allowlist, OutboundTarget};
 use node_outbound::authorities::CertificateAuthorities;
 use node_outbound::transport::TransportSettings;
 use node_runtime::call_error::CallError;
+use node_runtime::embedding::Embedding;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, JobContext, JobResult, Jobs};
 use node_runtime::options::NodeOptions;
@@ -110,6 +112,7 @@ pub struct Core {
     /// The wall clock.
     pub clock: Clock,
     pub jobs: Jobs,
+    pub embedding: Embedding,
     /// The settings for calls to other systems.
     pub outbound: Arc<TransportSettings>,
     /// The routes of all features.
@@ -141,6 +144,7 @@ pub struct CoreDependencies {
     pub jobs: Jobs,
     pub routes: Arc<RouteTable>,
     pub states: States,
+    pub embedding: Embedding,
     /// Whether HTTP is served on a loopback address.
     pub is_loopback: bool,
 }
@@ -148,7 +152,7 @@ pub struct CoreDependencies {
 impl Core {
     /// The core, and the writer of its audit log for [`jobs::start`].
     pub fn new(dependencies: CoreDependencies) -> Result<(Core, AuditWriter), NodeError> {
-        let CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback } =
+        let CoreDependencies { options, node, store, clock, jobs, routes, states, embedding, is_loopback } =
             dependencies;
         let call_limits = CallLimits {
             in_flight_max: options.in_flight_max,
@@ -181,6 +185,7 @@ impl Core {
             store,
             clock,
             jobs,
+            embedding,
             routes,
             audit,
             states,

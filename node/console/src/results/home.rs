@@ -10,6 +10,7 @@ use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::settings::first_run;
 use crate::table::{Cell, Table, collapsible};
+use crate::tour;
 use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
@@ -57,6 +58,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
             let export = ui::link_button(&format!("?period={}&csv=summary", period.key), "Export CSV", "");
             html! {
                 (Header::new("Home").description(format!("{current}, compared with {previous}")).actions(export))
+                (tour::overview(&context))
                 (setup)
                 (attention)
                 (periods)

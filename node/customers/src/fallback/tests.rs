@@ -4,6 +4,7 @@ use super::*;
 use actix_web::body::to_bytes;
 use actors::serving::options::Clock;
 use engine::turn::Reply;
+use node_runtime::embedding::Embedding;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_runtime::routing::test_node;
@@ -37,8 +38,17 @@ fn core(store: &Arc<Faulty>) -> web::Data<Core> {
     let jobs = Jobs::default();
     let routes = Arc::new(RouteTable::new(&[]));
     let states = States::default();
-    let parts =
-        CoreDependencies { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };
+    let parts = CoreDependencies {
+        options,
+        node,
+        store: shared,
+        clock,
+        jobs,
+        routes,
+        states,
+        embedding: Embedding::default(),
+        is_loopback: true,
+    };
     web::Data::new(Core::new(parts).expect("default options").0)
 }
 

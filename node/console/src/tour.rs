@@ -1,0 +1,76 @@
+//! Shows the [`Tour`] of a program that embeds the node. Without one, these sections are empty.
+
+use crate::layout::MenuItem;
+use crate::page_context::PageContext;
+use crate::ui::{self, Tone};
+use maud::{Markup, html};
+use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Tour};
+
+/// The list of stops, for Home.
+pub fn overview(context: &PageContext) -> Markup {
+    let tour = context.core.embedding.tour();
+    if tour.stops.is_empty() {
+        return html! {};
+    }
+
+    let stops = html! {
+        ol #tour.tour {
+            @for stop in &tour.stops { li { a href=(stop.link) { (stop.title) } p.note { (stop.text) } } }
+        }
+    };
+    ui::card("Take the tour", stops)
+}
+
+/// What the tour has to say about the requested page.
+pub fn page_guide(context: &PageContext) -> Markup {
+    let tour = context.core.embedding.tour();
+    let notes = tour.notes.iter().filter(|note| note.path == context.request.path());
+
+    html! {
+        (current_stop(context, &tour))
+        @for page_note in notes { (note(page_note)) }
+    }
+}
+
+fn current_stop(context: &PageContext, tour: &Tour) -> Markup {
+    let requested = context.request.uri().path_and_query().map(|target| target.as_str());
+    let Some(index) = tour.stops.iter().position(|stop| stop.link.split('#').next() == requested) else {
+        return html! {};
+    };
+    let stop = &tour.stops[index];
+
+    html! {
+        aside.notice.info.tour-stop aria-label="Tour" {
+            div { strong { "Tour, " (index + 1) " of " (tour.stops.len()) ": " (stop.title) ". " } (stop.text) }
+            @if let Some(next) = tour.stops.get(index + 1) { (ui::link_button(&next.link, "Next stop", "small")) }
+            @else { (ui::link_button(&MenuItem::Home.path(), "Back to Home", "small")) }
+        }
+    }
+}
+
+fn note(note: &PageNote) -> Markup {
+    ui::card(&note.title, html! { p { (note.text) } @for note_table in &note.tables { (table(note_table)) } })
+}
+
+fn table(table: &NoteTable) -> Markup {
+    html! {
+        div.scroll tabindex="0" { table {
+            thead { tr { @for (index, column) in table.columns.iter().enumerate() { th.number[index > 0] scope="col" { (column) } } } }
+            tbody { @for note_row in &table.rows { (row(note_row)) } }
+        } }
+    }
+}
+
+fn row(row: &NoteRow) -> Markup {
+    let Some((name, figures)) = row.cells.split_first() else { return html! {} };
+
+    html! {
+        tr {
+            td {
+                @if let Some(link) = &row.link { a href=(link) { (name) } } @else { (name) }
+                @if let Some(warning) = &row.warning { " " (ui::badge(warning, Tone::Bad)) }
+            }
+            @for figure in figures { td.number { (figure) } }
+        }
+    }
+}
