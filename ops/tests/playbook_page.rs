@@ -22,7 +22,7 @@ const HEAD: &str = "| Key | Type | Meaning |\n|---|---|---|\n";
 /// A map refers to an earlier one if they have this many keys in common. Fewer are easier to read in place.
 const SHARED_KEYS_MIN: usize = 3;
 
-/// The rows that a page has so far, each with the path of the first map that has it.
+/// The keys that the pages have described so far, each with the path of the first map that has it.
 type Described = BTreeMap<String, String>;
 
 /// The text of each page, by file name.
@@ -32,8 +32,9 @@ type Pages = BTreeMap<String, String>;
 fn key_tables_match_the_schema() {
     let pages = pages();
     let schema: Schema = serde_json::from_slice(&rapport(&["playbook", "schema"]).stdout).unwrap();
+    let mut described = Described::new();
     for (name, page) in &pages {
-        let fresh = with_tables(page, &schema, &pages);
+        let fresh = with_tables(page, &schema, &pages, &mut described);
         if std::env::var_os(WRITE).is_some() {
             std::fs::write(folder().join(name), &fresh).unwrap();
         } else {
@@ -176,15 +177,14 @@ impl Schema {
 }
 
 /// The page with every table regenerated.
-fn with_tables(page: &str, schema: &Schema, pages: &Pages) -> String {
+fn with_tables(page: &str, schema: &Schema, pages: &Pages, described: &mut Described) -> String {
     let mut parts = page.split(BEGIN);
     let mut fresh = parts.next().unwrap().to_owned();
-    let mut described = Described::new();
     for part in parts {
         let (path, rest) = part.split_once(" -->").unwrap();
         let (_, after) = rest.split_once(END).unwrap_or_else(|| panic!("the keys of {path} have no end"));
         let table =
-            if path == WHOLE { sections(schema, pages) } else { table(path, schema, pages, &mut described) };
+            if path == WHOLE { sections(schema, pages) } else { table(path, schema, pages, described) };
         let _ = write!(fresh, "{BEGIN}{path} -->\n{table}{END}{after}");
     }
     fresh
@@ -215,20 +215,22 @@ fn table(path: &str, schema: &Schema, pages: &Pages, described: &mut Described) 
 }
 
 /// A row for each key, followed by the keys inside it unless these have a table of their own.
-/// Keys that the page has already described in the same words share a last row.
+/// Keys that are already described in the same words, with the same keys inside them, share a last row.
 fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut Described) -> String {
     let mut repeated: BTreeMap<String, Vec<&String>> = BTreeMap::new();
-    for (key, schema) in map.properties.0.iter().filter(|(_, schema)| schema.inner().is_none()) {
-        let first =
-            described.entry(row(key, schema, map.required.contains(key))).or_insert_with(|| path.to_owned());
+    for (key, schema) in &map.properties.0 {
+        let description = format!("{}{:?}", row(key, schema, map.required.contains(key)), schema.inner());
+        let first = described.entry(description).or_insert_with(|| path.to_owned());
         repeated.entry(first.clone()).or_default().push(key);
     }
     repeated.retain(|first, keys| first != path && keys.len() >= SHARED_KEYS_MIN);
     let mut table = String::new();
     for (key, schema) in &map.properties.0 {
-        if !repeated.values().any(|keys| keys.contains(&key)) {
-            table += &row(&format!("{prefix}{key}"), schema, map.required.contains(key));
+        if repeated.values().any(|keys| keys.contains(&key)) {
+            continue;
         }
+
+        table += &row(&format!("{prefix}{key}"), schema, map.required.contains(key));
         let path = format!("{path}.{key}");
         if let Some((joint, inner)) = schema.inner().filter(|_| page_of(&path, pages).is_none()) {
             table += &rows(&path, &format!("{prefix}{key}{joint}"), inner, pages, described);
@@ -236,7 +238,9 @@ fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut D
     }
     for (first, keys) in repeated {
         let keys = Vec::from_iter(keys.iter().map(|key| format!("`{prefix}{key}`")));
-        let _ = writeln!(table, "| {} | | As in `{first}`. |", keys.join(", "));
+        let section = first.split('.').next().unwrap();
+        let page = page_of(section, pages).unwrap();
+        let _ = writeln!(table, "| {} | | As in [`{first}`]({page}#{section}). |", keys.join(", "));
     }
     table
 }

@@ -3,12 +3,11 @@
 use super::sources::{CodeStatuses, codes};
 use super::variants::each;
 use super::{Tables, table};
-use actix_web::http::header::RETRY_AFTER;
 use actors::serving::error::TurnError;
 use node_api::remedies::{
     DATA, DECISION, IDENTITY, INTERNAL, OPERATION, PLAN, REQUEST, Remedies, SELF_EXPLANATORY, all_codes,
 };
-use node_runtime::call_error::{Applied, CallError};
+use node_runtime::call_error::CallError;
 use node_web::error::Problem;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,22 +74,13 @@ fn refused_requests(remedies: Remedies, codes: &CodeStatuses) -> String {
 fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
     let row = |call: &CallError| {
         let answer = Problem::from(call.clone()).response();
-        let has_time = answer.headers().contains_key(RETRY_AFTER);
-        let again = match call.applied() {
-            _ if call.needs_operator() => "never",
-            Applied::Maybe => "with the same ids",
-            Applied::No if has_time => "after `Retry-After`",
-            Applied::No => "at once",
-        };
         // Requests that are no call of a customer can end with the same code and another status.
         let mut statuses = codes.get(call.code()).cloned().unwrap_or_default();
         statuses.insert(answer.status().as_u16());
-        let text = call.to_string();
-        let remedy = call.remedy().to_owned();
-        [quoted(call.code()), listed(&statuses), text, again.to_owned(), remedy]
+        let code = format!("{} ({})", quoted(call.code()), listed(&statuses));
+        [code, call.to_string(), call.remedy().to_owned()]
     };
-    let head = ["Code", "Status", "`detail` begins", "Retry", "If it persists"];
-    table(head, calls.iter().map(row))
+    table(["Code (status)", "`detail` begins", "If it persists"], calls.iter().map(row))
 }
 
 fn refused_changes() -> String {

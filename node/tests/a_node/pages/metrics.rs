@@ -34,15 +34,24 @@ fn table_of(describe: fn(), sources: &[PathBuf]) -> String {
     let described = listener.0.into_inner();
     let rows: Vec<_> = described
         .into_iter()
-        .map(|Description { name, kind, help }| {
+        .map(|description| {
+            let name = &description.name;
             let labels =
-                labels.remove(&name).unwrap_or_else(|| panic!("{name} is described and never counted"));
-            let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
-            [format!("`{name}`"), kind.to_owned(), labels.join(", "), help]
+                labels.remove(name).unwrap_or_else(|| panic!("{name} is described and never counted"));
+            row(description, &labels)
         })
         .collect();
     assert!(labels.is_empty(), "{:?} are counted and not described", labels.keys());
-    table(["Metric", "Type", "Labels", "Description"], rows)
+    table(["Metric", "Description"], rows)
+}
+
+/// The metric as a query names it. The page says that `_total` marks the counters, so only a histogram needs its type.
+fn row(Description { name, kind, help }: Description, labels: &[String]) -> [String; 2] {
+    assert_eq!(name.ends_with("_total"), kind == "counter", "{name} is a {kind}");
+
+    let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+    let kind = if kind == "histogram" { " (histogram)" } else { "" };
+    [format!("`{name}{labels}`{kind}"), help]
 }
 
 struct Description {
