@@ -5,6 +5,7 @@ use crate::output::print_status;
 use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 /// Whether the command was asked to stop.
 #[derive(Clone, Default)]
@@ -73,6 +74,13 @@ impl Interrupt {
     /// Fails if the command was asked to stop.
     pub fn check(&self) -> Result<(), Failure> {
         if self.is_raised() { Err(Failure::Failed("stopped before the end".to_owned())) } else { Ok(()) }
+    }
+
+    /// Sleeps, and fails as soon as the command is asked to stop.
+    pub fn sleep(&self, duration: Duration) -> Result<(), Failure> {
+        let (flag, changed) = &*self.0;
+        changed.wait_while_for(&mut flag.lock(), |is_raised| !*is_raised, duration);
+        self.check()
     }
 
     pub fn wait(&self) {

@@ -1,21 +1,27 @@
 //! `rapport demo`: the node's reports agree with what the simulated customers did.
 
+mod living;
+
 use crate::harness::node::free_port;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, command};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+
+const READY: &str = "The demo is ready";
 
 #[test]
 fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
-    let demo = Demo::start(home.path(), &["--customers", "200", "--days", "3"], Deadline::after_s(280));
+    let demo =
+        Demo::start(home.path(), &["--customers", "200", "--days", "3", "--still"], Deadline::after_s(280));
     check_counts(&demo, 200);
     check_operations(&demo);
     check_reports(&demo.client);
+    assert!(active_channel(&demo.client, "sms")["path"].is_string(), "a still demo leaves file channels");
     let client = &demo.client;
     let days = client.get("/v1/kpis").ok()["items"].take();
     let active_days = days.as_array().unwrap().iter().filter(|day| day["decisions"] != 0).count();
@@ -55,7 +61,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     assert!(playbook::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
 
     drop(demo);
-    let again = Demo::start(home.path(), &[], Deadline::after_s(120));
+    let again = Demo::start(home.path(), &["--still"], Deadline::after_s(120));
     assert!(again.output.contains("served as it is"), "{}", again.output);
     assert_eq!(again.client.get("/v1/kpis").ok()["total"]["accepted"], total["accepted"]);
 }
@@ -70,7 +76,7 @@ fn the_whole_demo_measures_the_true_effect() {
 
 fn check_whole_demo(seed: &str) {
     let home = tempfile::tempdir().unwrap();
-    let demo = Demo::start(home.path(), &["--seed", seed], Deadline::after_s(3_600));
+    let demo = Demo::start(home.path(), &["--still", "--seed", seed], Deadline::after_s(3_600));
     check_counts(&demo, 3_000);
     check_operations(&demo);
     check_reports(&demo.client);
@@ -105,6 +111,7 @@ fn check_operations(demo: &Demo) {
     let numbers = line.split(' ').filter_map(|word| word.replace([',', '.'], "").parse::<u64>().ok());
     let [placed, failed, declined] = Vec::from_iter(numbers)[..] else { panic!("{line}") };
     assert!(placed > 0 && failed == declined, "{line}");
+    assert!(!demo.output.contains("refused"), "{}", demo.output);
     assert_eq!(demo.client.get("/v1/attention").ok()["items"], json!([]));
 }
 
@@ -179,11 +186,16 @@ fn check_reports(client: &Client) {
     assert!(false_effects.is_empty(), "in {} reports: {false_effects:#?}", reports.len());
 }
 
-/// A demo that is serving.
+fn active_channel(client: &Client, id: &str) -> Json {
+    client.get(&format!("/v1/playbooks/active/items/channels/{id}")).ok()["item"].take()
+}
+
+/// A running demo.
 struct Demo {
     child: Child,
     client: Client,
-    /// What it printed until it was ready.
+    log: PathBuf,
+    /// What it had printed at the last [`Demo::has_printed`].
     output: String,
 }
 
@@ -196,8 +208,14 @@ impl Drop for Demo {
 }
 
 impl Demo {
-    /// Runs the demo with these flags and its data below `home`, and waits until it has printed the console's address.
+    /// Runs the demo with these flags and its data below `home`, and waits until it is ready.
     fn start(home: &Path, flags: &[&str], deadline: Deadline) -> Demo {
+        let mut demo = Demo::spawn(home, flags);
+        demo.wait_for(READY, deadline);
+        demo
+    }
+
+    fn spawn(home: &Path, flags: &[&str]) -> Demo {
         let http = format!("127.0.0.1:{}", free_port());
         let log = home.join("output");
         let file = File::create(&log).unwrap();
@@ -210,13 +228,20 @@ impl Demo {
             .stderr(file)
             .spawn()
             .expect("rapport starts");
-        let mut demo = Demo { child, client: Client::new(&format!("http://{http}")), output: String::new() };
-        while !demo.output.contains(&format!("http://{http}/console")) {
-            deadline.pause("the demo to print the console's address");
-            let has_ended = demo.child.try_wait().unwrap().is_some();
-            demo.output = fs::read_to_string(&log).unwrap();
-            assert!(!has_ended, "the demo ended: {}", demo.output);
+        Demo { child, client: Client::new(&format!("http://{http}")), log, output: String::new() }
+    }
+
+    fn wait_for(&mut self, text: &str, deadline: Deadline) {
+        while !self.has_printed(text) {
+            deadline.pause(&format!("the demo to print {text:?}: {}", self.output));
         }
-        demo
+    }
+
+    /// Panics if the demo has ended without printing it.
+    fn has_printed(&mut self, text: &str) -> bool {
+        let has_ended = self.child.try_wait().unwrap().is_some();
+        self.output = fs::read_to_string(&self.log).unwrap();
+        assert!(!has_ended || self.output.contains(text), "the demo ended: {}", self.output);
+        self.output.contains(text)
     }
 }

@@ -8,6 +8,7 @@ use node_runtime::error::NodeError;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_web::Core;
+use playbook::Playbook;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak, mpsc};
 use std::thread::JoinHandle;
@@ -67,6 +68,11 @@ impl BackgroundNode {
     /// The node's jobs, for a caller that controls its clock.
     pub fn jobs(&self) -> &Jobs {
         &self.jobs
+    }
+
+    /// The active playbook, with the catalogue's offers; `None` before the first, and once the node has stopped.
+    pub fn playbook(&self) -> Option<Arc<Playbook>> {
+        Some(self.core.upgrade()?.node.playbook()?.playbook)
     }
 
     /// Runs the node's periodic jobs, and waits until they have caught up: see [`Jobs::catch_up`].

@@ -1,7 +1,8 @@
 //! `rapport demo`: a node in this process, with a simulated history that ends now.
 //!
 //! The node starts with its clock in the past. Simulated customers ([`subscribers`], [`events`], [`behaviour`]) use its HTTP API day
-//! by day ([`history`]) until that clock has reached the system's. Every figure in the console is counted by the node itself.
+//! by day ([`history`]) until that clock has reached the system's. Then they go on [`living`]. Every figure in the console is
+//! counted by the node itself.
 
 mod world;
 mod playbook;
@@ -9,9 +10,14 @@ mod subscribers;
 mod events;
 mod behaviour;
 mod gateway;
+mod channels;
+mod calls;
 mod player;
 mod campaigns;
+mod progress;
 mod history;
+mod saved;
+mod living;
 mod report;
 
 use super::node::node_failure;
@@ -20,15 +26,32 @@ use crate::clock::now;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
 use crate::output::{format_count, print, print_status};
+use ::playbook::Timestamp;
+use ::playbook::base::customer_id::CustomerId;
+use ::playbook::base::timestamp::DAY_MS;
+use behaviour::Customer;
+use calls::Calls;
 use clap::Args;
+use gateway::Gateway;
 use history::History;
-use node::{BackgroundNode, Environment, NodeOptions, TestClock};
-use std::net::IpAddr;
+use living::Living;
+use node::{BackgroundNode, Embedding, Environment, NodeOptions, TestClock};
+use saved::Saved;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::thread;
 use world::World;
 
 const BANNER: &str = "Demo: all customers and results are simulated.";
+const FREEZE_REASON: &str =
+    "the demo is still playing its history; publish, launch or pause once it is ready";
+/// The period that "Needs attention" covers. Its few orders are all fulfilled, because one in a handful would count as an outage.
+const ATTENTION_MS: i64 = 8 * DAY_MS;
+/// The messages and orders per customer that the gateway holds: more than a round of the history sends.
+const UNREAD_PER_CUSTOMER_MAX: usize = 8;
 /// Kept small, because the node reads the timers of every shard after each clock jump.
 const SHARD_COUNT: u32 = 8;
 /// The simulation saturates the node, and on a slow machine it should wait rather than fail.
@@ -52,23 +75,57 @@ pub struct DemoArgs {
     /// Stop after the summary instead of serving until Ctrl-C
     #[arg(long)]
     pub exit: bool,
-    /// Keep the data in this directory, or serve the demo that it already holds; by default a temporary directory
+    /// Let the customers stop when the history ends, so that no figure changes by itself
+    #[arg(long)]
+    pub still: bool,
+    /// Append the living customers' acknowledged events to this file
+    #[arg(long, hide = true, value_name = "FILE")]
+    pub acknowledged: Option<PathBuf>,
+    /// Keep the data in this directory, or resume the demo that it already holds; by default a temporary directory
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
+}
+
+/// A demo whose node is running.
+struct Demo<'a> {
+    args: &'a DemoArgs,
+    data_dir: &'a Path,
+    token_file: Option<&'a Path>,
+    node: &'a BackgroundNode,
+    client: &'a Client,
+    calls: &'a Calls<'a>,
+    /// The history's clock, which a directory with data does not use.
+    clock: &'a TestClock,
+    embedding: &'a Embedding,
+    interrupt: &'a Interrupt,
 }
 
 /// Simulates the history, prints a summary, and serves until Ctrl-C.
 pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     let interrupt = Interrupt::listen()?;
     let (_temporary, data_dir) = data_dir(args)?;
-    let world = World::new(args.seed, args.customers, args.days, now(), playbook::compiled()?);
+    let embedding = Embedding::default();
+    let erasures = embedding.watch_erasures();
+
     // A store's clock never goes back, so a history can be played only into a new one.
     let is_new = !data_dir.join("store.db").exists();
-    let simulated = TestClock::at(if is_new { world.start() } else { ::playbook::Timestamp::MAX });
+    let simulated = TestClock::at(Timestamp::MAX);
+    let simulation = if is_new {
+        let simulation = Simulation::new(args)?;
+        simulated.set(simulation.world.start());
+        embedding.freeze(FREEZE_REASON);
+        Ok(simulation)
+    } else {
+        Simulation::read(&data_dir)
+    };
+
     let simulated_now = simulated.clock();
     let system_now = Environment::system().clock;
-    let environment =
-        Environment { clock: Arc::new(move || simulated_now().min(system_now())), ..Environment::system() };
+    let environment = Environment {
+        clock: Arc::new(move || simulated_now().min(system_now())),
+        embedding: embedding.clone(),
+        ..Environment::system()
+    };
     // A node that is reachable from other machines requires a token.
     let token_file = (!is_loopback(&args.http)).then(|| data_dir.join("admin-token"));
     let options = NodeOptions {
@@ -83,35 +140,187 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         ..NodeOptions::default()
     };
     let node = BackgroundNode::start_in(options, environment).map_err(|error| node_failure(&error))?;
-    let serve = || {
-        let client = connect(&node, token_file.as_deref())?;
-        if is_new {
-            let customers = format_count(args.customers.into());
-            print_status(&format_args!("Simulating {} days of {customers} customers...", args.days));
-            let history = History {
-                refusals: std::sync::Mutex::default(),
-                world: &world,
-                client: &client,
-                clock: &simulated,
-                node: &node,
-                interrupt: &interrupt,
-            };
-            print(&report::summary(&client, &world, &history.play()?)?);
-        } else {
-            print_status(&format_args!(
-                "{} already holds data, which is served as it is. For a new history, name an empty directory.",
-                data_dir.display()
-            ));
-        }
-        if !args.exit {
-            print(&report::ready_message(client.server(), token_file.as_deref()));
-            interrupt.wait();
-        }
-        Ok(())
-    };
-    let result: Result<(), Failure> = serve();
+
+    let result = connect(&node, token_file.as_deref()).and_then(|client| {
+        let addresses = || vec![node.address()];
+        let demo = Demo {
+            args,
+            data_dir: &data_dir,
+            token_file: token_file.as_deref(),
+            node: &node,
+            client: &client,
+            calls: &Calls::new(&client, &addresses, &interrupt),
+            clock: &simulated,
+            embedding: &embedding,
+            interrupt: &interrupt,
+        };
+        if is_new { demo.play(simulation?, erasures) } else { demo.resume(simulation, erasures) }
+    });
     node.stop().map_err(|error| node_failure(&error))?;
     result
+}
+
+/// The simulated side of the demo.
+struct Simulation {
+    saved: Saved,
+    world: World,
+    gateway: Gateway,
+}
+
+impl Simulation {
+    fn new(args: &DemoArgs) -> Result<Simulation, Failure> {
+        Simulation::from_saved(Saved {
+            seed: args.seed,
+            customers: args.customers,
+            days: args.days,
+            end: now(),
+            is_complete: false,
+            gateway: None,
+            contracts: BTreeMap::new(),
+        })
+    }
+
+    fn read(data_dir: &Path) -> Result<Simulation, Failure> {
+        let missing = || Failure::Failed("it was made by an older demo, or by a node".to_owned());
+        Simulation::from_saved(Saved::read(data_dir)?.ok_or_else(missing)?)
+    }
+
+    fn from_saved(saved: Saved) -> Result<Simulation, Failure> {
+        let world = saved.world()?;
+        let capacity = world.customers as usize * UNREAD_PER_CUSTOMER_MAX;
+        let gateway = Gateway::start(saved.gateway, capacity, world.end.plus_ms(-ATTENTION_MS))
+            .map_err(|error| Failure::Failed(format!("can't start the simulated gateway: {error}")))?;
+        Ok(Simulation { saved, world, gateway })
+    }
+}
+
+impl Demo<'_> {
+    /// Plays the history into a new directory, and serves it.
+    fn play(&self, simulation: Simulation, erasures: Receiver<CustomerId>) -> Result<(), Failure> {
+        let Demo { client, calls, clock, node, embedding, interrupt, .. } = *self;
+        let Simulation { mut saved, world, gateway } = simulation;
+        saved.gateway = Some(gateway.address);
+        saved.write(self.data_dir)?;
+        playbook::publish(client, &world, saved.gateway)?;
+        print(&format_args!(
+            "Simulating {} days of {} customers, which you can watch. {}",
+            world.days,
+            format_count(world.customers.into()),
+            report::address_message(client.server(), self.token_file)
+        ));
+
+        let history = History {
+            world: &world,
+            client,
+            calls,
+            gateway: &gateway,
+            clock,
+            node,
+            embedding,
+            erasures: &erasures,
+            interrupt,
+        };
+        let truth = history.play()?;
+        self.route_channels(&mut saved, self.is_living().then_some(gateway.address))?;
+        playbook::submit_price_change(client)?;
+        print(&report::summary(client, &world, &truth)?);
+
+        for customer in &truth.customers {
+            saved.record(customer);
+        }
+        saved.is_complete = true;
+        saved.write(self.data_dir)?;
+        embedding.unfreeze();
+        self.serve_living(Simulation { saved, world, gateway }, truth.customers, erasures);
+        Ok(())
+    }
+
+    /// Serves a directory that has data, with living customers if it can.
+    fn resume(
+        &self,
+        simulation: Result<Simulation, Failure>,
+        erasures: Receiver<CustomerId>,
+    ) -> Result<(), Failure> {
+        let directory = self.data_dir.display();
+        let advice = "For a new history, name an empty directory.";
+        match simulation.and_then(|simulation| self.reconnect(simulation)) {
+            Ok(simulation) => {
+                let world = &simulation.world;
+                let state = if self.is_living() { "whose customers go on living" } else { "served as it is" };
+                print_status(&format_args!(
+                    "{directory} already holds a demo of {} customers with seed {}, {state}. {advice}",
+                    format_count(world.customers.into()),
+                    world.seed
+                ));
+                let customers = simulation.saved.restore_customers(world);
+                self.serve_living(simulation, customers, erasures);
+            }
+            Err(reason) => {
+                print_status(&format_args!(
+                    "{directory} already holds data, which is served as it is. Its customers can't go on living: {reason}. {advice}"
+                ));
+                self.serve();
+            }
+        }
+        Ok(())
+    }
+
+    /// Points the channels where the flags require. Fails with the reason why the customers can't go on living.
+    fn reconnect(&self, mut simulation: Simulation) -> Result<Simulation, Failure> {
+        if !simulation.saved.is_complete {
+            self.route_channels(&mut simulation.saved, None)?;
+            return Err(Failure::Failed("its history was interrupted".to_owned()));
+        }
+
+        self.route_channels(&mut simulation.saved, self.is_living().then_some(simulation.gateway.address))?;
+        Ok(simulation)
+    }
+
+    fn route_channels(&self, saved: &mut Saved, gateway: Option<SocketAddr>) -> Result<(), Failure> {
+        if saved.gateway == gateway {
+            return Ok(());
+        }
+        channels::switch(self.client, saved.gateway, gateway)?;
+        saved.gateway = gateway;
+        saved.write(self.data_dir)
+    }
+
+    fn is_living(&self) -> bool {
+        !self.args.exit && !self.args.still
+    }
+
+    /// Serves, while the customers live unless a flag says otherwise.
+    fn serve_living(&self, simulation: Simulation, customers: Vec<Customer>, erasures: Receiver<CustomerId>) {
+        let Simulation { saved, world, gateway } = simulation;
+        let node = self.node;
+        let living = Living {
+            world: &world,
+            customers,
+            calls: self.calls,
+            gateway: &gateway,
+            active_playbook: &|| node.playbook(),
+            erasures,
+            saved,
+            data_dir: self.data_dir,
+            acknowledged_log: self.args.acknowledged.as_deref(),
+        };
+        let interrupt = self.interrupt;
+        thread::scope(|scope| {
+            if self.is_living() {
+                scope.spawn(move || living.run(interrupt));
+            }
+            self.serve();
+        });
+    }
+
+    /// Serves until Ctrl-C, or with `--exit` not at all.
+    fn serve(&self) {
+        if !self.args.exit {
+            let address = report::address_message(self.client.server(), self.token_file);
+            print(&format_args!("\nThe demo is ready. {address}\nPress Ctrl-C to stop."));
+            self.interrupt.wait();
+        }
+    }
 }
 
 fn connect(node: &BackgroundNode, token_file: Option<&Path>) -> Result<Client, Failure> {
@@ -119,7 +328,7 @@ fn connect(node: &BackgroundNode, token_file: Option<&Path>) -> Result<Client, F
         |file: &Path| std::fs::read_to_string(file).map_err(|error| file_failure("read", file, &error));
     let token = token_file.map(read).transpose()?.map(|token| Secret::new(&token));
     let credentials = Credentials { token, ..Credentials::default() };
-    Ok(Client::with_credentials(&format!("http://{}", node.address()), credentials))
+    Ok(Client::with_credentials(&format!("http://{}", node.address()), credentials).for_embedder())
 }
 
 fn is_loopback(address: &str) -> bool {

@@ -132,7 +132,7 @@ pub fn serve(program: &Path, dir: &Path, line: &str, address: &str) -> Server {
     let deadline = Deadline::after_s(240);
     loop {
         let output = fs::read_to_string(&log).expect("a log");
-        let is_playing = line.contains(" demo ") && !output.contains(&format!("{address}/console"));
+        let is_playing = line.contains(" demo ") && !output.contains("The demo is ready");
         if !is_playing && client.try_get("/readyz").is_ok_and(|reply| reply.status == 200) {
             return server;
         }

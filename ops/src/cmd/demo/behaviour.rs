@@ -10,6 +10,7 @@ use super::world::{Stream, World};
 use crate::rng::Rng;
 use node_api::response::ResponseWord;
 use playbook::offer::{Offer, OfferKind};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// The `worth` of the outcomes in `playbook.yaml`: of a purchase per euro of its amount, and of churn.
@@ -44,6 +45,8 @@ pub struct Customer {
     pub actual: Outcomes,
     /// The counterfactual outcomes without marketing.
     pub untreated: Outcomes,
+    /// Whether a visitor has erased the customer, who then makes no more calls.
+    pub is_erased: bool,
     /// A factor on all probabilities of acceptance.
     openness: f64,
     /// The day on which the contract ends without marketing, mostly far beyond the simulation.
@@ -52,6 +55,17 @@ pub struct Customer {
     ports_out: bool,
     has_given_notice: bool,
     is_retained: bool,
+}
+
+/// The part of a customer's state that outlasts a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Contract {
+    Running,
+    UnderNotice,
+    Retained,
+    Ended,
+    Erased,
 }
 
 /// A customer's outcomes so far.
@@ -88,6 +102,7 @@ impl Customer {
         Customer {
             actual: Outcomes::default(),
             untreated: Outcomes::default(),
+            is_erased: false,
             openness: rng.between(0.4, 1.6),
             leaves_on: subscriber.joins_on.saturating_add((-(1.0 - rng.unit()).ln() / hazard) as u32),
             ports_out: subscriber.persona == Persona::Prepaid || rng.random_bool(0.5),
@@ -97,7 +112,35 @@ impl Customer {
         }
     }
 
-    /// Simulates a day's organic purchases and churn. Call it once for each day since the customer joined, in order.
+    pub fn contract(&self) -> Contract {
+        if self.is_erased {
+            Contract::Erased
+        } else if self.actual.has_left {
+            Contract::Ended
+        } else if self.is_retained {
+            Contract::Retained
+        } else if self.has_given_notice {
+            Contract::UnderNotice
+        } else {
+            Contract::Running
+        }
+    }
+
+    /// Puts the contract into this state.
+    pub fn restore(&mut self, contract: Contract) {
+        match contract {
+            Contract::Running => {}
+            Contract::UnderNotice => self.has_given_notice = true,
+            Contract::Retained => self.is_retained = true,
+            Contract::Ended => {
+                self.actual.leave();
+                self.untreated.leave();
+            }
+            Contract::Erased => self.is_erased = true,
+        }
+    }
+
+    /// Simulates a day's organic purchases and churn. Call it at most once for each day since the customer joined, in order.
     pub fn act(&mut self, world: &World, day: u32) -> Vec<Event> {
         let mut events = Vec::new();
         if day == self.notice_day() && !self.is_retained {
@@ -107,7 +150,7 @@ impl Customer {
                 json!({}),
             ));
         }
-        if day == self.leaves_on {
+        if day >= self.leaves_on && !self.untreated.has_left {
             self.untreated.leave();
             if !self.is_retained {
                 self.actual.leave();

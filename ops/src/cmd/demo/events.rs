@@ -14,11 +14,46 @@ pub type Event = (&'static str, Value);
 /// The days that a complaint stays open, and that a trip lasts.
 const COMPLAINT_DAYS: u32 = 4;
 const TRIP_DAYS: u32 = 6;
+const MONTH_SECONDS: f64 = 30.0 * 86_400.0;
 /// Destinations, with the prices of a minute and a megabyte.
 const COUNTRIES: [(&str, f64, f64); 4] =
     [("Switzerland", 0.49, 0.05), ("Turkey", 0.99, 0.1), ("Canada", 1.49, 0.2), ("Thailand", 1.99, 0.25)];
 /// The latitude and longitude of the shop in the recipe `nearby-coupon`.
 const SHOP: [f64; 2] = [52.5219, 13.4132];
+
+/// Something that happens to a living customer, besides the events of the day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Occasion {
+    DataSession,
+    TopUp,
+    LowBalance,
+    DroppedCall,
+    Cart,
+}
+
+impl Occasion {
+    /// Whether it can happen to this customer.
+    pub fn suits(self, subscriber: &Subscriber, day: u32) -> bool {
+        let has_balance = subscriber.persona == Persona::Prepaid && day < subscriber.dormant_from;
+        has_balance || !matches!(self, Occasion::TopUp | Occasion::LowBalance)
+    }
+
+    /// Its events. `id` is unique for the customer.
+    pub fn events(self, world: &World, subscriber: &Subscriber, id: &str, rng: &mut Rng) -> Vec<Event> {
+        match self {
+            Occasion::DataSession => {
+                // With one session per second among all customers, each one's sessions add up to their usual usage.
+                let months = (f64::from(world.customers) / MONTH_SECONDS).min(1.0 / 3.0);
+                let mb = (subscriber.month_mb * months * rng.between(0.2, 1.8) * 10.0).ceil() / 10.0;
+                vec![("data.used", json!({"mb": mb}))]
+            }
+            Occasion::TopUp => top_up(&format!("t-{id}"), subscriber.top_up_amount).into(),
+            Occasion::LowBalance => vec![low_balance(rng)],
+            Occasion::DroppedCall => vec![dropped_call(id)],
+            Occasion::Cart => vec![cart(id, rng)],
+        }
+    }
+}
 
 /// The events of a day.
 pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
@@ -30,8 +65,8 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     if subscriber.is_new() && day == subscriber.joins_on + 1 && rng.random_bool(0.5) {
         events.push(("app.signed_in", json!({})));
     }
-    // Usage is reported every ten days, which keeps the simulation short.
-    if (day + subscriber.number).is_multiple_of(10) {
+    // The history reports usage every ten days, which keeps it short. Afterwards, usage comes in sessions.
+    if day <= world.days && (day + subscriber.number).is_multiple_of(10) {
         let mb = (subscriber.month_mb / 3.0 * rng.between(0.7, 1.3)).round();
         events.push(("data.used", json!({"mb": mb})));
     }
@@ -67,12 +102,25 @@ fn prepaid(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> V
     if subscriber.days_since_top_up(day) == 0 {
         events.extend(top_up(&format!("t-{day}"), subscriber.top_up_amount));
     } else if subscriber.days_since_top_up(day + 2) == 0 && rng.random_bool(0.25) {
-        events.push(("balance.changed", json!({"balance": rng.pick(&[0.15, 0.4, 0.85])})));
+        events.push(low_balance(rng));
     }
     if subscriber.number.is_multiple_of(3) && (day + subscriber.number).is_multiple_of(28) {
         events.push(bundle(world.bundle_end(day)));
     }
     events
+}
+
+fn low_balance(rng: &mut Rng) -> Event {
+    ("balance.changed", json!({"balance": rng.pick(&[0.15, 0.4, 0.85])}))
+}
+
+fn dropped_call(id: &str) -> Event {
+    ("call.dropped", json!({"call": format!("call-{id}")}))
+}
+
+fn cart(id: &str, rng: &mut Rng) -> Event {
+    let product = rng.pick(&["wireless charger", "phone case", "Bluetooth speaker"]);
+    ("cart.updated", json!({"cart": format!("cart-{id}"), "product": product}))
 }
 
 fn late_payment(world: &World, subscriber: &Subscriber, day: u32) -> Option<Event> {
@@ -118,7 +166,7 @@ fn trips(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
 fn occasional(day: u32, rng: &mut Rng) -> Vec<Event> {
     let mut events = Vec::new();
     if rng.random_bool(0.001) {
-        let call = |number| ("call.dropped", json!({"call": format!("call-{day}-{number}")}));
+        let call = |number| dropped_call(&format!("{day}-{number}"));
         events.extend((0..rng.pick(&[1, 1, 2])).map(call));
     }
     if rng.random_bool(0.002) {
@@ -126,8 +174,7 @@ fn occasional(day: u32, rng: &mut Rng) -> Vec<Event> {
         events.push(("survey.answered", json!({"score": score})));
     }
     if rng.random_bool(0.001) {
-        let product = rng.pick(&["wireless charger", "phone case", "Bluetooth speaker"]);
-        events.push(("cart.updated", json!({"cart": format!("cart-{day}"), "product": product})));
+        events.push(cart(&day.to_string(), rng));
     }
     if rng.random_bool(0.001) {
         // Two positions, minutes apart, show that the customer stays there.

@@ -2,14 +2,15 @@
 //!
 //! A channel of kind `file` flushes each message to disk, which takes minutes for a whole history, and reports no results.
 
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::thread;
 
 /// Far above any message of the demo.
@@ -40,7 +41,7 @@ pub struct Order {
     pub data: Value,
 }
 
-/// What a customer has received since the last round.
+/// What a customer has received and not yet read.
 #[derive(Default)]
 pub struct Inbox {
     pub messages: Vec<Message>,
@@ -51,11 +52,18 @@ pub struct Inbox {
 /// A gateway that listens until the process ends.
 pub struct Gateway {
     pub address: SocketAddr,
-    /// The number of orders that were declined.
-    pub declined: u64,
-    received: Receiver<Received>,
-    /// The node repeats an attempt that has timed out. Like a real gateway, this one delivers it once.
+    queue: Arc<Mutex<Queue>>,
+}
+
+/// What has arrived. Beyond `capacity`, it is acknowledged but never read.
+#[derive(Default)]
+struct Queue {
+    capacity: usize,
+    unread: VecDeque<Received>,
+    declined: u64,
+    /// The node repeats an attempt that has timed out. Like a real gateway, this one delivers it once, if its id is still among these.
     ids: HashSet<String>,
+    older_ids: HashSet<String>,
 }
 
 enum Received {
@@ -65,37 +73,70 @@ enum Received {
 }
 
 impl Gateway {
-    /// Listens on a free port. No order after `declines_until` is declined.
-    pub fn start(declines_until: Timestamp) -> io::Result<Gateway> {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
+    /// Listens at `preferred`, or else on a free port. No order after `declines_until` is declined.
+    pub fn start(
+        preferred: Option<SocketAddr>,
+        capacity: usize,
+        declines_until: Timestamp,
+    ) -> io::Result<Gateway> {
+        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        let listener = bind(preferred.map_or(0, |address| address.port())).or_else(|_| bind(0))?;
         let address = listener.local_addr()?;
-        let (sender, received) = channel();
+        let queue = Arc::new(Mutex::new(Queue { capacity, ..Queue::default() }));
+
+        let shared = Arc::clone(&queue);
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let sender = sender.clone();
+                let queue = Arc::clone(&shared);
                 // After an error the node connects again, and repeats the message.
-                thread::spawn(move || serve(&stream, &sender, declines_until));
+                thread::spawn(move || serve(&stream, &queue, declines_until));
             }
         });
-        Ok(Gateway { address, declined: 0, received, ids: HashSet::new() })
+        Ok(Gateway { address, queue })
     }
 
-    /// What has arrived since the last call, by customer.
-    pub fn take_inboxes(&mut self) -> HashMap<String, Inbox> {
+    /// The number of orders that were declined.
+    pub fn declined(&self) -> u64 {
+        self.queue.lock().declined
+    }
+
+    /// The oldest unread messages and orders, by customer.
+    pub fn take_inboxes(&self, count_max: usize) -> HashMap<String, Inbox> {
+        let unread = &mut self.queue.lock().unread;
         let mut inboxes = HashMap::<String, Inbox>::new();
-        for received in self.received.try_iter() {
+        for received in unread.drain(..count_max.min(unread.len())) {
             match received {
-                Received::Message(message) if self.ids.insert(message.contact_id.clone()) => {
+                Received::Message(message) => {
                     inboxes.entry(message.customer.clone()).or_default().messages.push(message);
                 }
-                Received::Fulfilled(order) if self.ids.insert(order.order_id.clone()) => {
+                Received::Fulfilled(order) => {
                     inboxes.entry(order.customer.clone()).or_default().orders.push(order);
                 }
-                Received::Declined(order) => self.declined += u64::from(self.ids.insert(order.order_id)),
-                Received::Message(_) | Received::Fulfilled(_) => {}
+                Received::Declined(_) => {}
             }
         }
         inboxes
+    }
+}
+
+impl Queue {
+    fn push(&mut self, received: Received) {
+        let id = match &received {
+            Received::Message(message) => &message.contact_id,
+            Received::Fulfilled(order) | Received::Declined(order) => &order.order_id,
+        };
+        if self.older_ids.contains(id) || !self.ids.insert(id.clone()) {
+            return;
+        }
+        if self.ids.len() >= self.capacity {
+            self.older_ids = std::mem::take(&mut self.ids);
+        }
+
+        if matches!(received, Received::Declined(_)) {
+            self.declined += 1;
+        } else if self.unread.len() < self.capacity {
+            self.unread.push_back(received);
+        }
     }
 }
 
@@ -119,7 +160,7 @@ impl Received {
     }
 }
 
-fn serve(mut stream: &TcpStream, sender: &Sender<Received>, declines_until: Timestamp) -> io::Result<()> {
+fn serve(mut stream: &TcpStream, queue: &Mutex<Queue>, declines_until: Timestamp) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     loop {
         let mut request = (&mut reader).take(REQUEST_BYTES_MAX);
@@ -136,11 +177,31 @@ fn serve(mut stream: &TcpStream, sender: &Sender<Received>, declines_until: Time
         }
         let mut body = Vec::new();
         request.take(length).read_to_end(&mut body)?;
-        let received = Received::parse(&body, declines_until)?;
-        let result = received.response();
-        // The receiver is dropped when the history ends.
-        drop(sender.send(received));
+        // A visitor may send other things here, such as a feed.
+        let received = Received::parse(&body, declines_until).ok();
+        let result = received.as_ref().map_or("{}", Received::response);
+        if let Some(received) = received {
+            queue.lock().push(received);
+        }
         let head = "HTTP/1.1 200 OK\r\ncontent-type: application/json";
         stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{result}", result.len()).as_bytes())?;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_queue_is_bounded_and_drops_repetitions() {
+        let mut queue = Queue { capacity: 10, ..Queue::default() };
+        for number in (0..1_000).flat_map(|number| [number; 2]) {
+            let body = format!(
+                r#"{{"customer": "c", "contact_id": "m-{number}", "channel": "sms", "offer": "o", "content": {{}}}}"#
+            );
+            queue.push(Received::parse(body.as_bytes(), Timestamp::MIN).unwrap());
+            assert_eq!(queue.unread.len(), queue.capacity.min(number + 1));
+            assert!(queue.ids.len() + queue.older_ids.len() < 2 * queue.capacity);
+        }
     }
 }

@@ -2,26 +2,28 @@
 //!
 //! The clock moves only while the node has nothing in flight. Otherwise an attempt would be too old by the time it leaves the queue.
 
-use super::behaviour::Customer;
+use super::behaviour::{Contract, Customer};
+use super::calls::Calls;
 use super::gateway::{Gateway, Inbox};
-use super::player::Player;
+use super::player::{Activity, Player};
+use super::progress::Progress;
 use super::world::{ROUND_MS, World};
 use super::{campaigns, playbook};
 use crate::client::{CallError, Client};
 use crate::clock::Stopwatch;
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
-use crate::output::progress_bar;
 use ::playbook::Timestamp;
-use ::playbook::base::timestamp::DAY_MS;
-use node::{BackgroundNode, TestClock};
+use ::playbook::base::customer_id::CustomerId;
+use node::{BackgroundNode, Embedding, TestClock};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
+use std::sync::mpsc::Receiver;
 use std::thread;
 use std::time::Duration;
 
@@ -32,8 +34,6 @@ const BATCH_SIZE: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The experiment that runs only in the last days of the history.
 const SECOND_TEST: &str = "insurance-first";
-/// The period that "Needs attention" covers. Its few orders are all fulfilled, because one in a handful would count as an outage.
-const ATTENTION_MS: i64 = 8 * DAY_MS;
 
 /// A simulation and the node that it drives.
 pub struct History<'a> {
@@ -43,57 +43,56 @@ pub struct History<'a> {
     pub clock: &'a TestClock,
     pub node: &'a BackgroundNode,
     pub interrupt: &'a Interrupt,
-    /// The acceptances that the node has refused so far, by code.
-    pub refusals: Mutex<BTreeMap<String, u64>>,
+    pub calls: &'a Calls<'a>,
+    pub gateway: &'a Gateway,
+    pub embedding: &'a Embedding,
+    pub erasures: &'a Receiver<CustomerId>,
 }
 
 /// What really happened, for comparison with the node's reports.
 pub struct GroundTruth {
     pub customers: Vec<Customer>,
     pub declined_orders: u64,
-    /// Refused acceptances, by code.
+    /// Refused calls and acceptances, by code.
     pub refusals: BTreeMap<String, u64>,
 }
 
 type Work<'a> = dyn Fn(&mut Player<'_>, &mut [Customer]) -> Result<(), Failure> + Sync + 'a;
 
 impl History<'_> {
-    /// Plays all days, and leaves the node on the system's clock.
+    /// Plays all days under the published playbook, and leaves the node on the system's clock.
     pub fn play(&self) -> Result<GroundTruth, Failure> {
         let History { world, client, .. } = *self;
-        let mut gateway = Gateway::start(world.end.plus_ms(-ATTENTION_MS))
-            .map_err(|error| Failure::Failed(format!("can't start the simulated gateway: {error}")))?;
+        let progress = Progress::new(world, self.embedding);
         let mut customers: Vec<_> = (0..world.customers).map(|number| Customer::new(world, number)).collect();
-        let progress = progress_bar(u64::from(world.days), "days");
-        playbook::publish(client, world, Some(gateway.address))?;
         playbook::add_voucher_codes(client, world)?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;
         let _deferred = self.node.jobs().defer();
         for day in 0..=world.days {
+            progress.show_day(day);
             for (round, start) in world.rounds(day).enumerate() {
                 if round == 0 {
                     self.prepare_day(day, &mut customers)?;
                 }
-                self.play_round(day, round, start, &mut customers, &mut gateway)?;
+                self.play_round(day, round, start, &mut customers)?;
             }
             // The learner is deferred, so it trains once per simulated week, however fast the machine is.
             if day % 7 == 6 {
                 self.wait_for_jobs()?;
             }
-            progress.set_position(day.into());
         }
         self.advance_to(Timestamp::MAX)?;
         self.wait_for_deliveries()?;
         // The second pass is for the jobs that read what the first has counted.
         self.wait_for_jobs()?;
         self.wait_for_jobs()?;
-        playbook::publish(client, world, None)?;
-        playbook::submit_price_change(client)?;
         campaigns::planned(world).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
-        progress.finish_and_clear();
-        let refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Ok(GroundTruth { customers, declined_orders: gateway.declined, refusals })
+        Ok(GroundTruth {
+            customers,
+            declined_orders: self.gateway.declined(),
+            refusals: self.calls.refusals(),
+        })
     }
 
     /// Makes the imports of the night before a day.
@@ -116,7 +115,6 @@ impl History<'_> {
         round: usize,
         start: Timestamp,
         customers: &mut [Customer],
-        gateway: &mut Gateway,
     ) -> Result<(), Failure> {
         let previous = self.now();
         self.advance_to(start)?;
@@ -128,30 +126,39 @@ impl History<'_> {
             self.wait_for_campaigns()?;
         }
         self.advance_to(start.plus_ms(ROUND_MS))?;
-        let inboxes = gateway.take_inboxes();
+        let inboxes = self.gateway.take_inboxes(usize::MAX);
         let empty = Inbox::default();
         self.for_each_batch(customers, day, &|player, batch| {
             batch.iter_mut().try_for_each(|customer| {
                 let inbox = inboxes.get(&customer.subscriber.id).unwrap_or(&empty);
-                player.play(customer, round, inbox)
+                let number = customer.subscriber.number;
+                let activity =
+                    if round == World::active_round(number) { Activity::Day } else { Activity::Reading };
+                player.play(customer, activity, inbox, &mut self.world.response_rng(number, day, round))
             })
         })
     }
 
     fn for_each_batch(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {
+        for number in self.erasures.try_iter().filter_map(|id| self.world.customer_number(id.as_str())) {
+            customers[number as usize].restore(Contract::Erased);
+        }
+        let playbook =
+            self.node.playbook().ok_or_else(|| Failure::Failed("the node has stopped".to_owned()))?;
+
         let batch_size = BATCH_SIZE.min(customers.len().div_ceil(CONNECTIONS));
         let batches = Mutex::new(customers.chunks_mut(batch_size));
         let next = || batches.lock().ok()?.next();
-        let History { world, client, interrupt, ref refusals, .. } = *self;
+        let History { world, calls, interrupt, .. } = *self;
         let now = self.now();
         let worker = || -> Result<(), Failure> {
             while let Some(batch) = next() {
                 interrupt.check()?;
-                let mut player = Player::new(world, client, day, now);
-                work(&mut player, batch)?;
-                for code in player.finish()? {
-                    *refusals.lock().unwrap_or_else(PoisonError::into_inner).entry(code).or_default() += 1;
+                let mut player = Player::new(world, &playbook, calls, day, now);
+                for present in batch.split_mut(|customer| customer.is_erased) {
+                    work(&mut player, present)?;
                 }
+                player.finish()?;
             }
             Ok(())
         };

@@ -21,10 +21,7 @@ const CODES_MAX: u32 = 50_000;
 pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> Result<(), CallError> {
     let mut demo_yaml =
         render_demo_yaml([world.day_at(60), world.days + 30].map(|day| world.date(day).to_string()));
-    if let Some(gateway) = gateway {
-        let webhook = format!("kind: webhook, in_flight: 32, url: \"http://{gateway}/");
-        demo_yaml = demo_yaml.replace("kind: file, path: \"", &webhook);
-    }
+    demo_yaml = super::channels::redirect(&demo_yaml, None, gateway);
     let files = files(demo_yaml).into_iter().map(|(name, text)| PlaybookFile { name, text }).collect();
     let upload = PlaybookUpload { files, activate: true, ..PlaybookUpload::default() };
     client.post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)

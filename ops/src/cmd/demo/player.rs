@@ -1,18 +1,19 @@
 //! The calls that an operator's systems and channels make for a batch of customers.
 
 use super::behaviour::Customer;
-use super::events::{self, Event};
+use super::calls::Calls;
+use super::events::{self, Event, Occasion};
 use super::gateway::{Inbox, Message};
 use super::subscribers::{Persona, Subscriber};
 use super::world::World;
-use crate::client::Client;
 use crate::error::Failure;
 use crate::rng::Rng;
 use node_api::response::{ResponseReport, ResponseWord};
 use node_api::url::customer_path;
+use playbook::Playbook;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// The daily probability that a customer uses an inbound channel.
@@ -23,21 +24,34 @@ const CALL: (&str, &str) = ("desk", "call");
 /// The probabilities that a message fails, and that a customer who reads a marketing text without interest replies STOP.
 const FAILURE_PROBABILITY: f64 = 0.02;
 const STOP_PROBABILITY: f64 = 0.01;
+/// The reply with which a customer accepts a text that asks for it.
+const YES: &str = "YES";
 /// The time between a customer's events in one round.
 const EVENT_INTERVAL_MS: i64 = 4 * MINUTE_MS;
 /// Enough for the highest target of the recipe `recharge-and-get` (EUR).
 const PROMPTED_TOP_UP: f64 = 30.0;
 
+/// What a customer does besides reading their messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    Reading,
+    /// Everything that happens in a day, perhaps with a visit.
+    Day,
+    Visit,
+    Occasion(Occasion),
+}
+
 /// Makes the calls of one batch of customers at one time.
 pub struct Player<'a> {
     world: &'a World,
-    client: &'a Client,
+    /// The active playbook, which a visitor may have changed.
+    playbook: &'a Playbook,
+    calls: &'a Calls<'a>,
     day: u32,
     now: Timestamp,
     /// Events that are sent together at the end.
     events: Vec<Value>,
-    /// The code of each acceptance that was refused.
-    refusals: Vec<String>,
+    visit_count: u32,
 }
 
 #[derive(Deserialize)]
@@ -56,14 +70,15 @@ struct Item {
     offer: String,
 }
 
-#[derive(Deserialize)]
-struct Import {
-    rejected: Vec<Value>,
-}
-
 impl<'a> Player<'a> {
-    pub fn new(world: &'a World, client: &'a Client, day: u32, now: Timestamp) -> Self {
-        Player { world, client, day, now, events: Vec::new(), refusals: Vec::new() }
+    pub fn new(
+        world: &'a World,
+        playbook: &'a Playbook,
+        calls: &'a Calls<'a>,
+        day: u32,
+        now: Timestamp,
+    ) -> Self {
+        Player { world, playbook, calls, day, now, events: Vec::new(), visit_count: 0 }
     }
 
     /// Creates the customers who join today, with their addresses, and their plan or last top-up.
@@ -112,20 +127,29 @@ impl<'a> Player<'a> {
         let ids = Vec::from_iter(lines.iter().map(|line| line["customer"].clone()));
         self.import("/v1/imports/tags", lines.into_iter())?;
         if !ids.is_empty() {
-            self.client.post::<IgnoredAny>("/v1/audiences/price-rise", &json!({"add": ids}))?;
+            self.calls.post::<IgnoredAny>("/v1/audiences/price-rise", &json!({"add": ids}))?;
         }
         Ok(())
     }
 
-    /// Plays one round of a customer's day.
-    pub fn play(&mut self, customer: &mut Customer, round: usize, inbox: &Inbox) -> Result<(), Failure> {
+    /// Lets a customer read their inbox, and then act.
+    pub fn play(
+        &mut self,
+        customer: &mut Customer,
+        activity: Activity,
+        inbox: &Inbox,
+        rng: &mut Rng,
+    ) -> Result<(), Failure> {
         let world = self.world;
         let day = self.day;
-        let rng = &mut world.response_rng(customer.subscriber.number, day, round);
+        if customer.is_erased {
+            return Ok(());
+        }
+
         let mut events = Vec::new();
         for order in &inbox.orders {
             // A journey's later orders, such as a call-back, also name the offer that was accepted.
-            let offer = order.offer.as_deref().and_then(|id| world.playbook.offer(id));
+            let offer = order.offer.as_deref().and_then(|id| self.playbook.offer(id));
             if let Some(offer) = offer.filter(|offer| offer.order().is_some_and(|id| **id == *order.order)) {
                 events.extend(customer.receive(world, day, offer, order.data["price"].as_f64()));
             }
@@ -133,21 +157,33 @@ impl<'a> Player<'a> {
         for message in &inbox.messages {
             events.extend(self.read_message(customer, message, rng)?);
         }
-        if round == World::active_round(customer.subscriber.number) && day >= customer.subscriber.joins_on {
-            events.extend(customer.act(world, day));
-            if !customer.actual.has_left {
-                self.use_phone(customer, rng)?;
+
+        match activity {
+            Activity::Day if day >= customer.subscriber.joins_on => {
+                events.extend(customer.act(world, day));
+                if !customer.actual.has_left {
+                    self.use_phone(customer, rng)?;
+                }
+            }
+            Activity::Day | Activity::Reading => {}
+            Activity::Visit => {
+                self.visit(customer, rng.pick_weighted(&VISITS), rng)?;
+            }
+            Activity::Occasion(occasion) => {
+                events.extend(occasion.events(world, &customer.subscriber, &self.now.ms().to_string(), rng));
             }
         }
         events.into_iter().for_each(|event| self.record(&customer.subscriber, self.now, event));
         Ok(())
     }
 
-    /// Sends the events. Returns the codes of the acceptances that were refused.
-    pub fn finish(mut self) -> Result<Vec<String>, Failure> {
-        let events = std::mem::take(&mut self.events);
-        self.import("/v1/events", events.into_iter())?;
-        Ok(self.refusals)
+    /// Sends the events. Returns those that were acknowledged.
+    pub fn finish(mut self) -> Result<Vec<Value>, Failure> {
+        let Some(rejected) = self.calls.import("/v1/events", &mut self.events.iter())? else {
+            return Ok(Vec::new());
+        };
+        self.events.retain(|event| rejected.iter().all(|line| line.id.as_deref() != event["id"].as_str()));
+        Ok(self.events)
     }
 
     fn use_phone(&mut self, customer: &Customer, rng: &mut Rng) -> Result<(), Failure> {
@@ -175,11 +211,13 @@ impl<'a> Player<'a> {
         (channel, placement): (&str, &str),
         rng: &mut Rng,
     ) -> Result<Option<ResponseWord>, Failure> {
-        let request = json!({"channel": channel, "placement": placement, "limit": 1});
+        self.visit_count += 1;
+        let request_id = format!("{}-{}", self.now.ms(), self.visit_count);
+        let request =
+            json!({"channel": channel, "placement": placement, "limit": 1, "request_id": request_id});
         let path = customer_path(&customer.subscriber.id, "/decisions");
-        let decision = self.client.post::<Decision>(&path, &request)?;
-        let Some(offer) = decision.items.first().and_then(|item| self.world.playbook.offer(&item.offer))
-        else {
+        let Some(decision) = self.calls.post::<Decision>(&path, &request)? else { return Ok(None) };
+        let Some(offer) = decision.items.first().and_then(|item| self.playbook.offer(&item.offer)) else {
             return Ok(None);
         };
         let id = &decision.decision_id;
@@ -193,18 +231,18 @@ impl<'a> Player<'a> {
         if channel == "desk" && response == ResponseWord::Rejected {
             report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());
         }
-        self.report(&customer.subscriber.id, &report, response)?;
+        self.post_response(&customer.subscriber.id, "/responses", &report, response)?;
         Ok(Some(response))
     }
 
     /// Reports only the last status of a message, which implies the earlier ones.
     fn read_message(
-        &mut self,
+        &self,
         customer: &mut Customer,
         message: &Message,
         rng: &mut Rng,
     ) -> Result<Vec<Event>, Failure> {
-        let offer = self.world.playbook.offer(&message.offer);
+        let offer = self.playbook.offer(&message.offer);
         let channel = message.channel.as_str();
         let text = message.content["text"].as_str().unwrap_or_default();
         let mut response = if rng.random_bool(FAILURE_PROBABILITY) {
@@ -222,6 +260,10 @@ impl<'a> Player<'a> {
                 response = ResponseWord::Seen;
                 events.extend(events::top_up(&message.contact_id, PROMPTED_TOP_UP));
             }
+            (ResponseWord::Accepted, _) if channel == "sms" && text.contains(YES) => {
+                response = ResponseWord::Seen;
+                reply = Some(YES);
+            }
             (ResponseWord::Seen, Some(_)) if channel == "sms" && rng.random_bool(STOP_PROBABILITY) => {
                 reply = Some("STOP");
             }
@@ -236,23 +278,28 @@ impl<'a> Player<'a> {
         let id = Some(message.contact_id.clone());
         let report =
             ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::new(response) };
-        self.report(&message.customer, &report, response)?;
+        self.post_response(&message.customer, "/responses", &report, response)?;
         if let Some(text) = reply {
-            let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": text});
-            self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/replies"), &reply)?;
+            let id = &message.contact_id;
+            let reply = json!({"reply_id": id, "contact_id": id, "channel": channel, "text": text});
+            let meaning = if text == YES { ResponseWord::Accepted } else { response };
+            self.post_response(&message.customer, "/replies", &reply, meaning)?;
         }
         Ok(events)
     }
 
-    fn report(
-        &mut self,
+    /// Posts a report or a reply that means `response`, and counts an acceptance that was not applied.
+    fn post_response(
+        &self,
         customer: &str,
-        report: &ResponseReport,
+        route: &str,
+        body: &impl Serialize,
         response: ResponseWord,
     ) -> Result<(), Failure> {
-        let outcome = self.client.post::<Outcome>(&customer_path(customer, "/responses"), report)?;
-        if response == ResponseWord::Accepted {
-            self.refusals.extend(outcome.code.clone());
+        let outcome = self.calls.post::<Outcome>(&customer_path(customer, route), body)?;
+        let code = outcome.and_then(|outcome| outcome.code);
+        if let Some(code) = code.filter(|_| response == ResponseWord::Accepted) {
+            self.calls.count_refusal(&code, &format!("an acceptance by {customer}"));
         }
         Ok(())
     }
@@ -265,13 +312,6 @@ impl<'a> Player<'a> {
     }
 
     fn import(&self, path: &str, lines: impl Iterator<Item = Value>) -> Result<(), Failure> {
-        let body = lines.fold(String::new(), |body, line| body + &line.to_string() + "\n");
-        if body.is_empty() {
-            return Ok(());
-        }
-        match self.client.post_lines::<Import>(path, body.as_bytes())?.rejected.first() {
-            Some(line) => Err(Failure::Failed(format!("{path} rejected a line of the simulation: {line}"))),
-            None => Ok(()),
-        }
+        self.calls.import(path, &mut Vec::from_iter(lines).iter()).map(drop)
     }
 }

@@ -96,7 +96,7 @@ fn operations(client: &Client, world: &World, truth: &GroundTruth) -> Result<Str
         ),
     ];
     for (code, count) in &truth.refusals {
-        lines.push(format!("Acceptances refused with {code}: {}.", format_count(*count)));
+        lines.push(format!("Calls refused with {code}: {}.", format_count(*count)));
     }
     if !idle.is_empty() {
         lines.push(format!("Journeys that reached nobody yet: {}.", idle.join(", ")));
@@ -107,11 +107,8 @@ fn operations(client: &Client, world: &World, truth: &GroundTruth) -> Result<Str
     Ok(lines.join("\n"))
 }
 
-/// The last lines of the output.
-pub fn ready_message(server: &str, token_file: Option<&Path>) -> String {
-    let token = token_file.map(|file| format!("Sign in with the token in {}. ", file.display()));
-    format!(
-        "\nThe demo is ready. Open the console:\n\n    {server}/console\n\n{}Press Ctrl-C to stop.",
-        token.unwrap_or_default()
-    )
+/// The console's address, with the way to sign in.
+pub fn address_message(server: &str, token_file: Option<&Path>) -> String {
+    let token = token_file.map(|file| format!("\nSign in with the token in {}.\n", file.display()));
+    format!("Open the console:\n\n    {server}/console\n{}", token.unwrap_or_default())
 }

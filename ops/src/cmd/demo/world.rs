@@ -60,6 +60,12 @@ impl World {
         format!("c-{number:06}")
     }
 
+    /// The number of the simulated customer with this id.
+    pub fn customer_number(&self, id: &str) -> Option<u32> {
+        let number = id.strip_prefix("c-")?.parse().ok()?;
+        (number < self.customers && World::customer_id(number) == id).then_some(number)
+    }
+
     /// Whether a customer complains on a day, as one in 500 does. Sampling is systematic within the holdout and the treated group, so that
     /// no seed shows a spurious effect of marketing on complaints.
     pub fn complains(&self, customer: u32, day: u32) -> bool {
