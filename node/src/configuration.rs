@@ -3,7 +3,7 @@
 use crate::journal_check::REQUIRED_KINDS;
 use cluster::membership::Phase;
 use node_runtime::jobs::Job;
-use node_runtime::options::NodeOptions;
+use node_runtime::options::{NodeOptions, StoreKind};
 use node_web::Core;
 use playbook::base::version::ClusterVersion;
 use playbook::feeds::has_subscriber;
@@ -42,7 +42,9 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
         REQUIRED_KINDS.map(|kind| has_subscriber(&active.playbook.feeds, kind));
-    let needs_journal = !core.node.ownership().is_standalone() && !core.options.staging;
+    // The demo's cluster runs on the embedded store.
+    let has_keyspace = core.options.store == StoreKind::Scylla;
+    let needs_journal = has_keyspace && !core.node.ownership().is_standalone() && !core.options.staging;
     warnings.extend((needs_journal && !(has_consents && has_erasures)).then(|| NO_JOURNAL.to_owned()));
     warnings.extend((has_erasures && core.options.journal_key.is_none()).then(|| NO_KEY.to_owned()));
     warnings.extend(node_playbooks::endpoints::warnings(&core.options, &active.playbook));

@@ -3,7 +3,6 @@
 //! Each feature is a crate in this folder, with its own routes, state, jobs and metrics. ARCHITECTURE.md lists them.
 
 pub mod process;
-#[cfg(feature = "test-util")]
 pub mod harness;
 mod test_clock;
 mod admin;

@@ -79,6 +79,13 @@ pub struct Node {
     member: Option<Membership>,
 }
 
+/// How a node is asked to end.
+enum Exit {
+    Graceful,
+    /// For a node that shares its process, which can't be killed by a signal.
+    Crash,
+}
+
 impl Node {
     /// Starts a node: it answers HTTP when this returns, and is ready once it has a playbook. Must be called within an actix system.
     pub async fn start(options: NodeOptions, mut environment: Environment) -> Result<Node, NodeError> {
@@ -219,9 +226,12 @@ impl Node {
     }
 
     /// Serves until shutdown is requested or the node may no longer serve.
-    async fn serve_until(self, stop_requested: impl Future<Output = ()>) -> Result<(), NodeError> {
+    async fn serve_until(self, exit_requested: impl Future<Output = Exit>) -> Result<(), NodeError> {
         let membership_error = tokio::select! {
-            () = stop_requested => None,
+            exit = exit_requested => match exit {
+                Exit::Graceful => None,
+                Exit::Crash => return self.crash().await,
+            },
             // Closing the store returns the cause.
             () = self.store.wait_for_failure() => None,
             Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::wait_until_ended)) => Some(error),
@@ -272,6 +282,19 @@ impl Node {
             }
             calls => Err(NodeError::DrainTimeout { address: self.address, calls, drain_ms }),
         }
+    }
+
+    /// Ends the node's threads without finishing any work. A write that has reached the store may still be applied.
+    async fn crash(self) -> Result<(), NodeError> {
+        self.core.node.ownership().lease().revoke();
+        self.server.stop(false).await;
+        self.core.jobs.stop(StopPhase::Last, Instant::now()).await;
+        if let Some(member) = self.member {
+            member.stop().await;
+        }
+
+        self.core.node.drain(0).await;
+        self.store.close().await
     }
 
     /// Waits for the requests in flight. Returns how many remain at `deadline`.
@@ -434,6 +457,7 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
             // Outside the macro, whose arguments are not evaluated when its level is disabled.
             let signal = stop_requested.await;
             info!(signal, "stopping");
+            Exit::Graceful
         };
         let result = node.serve_until(shutdown).await;
         telemetry::stop_traces();

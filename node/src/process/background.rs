@@ -1,6 +1,6 @@
 //! A node on a thread of its own, for callers without an actix system: the demo, tests, benchmarks.
 
-use super::Node;
+use super::{Exit, Node};
 use actix_web::rt;
 use node_delivery::gateway::Gateway;
 use node_runtime::environment::Environment;
@@ -26,8 +26,13 @@ pub struct BackgroundNode {
     pub(crate) jobs: Jobs,
     core: Weak<Core>,
     system: rt::System,
-    stop: oneshot::Sender<()>,
-    thread: JoinHandle<Result<(), NodeError>>,
+    /// `None` once the node has been killed.
+    thread: Option<NodeThread>,
+}
+
+struct NodeThread {
+    exit: oneshot::Sender<Exit>,
+    handle: JoinHandle<Result<(), NodeError>>,
 }
 
 impl BackgroundNode {
@@ -39,22 +44,23 @@ impl BackgroundNode {
     /// Like `start`, with a custom clock, store or peer network.
     pub fn start_in(options: NodeOptions, environment: Environment) -> Result<BackgroundNode, NodeError> {
         let (started_tx, started_rx) = mpsc::sync_channel(1);
-        let (stop, stopped) = oneshot::channel();
+        let (exit, exit_requested) = oneshot::channel();
         let run = move || {
             rt::System::new().block_on(async move {
                 let node = Node::start(options, environment).await?;
                 let core = Arc::downgrade(&node.core);
                 let system = rt::System::current();
-                // If the receiver was dropped, so was the stop sender, and the node stops.
+                // If the receiver was dropped, so was the exit sender, and the node stops.
                 let _ = started_tx.send((node.address(), node.core.jobs.clone(), core, system));
-                node.serve_until(async { drop(stopped.await) }).await
+                node.serve_until(async { exit_requested.await.unwrap_or(Exit::Graceful) }).await
             })
         };
         let thread = std::thread::Builder::new().name("node".into()).spawn(run);
         let thread = thread.map_err(|error| NodeError::system("a thread", &error))?;
         match started_rx.recv() {
             Ok((address, jobs, core, system)) => {
-                Ok(BackgroundNode { address, jobs, core, system, stop, thread })
+                let thread = Some(NodeThread { exit, handle: thread });
+                Ok(BackgroundNode { address, jobs, core, system, thread })
             }
             Err(_) => Err(join(thread).err().unwrap_or_else(thread_panicked)),
         }
@@ -106,11 +112,34 @@ impl BackgroundNode {
         result.recv_timeout(timeout).map_err(|error| format!("timers or messages are still due: {error}"))
     }
 
+    /// Whether the node has neither been killed nor exited.
+    pub fn is_running(&self) -> bool {
+        self.thread.as_ref().is_some_and(|thread| !thread.handle.is_finished())
+    }
+
+    /// How many shards the node owns.
+    pub fn owned_shard_count(&self) -> usize {
+        let Some(core) = self.core.upgrade() else { return 0 };
+        let ownership = core.node.ownership();
+        ownership.placement().count_owned_by(ownership.node())
+    }
+
     /// Stops the node and waits for its thread.
-    pub fn stop(self) -> Result<(), NodeError> {
+    pub fn stop(mut self) -> Result<(), NodeError> {
+        self.end(Exit::Graceful)
+    }
+
+    /// Ends the node as a crash would, and waits until its port is closed.
+    pub(crate) fn kill(&mut self) {
+        // A crashed process reports nothing.
+        let _ = self.end(Exit::Crash);
+    }
+
+    fn end(&mut self, exit: Exit) -> Result<(), NodeError> {
+        let Some(thread) = self.thread.take() else { return Ok(()) };
         // An error means that the node has already exited; joining returns the cause.
-        let _ = self.stop.send(());
-        join(self.thread)
+        let _ = thread.exit.send(exit);
+        join(thread.handle)
     }
 }
 

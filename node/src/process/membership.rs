@@ -142,7 +142,7 @@ impl Membership {
             node,
             cluster: claim.cluster,
             shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| invalid("shard_count"))?,
-            first_epoch: claim.first_epoch,
+            first_epoch: claim.first_epoch.max(environment.first_epoch),
             release: version::release(),
             finalized,
             address,

@@ -8,6 +8,7 @@ use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use storage::Store;
 
 const PLAYBOOK: &str = r#"
@@ -184,6 +185,29 @@ fn a_node_that_is_two_days_ahead_exceeds_no_cap_and_still_forwards_opt_outs() {
     fixture.site.clock.advance(HOUR * 48);
     until("the node is ready again", || (fixture.client(2).get("/readyz").status == 200).then_some(()));
     assert!(fixture.is_text_granted(2, &capped, "two days later"));
+}
+
+#[test]
+fn jumps_of_a_clock_that_all_nodes_share_move_no_shard() {
+    let fixture = Fixture::start(3);
+    let owners = || fixture.client(0).get("/v1/cluster/shards").json()["shards"].take();
+
+    // A lease may lapse on a busy machine, so one undisturbed period is enough. It spans several comparisons of the clocks.
+    let is_undisturbed = |_| {
+        fixture.wait_for_shards();
+        let before = owners();
+        for step in 0..150 {
+            fixture.site.clock.advance(Duration::from_secs(6 * 3_600));
+            if fixture.client(step % 3).get("/readyz").status != 200 {
+                return false;
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        owners() == before
+    };
+
+    assert!((0..5).any(is_undisturbed));
+    fixture.cluster.stop().unwrap();
 }
 
 #[test]
