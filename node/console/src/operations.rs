@@ -13,8 +13,9 @@ use crate::page_context::PageContext;
 use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use futures_util::future::join4;
+use futures_util::future::join5;
 use maud::{Markup, html};
+use node_api::load::ClusterLoadAnswer;
 use node_api::node_status::ClusterAnswer;
 use node_web::access::rights::Right;
 use serde::de::DeserializeOwned;
@@ -51,19 +52,21 @@ fn page(context: &PageContext, tab: &str, body: &Markup) -> HttpResponse {
 
 async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics).or_else(|_| context.require(Right::Hold))?;
-    let (cluster, holds, campaigns, audit) = join4(
+    let (cluster, load, holds, campaigns, audit) = join5(
         read::<ClusterAnswer>(&context, Right::Operate, "/v1/cluster"),
+        read::<ClusterLoadAnswer>(&context, Right::Operate, "/v1/cluster/load"),
         read(&context, Right::Hold, "/v1/holds"),
         read(&context, Right::Report, "/v1/campaigns"),
         read(&context, Right::Audit, "/v1/audit?changes=true&limit=10"),
     )
     .await;
+    let load = load.and_then(Result::ok);
     let is_empty = first_run::needs_setup(&context);
     let body = html! {
         div #live data-refresh=(REFRESH_S) {
             @if is_empty { (first_run::no_playbook(&context)) } @else { (section("The cluster", &cluster, health)) }
             (section("Sending pauses", &holds, |holds| pauses::list(&context, holds)))
-            @if let Some(Ok(cluster)) = &cluster { (nodes::show(&context, cluster)) }
+            @if let Some(Ok(cluster)) = &cluster { (nodes::show(&context, cluster, load.as_ref())) }
             @if !is_empty { (section("Campaigns", &campaigns, |campaigns| messages::campaigns(&context, campaigns))) }
             (section("Recent changes", &audit, |audit| changes::table(&context, audit)))
         }

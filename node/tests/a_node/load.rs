@@ -26,6 +26,11 @@ fn a_hot_shard_comes_first_and_each_node_counts_what_it_served() {
     let partial = clients[0].get("/v1/cluster/load").ok();
     assert!(partial["missing"].as_array().unwrap().iter().any(|member| member["node"] == "n1"), "{partial}");
 
+    let page = String::from_utf8(clients[0].get("/console/operations").body).unwrap();
+    let cells = page.split(r#"data-label="Calls in the last minute">"#).skip(1);
+    let shown = Vec::from_iter(cells.map(|cell| cell.split('<').next()?.parse::<u64>().ok()));
+    assert_eq!(shown, [partial["nodes"][0]["calls"].as_u64(), None], "{page}");
+
     cluster.network.reconnect(&TestCluster::peer_address(1));
     cluster.stop().unwrap();
 }

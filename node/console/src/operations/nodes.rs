@@ -6,9 +6,10 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::cluster::{MemberAnswer, MemberHealthAnswer};
+use node_api::load::ClusterLoadAnswer;
 use node_api::node_status::ClusterAnswer;
 
-pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
+pub fn show(context: &PageContext, cluster: &ClusterAnswer, load: Option<&ClusterLoadAnswer>) -> Markup {
     let members = &cluster.agreed.members;
     let gateways = &cluster.gateways;
     let serving = members.iter().filter(|member| !member.down && member.health.is_none());
@@ -45,7 +46,8 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
         .column("Phase", |member| Cell::text(capitalize(&humanize(&member.phase))))
         .column("Down since", |member| Cell::time(&context.formatter, member.down_since))
         .column("Shards", |member| Cell::count(member.owned_count as u64))
-        .column("Moving", |member| Cell::count((member.incoming_count + member.outgoing_count) as u64));
+        .column("Moving", |member| Cell::count((member.incoming_count + member.outgoing_count) as u64))
+        .column("Calls in the last minute", |member| calls(member, load));
     html! {
         div.figures {
             (ui::figure("Nodes up", nodes_up, format!("Version {}", cluster.version)))
@@ -53,9 +55,15 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
             (ui::figure("Queued at gateways", queued, &node_label))
             (ui::figure("Customers in memory", format_count(cluster.residency.customers), &node_label))
         }
-        (gateway_table.render(context))
         (node_table.render(context))
+        (gateway_table.render(context))
     }
+}
+
+/// The calls that a node's shards have served. Unknown for a node that did not report them.
+fn calls(member: &MemberAnswer, load: Option<&ClusterLoadAnswer>) -> Cell {
+    let reported = load.and_then(|load| load.nodes.iter().find(|node| node.node == member.node));
+    reported.map_or_else(Cell::none, |node| Cell::count(node.calls))
 }
 
 fn status(member: &MemberAnswer) -> (&'static str, Tone) {
