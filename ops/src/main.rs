@@ -10,6 +10,7 @@ mod cmd;
 mod client;
 mod clock;
 mod rng;
+mod zipf;
 mod interrupt;
 mod output;
 mod error;

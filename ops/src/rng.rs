@@ -37,6 +37,18 @@ impl Rng {
         low + u32::try_from(self.0.below(span)).unwrap_or_default()
     }
 
+    /// A count from the Poisson distribution. It takes time in proportion to `mean`, which must be below 700.
+    pub fn poisson(&mut self, mean: f64) -> u32 {
+        let threshold = (-mean).exp();
+        let mut count = 0;
+        let mut product = self.unit();
+        while product > threshold {
+            count += 1;
+            product *= self.unit();
+        }
+        count
+    }
+
     /// Picks one of `choices` uniformly.
     pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.int_between(0, u32::try_from(choices.len() - 1).unwrap_or_default()) as usize]
@@ -78,6 +90,8 @@ mod tests {
         assert!((19_000..21_000).contains(&hits), "{hits}");
         let rare_picks = (0..100_000).filter(|_| rng.pick_weighted(&[('a', 9), ('b', 1)]) == 'b').count();
         assert!((9_000..11_000).contains(&rare_picks), "{rare_picks}");
+        let events: u32 = (0..10_000).map(|_| rng.poisson(2.5)).sum();
+        assert!((24_000..26_000).contains(&events), "{events}");
         assert!((0..10_000).all(|_| (3..=5).contains(&rng.int_between(3, 5))));
     }
 }

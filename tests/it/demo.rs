@@ -1,5 +1,6 @@
 //! `rapport demo`: the node's reports agree with what the simulated customers did.
 
+mod learning;
 mod living;
 
 use crate::harness::node::free_port;
@@ -17,8 +18,9 @@ const READY: &str = "The demo is ready";
 fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
     let demo =
-        Demo::start(home.path(), &["--customers", "200", "--days", "3", "--still"], Deadline::after_s(280));
+        Demo::start(home.path(), &["--customers", "200", "--days", "3", "--offers", "100", "--still"], Deadline::after_s(280));
     check_counts(&demo, 200);
+    learning::check_world(&demo);
     check_operations(&demo);
     check_reports(&demo.client);
     assert!(active_channel(&demo.client, "sms")["path"].is_string(), "a still demo leaves file channels");
@@ -78,6 +80,7 @@ fn check_whole_demo(seed: &str) {
     let home = tempfile::tempdir().unwrap();
     let demo = Demo::start(home.path(), &["--still", "--seed", seed], Deadline::after_s(3_600));
     check_counts(&demo, 3_000);
+    learning::check_learning(&demo);
     check_operations(&demo);
     check_reports(&demo.client);
     for gap in ["reached nobody", "declined 0."] {

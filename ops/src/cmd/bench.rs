@@ -4,7 +4,6 @@
 //! when it was sent, so a one-second stall affects every request due in that second (no coordinated omission). There are no target figures:
 //! compare two runs on one machine.
 
-mod zipf;
 mod catalogue;
 mod population;
 mod mix;
@@ -20,6 +19,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
 use crate::output::{OutputFormat, format_count, print, print_json, print_status};
+use crate::zipf::Zipf;
 use catalogue::Catalogue;
 use clap::Subcommand;
 use load::{LoadArgs, LoadRun};
@@ -29,7 +29,6 @@ use report::LoadReport;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use zipf::Zipf;
 
 const BENCH_HELP: &str = "A benchmark in three steps, against a node of your own:
     rapport bench world DIR && rapport playbook apply DIR      a synthetic catalogue

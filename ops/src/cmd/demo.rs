@@ -6,7 +6,12 @@
 
 mod world;
 mod playbook;
+mod interests;
+mod partners;
 mod subscribers;
+mod attributes;
+mod tastes;
+mod purchases;
 mod events;
 mod behaviour;
 mod gateway;
@@ -18,6 +23,8 @@ mod progress;
 mod history;
 mod saved;
 mod living;
+mod learning;
+mod truth;
 mod report;
 
 use super::node::node_failure;
@@ -43,7 +50,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::thread;
-use world::World;
+use truth::Findings;
+use world::{Settings, World};
 
 const BANNER: &str = "Demo: all customers and results are simulated.";
 const FREEZE_REASON: &str =
@@ -66,6 +74,12 @@ pub struct DemoArgs {
     /// How many days of history to simulate before today
     #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=365))]
     pub days: u32,
+    /// How many offers the partners supply, beside the operator's own
+    #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(..=i64::from(partners::OFFERS_MAX)))]
+    pub offers: u32,
+    /// Make each purchase and response follow a random customer's tastes, so that there is nothing personal to learn
+    #[arg(long, hide = true)]
+    pub shuffle_tastes: bool,
     /// The same seed simulates the same customers
     #[arg(long, default_value_t = 7)]
     pub seed: u64,
@@ -170,9 +184,13 @@ struct Simulation {
 impl Simulation {
     fn new(args: &DemoArgs) -> Result<Simulation, Failure> {
         Simulation::from_saved(Saved {
-            seed: args.seed,
-            customers: args.customers,
-            days: args.days,
+            settings: Settings {
+                seed: args.seed,
+                customers: args.customers,
+                days: args.days,
+                offers: args.offers,
+                is_shuffled: args.shuffle_tastes,
+            },
             end: now(),
             is_complete: false,
             gateway: None,
@@ -186,7 +204,7 @@ impl Simulation {
     }
 
     fn from_saved(saved: Saved) -> Result<Simulation, Failure> {
-        let world = saved.world()?;
+        let world = World::new(saved.settings, saved.end)?;
         let capacity = world.customers as usize * UNREAD_PER_CUSTOMER_MAX;
         let gateway = Gateway::start(saved.gateway, capacity, world.end.plus_ms(-ATTENTION_MS))
             .map_err(|error| Failure::Failed(format!("can't start the simulated gateway: {error}")))?;
@@ -223,7 +241,8 @@ impl Demo<'_> {
         let truth = history.play()?;
         self.route_channels(&mut saved, self.is_living().then_some(gateway.address))?;
         playbook::submit_price_change(client)?;
-        print(&report::summary(client, &world, &truth)?);
+        let findings = Findings::measure(client, &world, &truth)?;
+        print(&report::summary(client, &world, &truth, &findings)?);
 
         for customer in &truth.customers {
             saved.record(customer);

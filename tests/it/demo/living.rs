@@ -16,7 +16,7 @@ fn demo_customers_live_beside_a_visitor_and_resume_after_a_restart() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     let deadline = Deadline::after_s(280);
-    let mut demo = Demo::spawn(home, &["--customers", "200", "--days", "1"]);
+    let mut demo = Demo::spawn(home, &["--customers", "200", "--days", "1", "--offers", "100"]);
     visit_during_history(&mut demo, deadline);
 
     publish_offer(&demo.client);

@@ -69,7 +69,7 @@ fn run_page(page: &str) {
     let mut _server = None;
     let mut checked = 0;
     for (at, (_, script)) in blocks.iter().enumerate().filter(|(_, block)| block.0 == "sh") {
-        let script = script.replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1");
+        let script = script.replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1 --offers 100");
         let is_run = |line: &&str| !line.starts_with("cargo install") && !line.starts_with("./tests/run");
         let script = Vec::from_iter(script.lines().filter(is_run)).join("\n");
         if script.starts_with("rapport node ") || script.starts_with("rapport demo ") {

@@ -2,10 +2,10 @@
 
 use super::mix::Operation;
 use super::population::customer_id;
-use super::zipf::Zipf;
 use crate::client::{CallError, Client};
 use crate::clock::now;
 use crate::rng::Rng;
+use crate::zipf::Zipf;
 use node_api::decision::{DecisionQuestion, DirectionWord};
 use node_api::event::EventsAnswer;
 use node_api::response::{ResponseReport, ResponseWord};

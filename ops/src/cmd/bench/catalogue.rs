@@ -3,8 +3,8 @@
 //! The weighted tags follow a Zipf distribution, like real interests: a few are common and most are rare.
 
 use super::population::{CORE_TAGS, core_tag, is_bool_tag, weighted_tag};
-use super::zipf::Zipf;
 use crate::rng::Rng;
+use crate::zipf::Zipf;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 

@@ -1,12 +1,12 @@
 //! Synthetic customers. Each is derived from its number and the seed, so the benchmark need not store them.
 
-use super::zipf::Zipf;
 use crate::client::{CallError, Client};
 use crate::clock::{Stopwatch, now};
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::{format_count, progress_bar};
 use crate::rng::Rng;
+use crate::zipf::Zipf;
 use clap::Args;
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::import::ImportAnswer;

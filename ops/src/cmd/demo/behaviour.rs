@@ -1,4 +1,4 @@
-//! The simulation's hidden state: a customer's preferences, and its behaviour without marketing.
+//! The simulation's hidden state: how a customer responds, and behaves without marketing.
 //!
 //! Every customer buys and leaves on their own, in the control group too. Marketing has two effects: a fulfilled order with a price,
 //! like a recovered cart, is an additional purchase, and a fulfilled retention offer prevents churn. Each customer records their
@@ -6,9 +6,11 @@
 
 use super::events::{self, Event};
 use super::subscribers::{Persona, Subscriber};
+use super::tastes::Tastes;
 use super::world::{Stream, World};
 use crate::rng::Rng;
 use node_api::response::ResponseWord;
+use playbook::Name;
 use playbook::offer::{Offer, OfferKind};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -41,6 +43,9 @@ const PRODUCTS: [Product<'static>; 6] = [
 pub struct Customer {
     /// The profile that is visible to the operator.
     pub subscriber: Subscriber,
+    pub tastes: Tastes,
+    /// The offers that the customer has paid for.
+    pub sales: Vec<Sale>,
     /// The observed outcomes.
     pub actual: Outcomes,
     /// The counterfactual outcomes without marketing.
@@ -68,6 +73,12 @@ pub enum Contract {
     Erased,
 }
 
+/// A fulfilled order, and what it adds to [`Outcomes::worth`].
+pub struct Sale {
+    pub offer: Name,
+    pub worth: f64,
+}
+
 /// A customer's outcomes so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Outcomes {
@@ -75,7 +86,7 @@ pub struct Outcomes {
     pub purchases: u32,
     /// Whether the contract has ended.
     pub has_left: bool,
-    /// The combined value of the purchases and the churn.
+    /// The combined value of the purchases, the commissions and the churn.
     pub worth: f64,
 }
 
@@ -100,6 +111,8 @@ impl Customer {
         let mut rng = world.rng(number, 0, Stream::Preferences);
         let hazard = CHURN_PROBABILITY * subscriber.churn_risk.powi(2);
         Customer {
+            tastes: Tastes::new(world, &subscriber),
+            sales: Vec::new(),
             actual: Outcomes::default(),
             untreated: Outcomes::default(),
             is_erased: false,
@@ -173,14 +186,21 @@ impl Customer {
     }
 
     /// The response to an offer that the customer has seen.
-    pub fn respond(&self, offer: &Offer, channel: &str, text: &str, rng: &mut Rng) -> ResponseWord {
+    pub fn respond(
+        &self,
+        world: &World,
+        offer: &Offer,
+        channel: &str,
+        text: &str,
+        rng: &mut Rng,
+    ) -> ResponseWord {
         let persuasion = match channel {
             "desk" => 1.6,
             // The true effect behind the first experiment: few customers make a detour through the app.
             "sms" if !text.contains("YES") && offer.accepted_by().is_none() => 0.15,
             _ => 1.0,
         };
-        let interest = self.interest(offer) * self.openness * persuasion;
+        let interest = self.acceptance(world, offer, rng) * persuasion;
         if rng.random_bool(interest) {
             ResponseWord::Accepted
         } else if channel == "desk" {
@@ -208,11 +228,18 @@ impl Customer {
             if &*offer.id == "renewal" {
                 events.push(("contract.renewed", json!({"ends_at": world.time(day + 730, 0).to_string()})));
             }
+        } else if let Some(commission) = offer.extras.as_ref().and_then(|extras| extras.partner_pays) {
+            self.actual.worth += commission;
+            self.sales.push(Sale { offer: offer.id.clone(), worth: commission });
+            events.push(("commission.earned", json!({"amount": commission})));
+            events.push(("product.activated", json!({"product": offer.id})));
         } else if let Some(price) = price.or(offer.price) {
             let payments =
                 if &*offer.family == "bundle" || offer.price_plan().is_some() { 1.0 } else { 12.0 };
             let category = if &*offer.family == "phone" { "phone" } else { &*offer.group };
-            events.extend(self.buy((&*offer.id, category, (price * payments * 100.0).round() / 100.0)));
+            let amount = (price * payments * 100.0).round() / 100.0;
+            self.sales.push(Sale { offer: offer.id.clone(), worth: amount * PURCHASE_WORTH });
+            events.extend(self.buy((&*offer.id, category, amount)));
             events.extend((&*offer.id == "weekly-bundle").then(|| events::bundle(world.bundle_end(day))));
         }
         events
@@ -223,22 +250,10 @@ impl Customer {
         if rng.random_bool(0.3 * self.openness) { self.buy(ACCESSORY) } else { Vec::new() }
     }
 
-    fn notice_day(&self) -> u32 {
-        self.leaves_on.saturating_sub(NOTICE_DAYS).max(self.subscriber.joins_on)
-    }
-
-    /// The customer's true probability of accepting an offer. It differs from the playbook's priors, so the models have something to
-    /// learn.
-    fn interest(&self, offer: &Offer) -> f64 {
-        let favourites: &[&str] = match self.subscriber.persona {
-            Persona::Streamer => &["data-plan", "streaming", "gaming"],
-            Persona::Family => &["extra-line", "tv", "backup"],
-            Persona::Traveller => &["roaming", "voice", "insurance"],
-            Persona::Senior => &["security", "voice"],
-            Persona::Prepaid => &["prepaid-pack", "postpaid-plan"],
-            Persona::Professional => &["data-plan", "watch", "insurance"],
-        };
-        match (offer.kind, &*offer.id) {
+    /// The customer's true probability of accepting an offer in the app. It differs from the playbook's priors, so the models have
+    /// something to learn.
+    pub fn acceptance(&self, world: &World, offer: &Offer, rng: &mut Rng) -> f64 {
+        let interest = match (offer.kind, &*offer.id) {
             _ if self.actual.has_left => 0.0,
             // A present is popular, and changes nothing.
             (_, "loyalty-earbuds") => 0.6,
@@ -247,11 +262,13 @@ impl Customer {
             _ if &*offer.family == "bundle" || offer.accepted_by().is_some() => 0.3,
             (OfferKind::Retention, _) if self.has_given_notice => 0.35,
             (OfferKind::Retention, _) => 0.4 * self.subscriber.churn_risk,
-            _ if favourites.contains(&&*offer.family) => 0.25,
-            _ if offer.price_plan().is_some() => 0.05,
-            _ if offer.price.is_some_and(|price| price > 10.0) => 0.005,
-            _ => 0.02,
-        }
+            _ => self.tastes.for_choice(world, rng).acceptance(world, offer),
+        };
+        (interest * self.openness).min(1.0)
+    }
+
+    fn notice_day(&self) -> u32 {
+        self.leaves_on.saturating_sub(NOTICE_DAYS).max(self.subscriber.joins_on)
     }
 
     fn buy(&mut self, (product, category, amount): Product<'_>) -> Vec<Event> {

@@ -10,9 +10,9 @@ pub fn starting_on(world: &World, day: u32) -> Vec<CampaignBody> {
     let discount = request("Loyalty discount", "sms", Some("at-risk"), Some("loyalty-discount"));
     // The first field is the start day, as a percentage of the simulated period.
     let runs = [
-        (8, request("Travel Plus launch", "sms", Some("travellers"), Some("travel-plus"))),
+        (8, request("Travel Plus for travellers", "sms", Some("travellers"), Some("travel-plus"))),
         (12, CampaignBody { every, ..request("Newsletter under 30", "email", Some("young"), None) }),
-        (16, request("Family TV launch", "email", Some("families"), Some("family-tv"))),
+        (16, request("Family TV for families", "email", Some("families"), Some("family-tv"))),
         (25, request("Bonus data launch", "sms", None, Some("bonus-data"))),
         (40, CampaignBody { outcome: Some("churn".into()), ..discount }),
         (60, request("Earbuds for loyal customers", "sms", Some("loyal"), Some("loyalty-earbuds"))),

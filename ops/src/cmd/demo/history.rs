@@ -105,7 +105,15 @@ impl History<'_> {
             player.register(batch)?;
             player.import_tags(batch)?;
             if has_price_rise { player.import_price_rise(batch) } else { Ok(()) }
-        })
+        })?;
+
+        // The node repeats this run every week.
+        if day == 0 {
+            self.post("/v1/learning/history", &json!({}))?;
+            self.wait_for_jobs()?;
+            self.wait_for_jobs()?;
+        }
+        Ok(())
     }
 
     /// The node sends what has become due, and then the customers read it and act.

@@ -1,6 +1,6 @@
 # The demo's offers for the app, the web, the help desk and campaigns. Those of its journeys are in the recipes.
 #
-# Prices are per month, except in the family `bundle`. A value is the margin of the first year: a third of the revenue.
+# Prices are per month, except in the family `bundle`. The value `clv` is the margin of the first year: a third of the revenue.
 offers:
   # Plans and options
   - id: plan-m
@@ -9,7 +9,7 @@ offers:
     group: plans
     price: 5
     order: change-contract
-    value: {clv: 20}
+    value: {clv: 20, revenue_30d: 5}
     prior: {default: 0.04}
     affinity: [{tag: data_gb, weight: 0.5, center: 6, scale: 3}]
     rules: {eligible: "t.data_allowance_mb < 20000 && t.data_gb >= 6"}
@@ -24,7 +24,7 @@ offers:
     group: plans
     price: 8
     order: change-contract
-    value: {clv: 32}
+    value: {clv: 32, revenue_30d: 8}
     prior: {default: 0.04}
     affinity: [{tag: data_gb, weight: 0.5, center: 14, scale: 5}]
     rules: {eligible: "t.data_allowance_mb == 20000 && t.data_gb >= 14"}
@@ -39,7 +39,7 @@ offers:
     group: plans
     price: 10
     order: change-contract
-    value: {clv: 40}
+    value: {clv: 40, revenue_30d: 10}
     prior: {default: 0.03}
     affinity: [{tag: data_gb, weight: 0.5, center: 28, scale: 8}]
     rules: {eligible: "t.data_allowance_mb == 40000 && t.data_gb >= 28"}
@@ -54,7 +54,7 @@ offers:
     group: family
     price: 9.99
     order: add-subscription
-    value: {clv: 40}
+    value: {clv: 40, revenue_30d: 9.99}
     prior: {default: 0.04}
     affinity: [{tag: household_size, weight: 0.5, center: 2, scale: 1}]
     rules: {eligible: "t.contract == 'postpaid' && t.household_size >= 2", applicable: "!owns('family-line')"}
@@ -69,7 +69,7 @@ offers:
     group: family
     price: 5.99
     order: add-subscription
-    value: {clv: 24}
+    value: {clv: 24, revenue_30d: 5.99}
     prior: {default: 0.04}
     affinity: [{tag: household_size, weight: 0.5, center: 2, scale: 1}]
     rules: {eligible: "t.household_size >= 3", applicable: "!owns('kids-line')"}
@@ -84,7 +84,7 @@ offers:
     group: family
     price: 4.99
     order: add-subscription
-    value: {clv: 20}
+    value: {clv: 20, revenue_30d: 4.99}
     prior: {default: 0.02}
     rules: {eligible: "t.contract == 'postpaid'", applicable: "!owns('watch-sim')"}
     channels: [app, web, desk]
@@ -98,7 +98,7 @@ offers:
     group: travel
     price: 6.99
     order: add-subscription
-    value: {clv: 28}
+    value: {clv: 28, revenue_30d: 6.99}
     prior: {default: 0.02}
     affinity: [{tag: trips_per_year, weight: 0.5, center: 2, scale: 3}]
     rules: {applicable: "!owns('world-calls')"}
@@ -113,7 +113,7 @@ offers:
     group: travel
     price: 9.99
     order: add-subscription
-    value: {clv: 40}
+    value: {clv: 40, revenue_30d: 9.99}
     prior: {default: 0.04}
     affinity: [{tag: trips_per_year, weight: 0.5, center: 2, scale: 3}]
     rules: {eligible: "t.trips_per_year >= 3", applicable: "!owns('travel-plus')"}
@@ -130,7 +130,7 @@ offers:
     group: plans
     price: 34.99
     order: add-subscription
-    value: {clv: 140}
+    value: {clv: 140, revenue_30d: 34.99}
     prior: {default: 0.01}
     affinity: [{tag: household_size, weight: 0.5, center: 2, scale: 1}]
     rules: {eligible: "t.fibre_available"}
@@ -145,7 +145,7 @@ offers:
     group: plans
     price: 24.99
     order: add-subscription
-    value: {clv: 100}
+    value: {clv: 100, revenue_30d: 24.99}
     prior: {default: 0.01}
     affinity: [{tag: household_size, weight: 0.5, center: 2, scale: 1}]
     rules: {eligible: "t.contract == 'postpaid' && !t.fibre_available"}
@@ -160,7 +160,7 @@ offers:
     group: entertainment
     price: 12.99
     order: add-subscription
-    value: {clv: 52}
+    value: {clv: 52, revenue_30d: 12.99}
     prior: {default: 0.04}
     affinity: [{tag: household_size, weight: 0.5, center: 2, scale: 1}]
     rules: {eligible: "in_audience('families')", applicable: "!owns('family-tv')"}
@@ -199,7 +199,7 @@ offers:
     group: entertainment
     price: 7.99
     order: add-subscription
-    value: {clv: 32}
+    value: {clv: 32, revenue_30d: 7.99}
     prior: {default: 0.05}
     affinity: [{tag: top_app_category, equals: video, weight: 0.8}]
     rules: {eligible: "t.data_gb >= 10", applicable: "!owns('video-pass')"}
@@ -221,7 +221,7 @@ offers:
     group: entertainment
     price: 8.99
     order: add-subscription
-    value: {clv: 36}
+    value: {clv: 36, revenue_30d: 8.99}
     prior: {default: 0.04}
     affinity: [{tag: top_app_category, equals: music, weight: 0.8}]
     rules: {applicable: "!owns('music')"}
@@ -244,7 +244,7 @@ offers:
     group: entertainment
     price: 6.99
     order: add-subscription
-    value: {clv: 28}
+    value: {clv: 28, revenue_30d: 6.99}
     prior: {default: 0.03}
     affinity: [{tag: top_app_category, equals: games, weight: 0.8}]
     rules: {eligible: "t.age < 45", applicable: "!owns('cloud-gaming')"}
@@ -267,7 +267,7 @@ offers:
     group: protection
     price: 3.99
     order: add-subscription
-    value: {clv: 16}
+    value: {clv: 16, revenue_30d: 3.99}
     prior: {default: 0.03}
     affinity: [{tag: phone_age_months, weight: -0.4, center: 12, scale: 8}]
     rules: {eligible: "t.phone_age_months <= 24", applicable: "!owns('screen-cover')"}
@@ -282,7 +282,7 @@ offers:
     group: protection
     price: 2.99
     order: add-subscription
-    value: {clv: 12}
+    value: {clv: 12, revenue_30d: 2.99}
     prior: {default: 0.03}
     affinity: [{tag: tenure_months, weight: 0.2, center: 36, scale: 24}]
     rules: {applicable: "!owns('scam-shield')"}
@@ -297,7 +297,7 @@ offers:
     group: protection
     price: 2.99
     order: add-subscription
-    value: {clv: 12}
+    value: {clv: 12, revenue_30d: 2.99}
     prior: {default: 0.03}
     affinity: [{tag: phone_age_months, weight: 0.4, center: 24, scale: 12}]
     rules: {applicable: "!owns('photo-backup')"}
@@ -313,7 +313,7 @@ offers:
     group: devices
     price: 12
     order: ship-article
-    value: {clv: 48}
+    value: {clv: 48, revenue_30d: 12}
     prior: {default: 0.01}
     affinity: [{tag: phone_age_months, weight: 0.4, center: 24, scale: 12}]
     rules: {eligible: "t.contract == 'postpaid' && t.phone_age_months >= 24", applicable: "!owns('phone-everyday')"}
@@ -328,7 +328,7 @@ offers:
     group: devices
     price: 29
     order: ship-article
-    value: {clv: 116}
+    value: {clv: 116, revenue_30d: 29}
     prior: {default: 0.005}
     affinity: [{tag: phone_age_months, weight: 0.4, center: 24, scale: 12}]
     rules: {eligible: "t.contract == 'postpaid' && t.phone_age_months >= 18 && t.monthly_charges >= 50"}
@@ -344,7 +344,7 @@ offers:
     group: prepaid
     price: 2.99
     order: add-bundle
-    value: {clv: 1}
+    value: {clv: 1, revenue_30d: 2.99}
     prior: {default: 0.08}
     affinity: [{tag: data_gb, weight: 0.5, center: 8, scale: 6}]
     rules: {eligible: "t.contract == 'prepaid'"}
@@ -360,7 +360,7 @@ offers:
     group: prepaid
     price: 9.99
     order: add-subscription
-    value: {clv: 40}
+    value: {clv: 40, revenue_30d: 9.99}
     prior: {default: 0.04}
     affinity: [{tag: data_gb, weight: 0.5, center: 8, scale: 6}]
     rules: {eligible: "t.contract == 'prepaid' && t.data_gb >= 5", applicable: "!owns('auto-pack')"}
@@ -376,7 +376,7 @@ offers:
     group: promotion
     price: 15
     order: add-subscription
-    value: {clv: 60}
+    value: {clv: 60, revenue_30d: 15}
     prior: {default: 0.1}
     rules: {eligible: "in_audience('heavy-users')", applicable: "!owns('unlimited-data')"}
     channels: [sms]
@@ -388,7 +388,7 @@ offers:
     group: promotion
     price: 4.99
     order: add-subscription
-    value: {clv: 20}
+    value: {clv: 20, revenue_30d: 4.99}
     prior: {default: 0.05}
     rules: {applicable: "!owns('bonus-data')"}
     channels: [sms]
@@ -405,7 +405,7 @@ offers:
     group: loyalty
     cost: 45
     order: ship-article
-    value: {clv: 20}
+    value: {clv: 20, revenue_30d: 5}
     prior: {default: 0.3}
     rules: {eligible: "in_audience('loyal')"}
     channels: [sms]
@@ -418,7 +418,7 @@ offers:
     group: loyalty
     cost: 20
     order: change-contract
-    value: {clv: 60}
+    value: {clv: 60, revenue_30d: 15}
     prior: {default: 0.05}
     rules: {eligible: "t.contract == 'postpaid'"}
     channels: [sms]

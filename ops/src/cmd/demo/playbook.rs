@@ -1,5 +1,7 @@
-//! The demo's playbook: the recipes that have a journey, `playbook.yaml` and `offers.yaml`, which are compiled into the program.
+//! The demo's playbook: the recipes that have a journey, `playbook.yaml`, `offers.yaml`, and the generated attributes and partners.
 
+use super::attributes;
+use super::partners::Catalogue;
 use super::world::World;
 use crate::client::{CallError, Client};
 use crate::error::Failure;
@@ -22,9 +24,12 @@ pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> R
     let mut demo_yaml =
         render_demo_yaml([world.day_at(60), world.days + 30].map(|day| world.date(day).to_string()));
     demo_yaml = super::channels::redirect(&demo_yaml, None, gateway);
-    let files = files(demo_yaml).into_iter().map(|(name, text)| PlaybookFile { name, text }).collect();
+    let files = files(demo_yaml, &world.catalogue)
+        .into_iter()
+        .map(|(name, text)| PlaybookFile { name, text })
+        .collect();
     let upload = PlaybookUpload { files, activate: true, ..PlaybookUpload::default() };
-    client.post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)
+    client.clone().for_playbooks().post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)
 }
 
 /// Loads more voucher codes than the customers will claim.
@@ -51,8 +56,9 @@ pub fn submit_price_change(client: &Client) -> Result<(), CallError> {
 }
 
 /// The playbook as a node compiles it, apart from the dates of its experiments.
-pub fn compiled() -> Result<Playbook, Failure> {
-    match compile(&files(render_demo_yaml(["2026-01-01"; 2].map(String::from))), &Dictionary::default()) {
+pub fn compiled(catalogue: &Catalogue) -> Result<Playbook, Failure> {
+    let files = files(render_demo_yaml(["2026-01-01"; 2].map(String::from)), catalogue);
+    match compile(&files, &Dictionary::default()) {
         Ok(compiled) => Ok(compiled.playbook),
         Err(errors) => Err(Failure::Failed(format!("the demo's playbook is invalid: {errors:#?}"))),
     }
@@ -63,14 +69,50 @@ fn render_demo_yaml([first, second]: [String; 2]) -> String {
     include_str!("playbook.yaml").replace("FIRST_TEST_ENDS", &first).replace("SECOND_TEST_ENDS", &second)
 }
 
-/// The recipes are unchanged. Of their shared declarations, the demo replaces only the channels.
-fn files(demo_yaml: String) -> Vec<(String, String)> {
+/// Of the recipes' shared declarations, the demo replaces only the channels.
+fn files(demo_yaml: String, catalogue: &Catalogue) -> Vec<(String, String)> {
     // A section and its comment form one paragraph.
     let is_kept = |paragraph: &&str| !paragraph.lines().any(|line| line.starts_with("channels:"));
     let shared = Vec::from_iter(SHARED.split("\n\n").filter(is_kept)).join("\n\n");
-    let own = [("demo", demo_yaml), ("offers", include_str!("offers.yaml").to_owned()), ("shared", shared)];
+    let own = [
+        ("demo", demo_yaml),
+        ("offers", include_str!("offers.yaml").to_owned()),
+        ("shared", shared),
+        ("attributes", attributes::declarations()),
+    ];
     // The other recipes bring example offers, whose place `offers.yaml` takes.
     let recipes = RECIPES.iter().filter(|recipe| recipe.main_item().0 == "journeys");
-    let recipes = recipes.map(|recipe| (format!("recipes/{}.yaml", recipe.name), recipe.text.to_owned()));
-    own.into_iter().map(|(name, text)| (format!("{name}.yaml"), text)).chain(recipes).collect()
+    let recipes = recipes.map(|recipe| (format!("recipes/{}.yaml", recipe.name), adapt_recipe(recipe.text)));
+    own.into_iter()
+        .map(|(name, text)| (format!("{name}.yaml"), text))
+        .chain(recipes)
+        .chain(catalogue.files())
+        .collect()
+}
+
+/// Gives a recipe's offers a value in the second KPI, and its partner a commission.
+fn adapt_recipe(text: &str) -> String {
+    let adapt_line = |line: &str| {
+        if let Some(clv) = line.strip_prefix("    value: {clv: ").and_then(|rest| rest.strip_suffix('}')) {
+            // A year's margin is a third of the revenue of twelve months.
+            format!("    value: {{clv: {clv}, revenue_30d: \"{} / 4\"}}\n", clv.trim_matches('"'))
+        } else if line.starts_with("    owner: \"partner:") {
+            format!("{line}\n    partner_pays: 25\n")
+        } else {
+            format!("{line}\n")
+        }
+    };
+    text.lines().map(adapt_line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_offer_has_a_value_in_both_kpis() {
+        let playbook = compiled(&Catalogue::new(150)).unwrap();
+        let counts = Vec::from_iter(playbook.kpis.iter().map(|(kpi, offers)| (&**kpi, *offers)));
+        assert_eq!(counts, [("clv", playbook.offers.len()), ("revenue_30d", playbook.offers.len())]);
+    }
 }

@@ -1,6 +1,7 @@
 # The demo's tenant, data, policy and measurement. Its programmes are the recipes, and its other offers are in offers.yaml.
 edition: 3
 tenant: {name: Demo Mobile, country: DE, phone_tag: phone, zone: Europe/Berlin, currency: EUR}
+# Offers are valued by their margin in the first year (clv), and by their revenue in the first 30 days (revenue_30d).
 kpi: {active: clv}
 
 aliases:
@@ -40,12 +41,14 @@ tags:
   - {id: churn_risk, type: number, private: true, max_age: 45d}
 
 events:
+  - {type: commission.earned, data: {amount: number}}
   - {type: survey.answered, data: {score: int}}
   - {type: contract.ended, updates: [{tag: has_left, set: "true"}]}
 
 orders:
   - {id: add-subscription, to: crm, done_when: taken, data: {product: c.offer, price: c.price}}
   - {id: ship-article, to: shop, done_when: taken, data: {article: c.offer, price: c.price}}
+  - {id: refer-to-partner, to: shop, done_when: taken, data: {partner: c.owner, article: c.offer}}
 
 caps:
   - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 3, window: {rolling: 7d}}
@@ -67,6 +70,7 @@ holdouts:
 outcomes:
   # The amount is the revenue of the first year, of which a third is margin.
   - {id: purchase, on: purchase.completed, amount: data.amount, worth: data.amount / 3}
+  - {id: partner-sale, on: commission.earned, amount: data.amount, worth: data.amount}
   - {id: top-up, on: topup.completed, amount: data.amount, within: 7d}
   - {id: churn, on: contract.ended, better: less, worth: "-200"}
   - {id: complaint, on: complaint.opened, better: less}

@@ -4,6 +4,7 @@ use super::behaviour::Customer;
 use super::calls::Calls;
 use super::events::{self, Event, Occasion};
 use super::gateway::{Inbox, Message};
+use super::purchases;
 use super::subscribers::{Persona, Subscriber};
 use super::world::World;
 use crate::error::Failure;
@@ -81,7 +82,7 @@ impl<'a> Player<'a> {
         Player { world, playbook, calls, day, now, events: Vec::new(), visit_count: 0 }
     }
 
-    /// Creates the customers who join today, with their addresses, and their plan or last top-up.
+    /// Creates the customers who join today, with their addresses, earlier purchases and last top-up.
     pub fn register(&mut self, batch: &[Customer]) -> Result<(), Failure> {
         let world = self.world;
         let day = self.day;
@@ -96,10 +97,8 @@ impl<'a> Player<'a> {
             subscriber.addresses().map(|alias| json!({"customer": subscriber.id, "alias": alias}))
         };
         self.import("/v1/imports/aliases", joining.clone().flat_map(aliases))?;
+        self.import("/v1/imports/purchases", purchases::lines(world, joining.clone(), self.now))?;
         for subscriber in joining {
-            if let Some((plan, _)) = subscriber.plan() {
-                self.record(subscriber, self.now, ("product.activated", json!({"product": plan})));
-            }
             if subscriber.persona == Persona::Prepaid && !subscriber.is_new() {
                 let at = self.now.plus_ms(-i64::from(subscriber.days_since_top_up(0) + 2) * DAY_MS);
                 events::top_up("t-earlier", subscriber.top_up_amount)
@@ -221,7 +220,7 @@ impl<'a> Player<'a> {
             return Ok(None);
         };
         let id = &decision.decision_id;
-        let mut response = customer.respond(offer, channel, "", rng);
+        let mut response = customer.respond(self.world, offer, channel, "", rng);
         // Only events accept such an offer.
         if response == ResponseWord::Accepted && offer.accepted_by().is_some() {
             response = ResponseWord::Seen;
@@ -248,7 +247,7 @@ impl<'a> Player<'a> {
         let mut response = if rng.random_bool(FAILURE_PROBABILITY) {
             ResponseWord::Failed
         } else if rng.random_bool(if channel == "sms" { 0.8 } else { 0.45 }) {
-            let response = offer.map(|offer| customer.respond(offer, channel, text, rng));
+            let response = offer.map(|offer| customer.respond(self.world, offer, channel, text, rng));
             response.filter(|response| *response != ResponseWord::Ignored).unwrap_or(ResponseWord::Seen)
         } else {
             ResponseWord::Delivered

@@ -1,19 +1,24 @@
-//! The demo's output: what was sent and ordered, the measured and the true lift, and the console's address.
+//! The demo's output: what was sent and ordered, the measured and the true effects, what was learned, and the console's address.
 
-use super::behaviour::Outcomes;
 use super::history::GroundTruth;
+use super::learning::Segment;
+use super::truth::{Effect, Findings};
 use super::world::World;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::output::{Table, format_count};
 use node_api::attention::AttentionAnswer;
-use node_api::report::{KpisAnswer, ResultsAnswer};
+use node_api::report::KpisAnswer;
 use std::path::Path;
 
-/// Compares the node's report on the universal holdout with the simulation's ground truth.
-pub fn summary(client: &Client, world: &World, truth: &GroundTruth) -> Result<String, Failure> {
+/// What happened, and how the node's findings compare with the simulation's ground truth.
+pub fn summary(
+    client: &Client,
+    world: &World,
+    truth: &GroundTruth,
+    findings: &Findings,
+) -> Result<String, Failure> {
     let customers = &truth.customers;
-    let report = client.get::<ResultsAnswer>("/v1/reports/experiment/universal")?;
     let purchases = customers.iter().map(|customer| u64::from(customer.actual.purchases)).sum();
     let cancellations = customers.iter().filter(|customer| customer.actual.has_left).count() as u64;
     let totals = format!(
@@ -24,52 +29,62 @@ pub fn summary(client: &Client, world: &World, truth: &GroundTruth) -> Result<St
         format_count(cancellations),
         operations(client, world, truth)?,
     );
-    let treated = report.groups.iter().find(|group| Some(&group.id) != report.against.as_ref());
-    let Some(treated) = treated else { return Ok(totals) };
-    let true_effect = |measure: fn(&Outcomes) -> f64| -> f64 {
-        customers.iter().map(|customer| measure(&customer.actual) - measure(&customer.untreated)).sum()
-    };
+    let parts = [Some(totals), Some(learning(world, findings)), effects(findings)];
+    Ok(Vec::from_iter(parts.into_iter().flatten()).join("\n\n"))
+}
+
+fn effects(findings: &Findings) -> Option<String> {
     let mut table = Table::new(&["Effect of marketing", "Measured>", "95 % confidence interval>", "True>"]);
-    let mut add_row = |label: &str, digits: usize, [measured, low, high, truth]: [f64; 4]| {
+    let mut add_row = |label: String, effect: &Effect| {
+        let Effect { measured, low, high, truth, .. } = effect;
+        let digits = effect.measure.digits();
         let interval = format!("{low:+.digits$} to {high:+.digits$}");
-        table.row([
-            label.to_owned(),
-            format!("{measured:+.digits$}"),
-            interval,
-            format!("{truth:+.digits$}"),
-        ]);
+        table.row([label, format!("{measured:+.digits$}"), interval, format!("{truth:+.digits$}")]);
     };
-    for (label, outcome, extra_customers) in [
-        (
-            "Customers who bought (percentage points)",
-            "purchase",
-            true_effect(|outcomes| outcomes.purchases.min(1).into()),
-        ),
-        (
-            "Customers who left (percentage points)",
-            "churn",
-            true_effect(|outcomes| u8::from(outcomes.has_left).into()),
-        ),
-    ] {
-        let lift =
-            treated.outcomes.get(outcome).and_then(|result| Some([result.lift?, result.low?, result.high?]));
-        if let Some([lift, low, high]) = lift {
-            add_row(
-                label,
-                1,
-                [lift, low, high, extra_customers / treated.customers as f64].map(|share| share * 100.0),
-            );
-        }
+
+    for effect in &findings.programme {
+        add_row(effect.measure.label().to_owned(), effect);
     }
-    if let Some(net) = &treated.net_value {
-        let truth = true_effect(|outcomes| outcomes.worth) - net.costs;
-        add_row("Net incremental value (EUR)", 0, [net.total, net.low, net.high, truth]);
+    for campaign in &findings.campaigns {
+        add_row(format!("Campaign \"{}\" (EUR)", campaign.title), &campaign.net_value);
     }
-    Ok(format!(
-        "{totals}\n\n{}\n\n\
-         Rapport measured this against a control group. The true effect is known only because the customers are simulated.",
-        table.indented(2)
-    ))
+
+    let note = "Rapport measured this against control groups. The truth is known only because the customers are simulated.";
+    (!table.is_empty()).then(|| format!("{}\n\n{note}", table.indented(2)))
+}
+
+fn learning(world: &World, findings: &Findings) -> String {
+    let learning = &findings.learning;
+    let mut lines = vec![format!(
+        "The model tier {} ranks {} offers, of which {} got weights of their own from earlier sales.",
+        learning.tier,
+        format_count(world.playbook.offers.len() as u64),
+        format_count(learning.offers_with_weights),
+    )];
+
+    if learning.popular_acceptances > 0.0 {
+        let percent = |acceptances: f64| 100.0 * acceptances / learning.customers as f64;
+        lines.push(format!(
+            "By the customers' hidden tastes, its first places in the app are accepted {:.2} times as often as the best sellers: {:.1} % against {:.1} %.",
+            learning.acceptances / learning.popular_acceptances,
+            percent(learning.acceptances),
+            percent(learning.popular_acceptances),
+        ));
+        lines.push(format!(
+            "In a sample of customers who consent to profiling, {} of {} best offers have a learned reason.",
+            format_count(learning.with_learned_reason),
+            format_count(learning.profiled),
+        ));
+    }
+
+    lines.push(match &findings.segment {
+        Some(Segment { offer, description, lift, members, true_members, .. }) => format!(
+            "Discovery found a micro-segment that buys {offer} {lift:.1} times as often: {description}.\n\
+             Of its {members} customers, {true_members} are in the hidden segment of frequent travellers with an old phone."
+        ),
+        None => "Discovery found no micro-segment.".to_owned(),
+    });
+    lines.join("\n")
 }
 
 /// The messages and orders, with everything that went wrong.

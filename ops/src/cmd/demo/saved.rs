@@ -1,7 +1,7 @@
 //! What the demo keeps beside the node's data, so that a restart can resume it. Everything else follows from the seed.
 
 use super::behaviour::{Contract, Customer};
-use super::world::World;
+use super::world::{Settings, World};
 use crate::error::{Failure, file_failure};
 use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -15,9 +15,7 @@ const FILE_NAME: &str = "demo.json";
 /// The content of `demo.json`.
 #[derive(Serialize, Deserialize)]
 pub struct Saved {
-    pub seed: u64,
-    pub customers: u32,
-    pub days: u32,
+    pub settings: Settings,
     /// The end of the history.
     pub end: Timestamp,
     /// Whether the whole history has been played.
@@ -51,11 +49,6 @@ impl Saved {
             Ok(())
         };
         replace().map_err(|error| file_failure("write", &path, &error))
-    }
-
-    /// The simulation that the directory holds.
-    pub fn world(&self) -> Result<World, Failure> {
-        Ok(World::new(self.seed, self.customers, self.days, self.end, super::playbook::compiled()?))
     }
 
     /// Records the state of a customer's contract. Returns whether it has changed.

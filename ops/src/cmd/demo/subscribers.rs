@@ -2,12 +2,13 @@
 //!
 //! All of it is a function of the seed and the customer's number.
 
+use super::attributes;
 use super::world::{Stream, World};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 /// The README sends its readers to this customer, whose page should show personal offers with any seed.
-const README_CUSTOMER: u32 = 23;
+pub const README_CUSTOMER: u32 = 23;
 /// The days over which earlier usage is imported.
 const USAGE_IMPORT_DAYS: u32 = 60;
 /// The data allowances of the postpaid plans (MB).
@@ -54,11 +55,14 @@ pub struct Subscriber {
     pub top_up_amount: f64,
     /// The day from which a prepaid customer no longer tops up.
     pub dormant_from: u32,
+    pub phone_age_months: u32,
+    /// Months as a customer.
+    pub tenure: u32,
+    /// Whether the customer consents to profiling.
+    pub profiling: bool,
     top_up_interval_days: u32,
-    tenure: u32,
     monthly_term: bool,
     marketing: MarketingConsent,
-    profiling: bool,
     age: u32,
 }
 
@@ -148,6 +152,7 @@ impl Subscriber {
             marketing: if is_typical { rng.pick_weighted(&MARKETING) } else { MarketingConsent::AllChannels },
             profiling: !is_typical || rng.random_bool(0.9),
             age,
+            phone_age_months: rng.int_between(1, 48),
         }
     }
 
@@ -175,6 +180,13 @@ impl Subscriber {
 
     /// The line of the first import of tags.
     pub fn tag_line(&self, world: &World) -> Value {
+        let mut tags = attributes::of(world, self);
+        tags.extend(self.profile(world));
+        self.line(&tags.into())
+    }
+
+    /// The tags that the playbook's rules read.
+    pub fn profile(&self, world: &World) -> Map<String, Value> {
         let rng = &mut world.rng(self.number, 0, Stream::Tags);
         let is_prepaid = self.persona == Persona::Prepaid;
         let born_on = world.date(0).plus(-((self.age * 365 + self.age / 4 + rng.int_between(1, 364)) as i32));
@@ -198,7 +210,7 @@ impl Subscriber {
             "monthly_charges": self.charges,
             "data_gb": (self.month_mb / 1_000.0).ceil() as u32,
             "trips_per_year": self.trips_per_year,
-            "phone_age_months": rng.int_between(1, 48),
+            "phone_age_months": self.phone_age_months,
             "top_app_category": rng.pick(categories),
             "churn_risk": self.churn_risk,
         });
@@ -209,7 +221,7 @@ impl Subscriber {
             let days_left = if self.is_new() { self.joins_on + 730 } else { rng.int_between(20, 730) };
             tags["contract_ends_at"] = format!("{}T00:00:00Z", world.date(days_left)).into();
         }
-        self.line(&tags)
+        tags.as_object_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// The line with three months of earlier usage, if it is imported on this day. A gradual import spreads the personal plans over time.

@@ -1,15 +1,30 @@
 //! The calendar and the random numbers of one simulation.
 
+use super::partners::Catalogue;
+use super::subscribers::README_CUSTOMER;
+use crate::error::Failure;
 use crate::rng::Rng;
 use playbook::Playbook;
 use playbook::arms::find_global_holdout;
 use playbook::base::day::Day;
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
+use serde::{Deserialize, Serialize};
 
 /// The clock stands still while anything is in flight, so a day is played in rounds. They begin at these minutes after midnight.
 const ROUND_MINUTES: [u16; 4] = [10 * 60, 13 * 60, 16 * 60, 19 * 60];
 /// The time from the beginning of a round, when the node sends what is due, until customers act.
 pub const ROUND_MS: i64 = 20 * MINUTE_MS;
+
+/// What determines a simulation, apart from its dates.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    pub seed: u64,
+    pub customers: u32,
+    pub days: u32,
+    /// The number of the partners' offers.
+    pub offers: u32,
+    pub is_shuffled: bool,
+}
 
 /// One simulation. Its days are numbered from 0, and day `days` is today.
 pub struct World {
@@ -23,6 +38,9 @@ pub struct World {
     pub end: Timestamp,
     /// The demo's playbook, for its time zone and its offers.
     pub playbook: Playbook,
+    pub catalogue: Catalogue,
+    /// Whether tastes are shuffled among the customers, as a negative control for learning.
+    pub is_shuffled: bool,
     /// Each customer's position within its group: the universal holdout, or everyone else.
     ranks: Vec<u32>,
 }
@@ -40,11 +58,21 @@ pub enum Stream {
     Trip,
     Purchase,
     Responses,
+    Interests,
+    Taste,
+    Popularity,
+    Attributes,
+    EarlierPurchases,
+    Evaluation,
 }
 
 impl World {
     /// The simulation that ends at `end`.
-    pub fn new(seed: u64, customers: u32, days: u32, end: Timestamp, playbook: Playbook) -> Self {
+    pub fn new(settings: Settings, end: Timestamp) -> Result<Self, Failure> {
+        let Settings { seed, customers, days, offers, is_shuffled } = settings;
+        let catalogue = Catalogue::new(offers);
+        let playbook = super::playbook::compiled(&catalogue)?;
+
         let mut sizes = [0, 0];
         let rank = |number| {
             let side =
@@ -53,7 +81,7 @@ impl World {
             sizes[side]
         };
         let ranks = (0..customers).map(rank).collect();
-        World { seed, customers, days, end, playbook, ranks }
+        Ok(World { seed, customers, days, end, playbook, catalogue, is_shuffled, ranks })
     }
 
     pub fn customer_id(number: u32) -> String {
@@ -72,8 +100,8 @@ impl World {
         const CYCLE_DAYS: u64 = 500;
         /// Coprime to the cycle and near its golden section, so that any number of customers spreads evenly over any span of days.
         const STRIDE: u64 = 309;
-        (u64::from(self.ranks[customer as usize]) * STRIDE + u64::from(day)) % CYCLE_DAYS
-            == self.seed % CYCLE_DAYS
+        let phase = (u64::from(self.ranks[customer as usize]) * STRIDE + u64::from(day)) % CYCLE_DAYS;
+        phase == self.seed % CYCLE_DAYS && customer != README_CUSTOMER
     }
 
     /// When the simulation begins.
@@ -125,11 +153,21 @@ impl World {
 }
 
 #[cfg(test)]
+impl Settings {
+    pub fn example(seed: u64) -> Settings {
+        Settings { seed, customers: 2_000, days: 90, offers: 10, is_shuffled: false }
+    }
+}
+
+#[cfg(test)]
 impl World {
     /// 90 days that end on a fixed date.
     pub fn example(seed: u64) -> World {
-        let end = Timestamp::from_ms(1_800_000_000_000);
-        World::new(seed, 2_000, 90, end, super::playbook::compiled().unwrap())
+        World::example_with(Settings::example(seed))
+    }
+
+    pub fn example_with(settings: Settings) -> World {
+        World::new(settings, Timestamp::from_ms(1_800_000_000_000)).unwrap()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Samples ranks from a Zipf distribution, so that a few customers are accessed often and most rarely.
+//! Samples ranks from a Zipf distribution, so that a few customers or offers come up often and most rarely.
 //!
 //! Uses rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate variates from monotone discrete distributions,
 //! 1996), which takes constant time per sample and needs no table, for any number of customers.
