@@ -1,9 +1,10 @@
 //! `rapport demo`: the node's reports agree with what the simulated customers did.
 
+mod cluster;
 mod learning;
 mod living;
 
-use crate::harness::node::free_port;
+use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, command};
 use serde_json::{Value as Json, json};
@@ -219,14 +220,14 @@ impl Demo {
     }
 
     fn spawn(home: &Path, flags: &[&str]) -> Demo {
-        let http = format!("127.0.0.1:{}", free_port());
+        let http = format!("127.0.0.1:{}", free_ports(3));
         let log = home.join("output");
         let file = File::create(&log).unwrap();
         let child = command()
             .args(["demo", "--http", &http, "--data-dir"])
             .arg(home.join("data"))
             .args(flags)
-            .stdin(Stdio::null())
+            .stdin(Stdio::piped())
             .stdout(file.try_clone().unwrap())
             .stderr(file)
             .spawn()

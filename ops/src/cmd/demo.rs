@@ -1,4 +1,4 @@
-//! `rapport demo`: a node in this process, with a simulated history that ends now.
+//! `rapport demo`: a node or a cluster ([`nodes`]) in this process, with a simulated history that ends now.
 //!
 //! The node starts with its clock in the past. Simulated customers ([`subscribers`], [`events`], [`behaviour`]) use its HTTP API day
 //! by day ([`history`]) until that clock has reached the system's. Then they go on [`living`]. Every figure in the console is
@@ -14,6 +14,8 @@ mod tastes;
 mod purchases;
 mod events;
 mod behaviour;
+mod nodes;
+mod terminal;
 mod gateway;
 mod channels;
 mod calls;
@@ -27,7 +29,6 @@ mod learning;
 mod truth;
 mod report;
 
-use super::node::node_failure;
 use crate::client::{Client, Credentials, Secret};
 use crate::clock::now;
 use crate::error::{Failure, file_failure};
@@ -42,7 +43,8 @@ use clap::Args;
 use gateway::Gateway;
 use history::History;
 use living::Living;
-use node::{BackgroundNode, Embedding, Environment, NodeOptions, TestClock};
+use node::{Embedding, Environment, NodeOptions, TestClock};
+use nodes::{NODES_MAX, Nodes};
 use saved::Saved;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -83,6 +85,9 @@ pub struct DemoArgs {
     /// The same seed simulates the same customers
     #[arg(long, default_value_t = 7)]
     pub seed: u64,
+    /// How many nodes to run; two or more form a cluster in this process, on consecutive ports
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
+    pub nodes: u8,
     /// Address to listen on
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "HOST:PORT")]
     pub http: String,
@@ -100,12 +105,12 @@ pub struct DemoArgs {
     pub data_dir: Option<PathBuf>,
 }
 
-/// A demo whose node is running.
+/// A demo whose nodes are running.
 struct Demo<'a> {
     args: &'a DemoArgs,
     data_dir: &'a Path,
     token_file: Option<&'a Path>,
-    node: &'a BackgroundNode,
+    nodes: &'a Nodes,
     client: &'a Client,
     calls: &'a Calls<'a>,
     /// The history's clock, which a directory with data does not use.
@@ -153,15 +158,15 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         console_banner: Some(BANNER.to_owned()),
         ..NodeOptions::default()
     };
-    let node = BackgroundNode::start_in(options, environment).map_err(|error| node_failure(&error))?;
+    let nodes = Nodes::start(args.nodes, options, environment)?;
 
-    let result = connect(&node, token_file.as_deref()).and_then(|client| {
-        let addresses = || vec![node.address()];
+    let result = connect(&nodes, token_file.as_deref()).and_then(|client| {
+        let addresses = || nodes.addresses();
         let demo = Demo {
             args,
             data_dir: &data_dir,
             token_file: token_file.as_deref(),
-            node: &node,
+            nodes: &nodes,
             client: &client,
             calls: &Calls::new(&client, &addresses, &interrupt),
             clock: &simulated,
@@ -170,7 +175,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         };
         if is_new { demo.play(simulation?, erasures) } else { demo.resume(simulation, erasures) }
     });
-    node.stop().map_err(|error| node_failure(&error))?;
+    nodes.stop()?;
     result
 }
 
@@ -215,11 +220,12 @@ impl Simulation {
 impl Demo<'_> {
     /// Plays the history into a new directory, and serves it.
     fn play(&self, simulation: Simulation, erasures: Receiver<CustomerId>) -> Result<(), Failure> {
-        let Demo { client, calls, clock, node, embedding, interrupt, .. } = *self;
+        let Demo { client, calls, clock, nodes, embedding, interrupt, .. } = *self;
         let Simulation { mut saved, world, gateway } = simulation;
         saved.gateway = Some(gateway.address);
         saved.write(self.data_dir)?;
         playbook::publish(client, &world, saved.gateway)?;
+        nodes.wait_for_playbook().map_err(Failure::Failed)?;
         print(&format_args!(
             "Simulating {} days of {} customers, which you can watch. {}",
             world.days,
@@ -233,7 +239,7 @@ impl Demo<'_> {
             calls,
             gateway: &gateway,
             clock,
-            node,
+            nodes,
             embedding,
             erasures: &erasures,
             interrupt,
@@ -311,13 +317,13 @@ impl Demo<'_> {
     /// Serves, while the customers live unless a flag says otherwise.
     fn serve_living(&self, simulation: Simulation, customers: Vec<Customer>, erasures: Receiver<CustomerId>) {
         let Simulation { saved, world, gateway } = simulation;
-        let node = self.node;
+        let nodes = self.nodes;
         let living = Living {
             world: &world,
             customers,
             calls: self.calls,
             gateway: &gateway,
-            active_playbook: &|| node.playbook(),
+            active_playbook: &|| nodes.playbook(),
             erasures,
             saved,
             data_dir: self.data_dir,
@@ -335,19 +341,22 @@ impl Demo<'_> {
     /// Serves until Ctrl-C, or with `--exit` not at all.
     fn serve(&self) {
         if !self.args.exit {
+            terminal::introduction(self.nodes).inspect(|introduction| print(introduction));
             let address = report::address_message(self.client.server(), self.token_file);
             print(&format_args!("\nThe demo is ready. {address}\nPress Ctrl-C to stop."));
-            self.interrupt.wait();
+            terminal::serve(self.nodes, self.interrupt);
         }
     }
 }
 
-fn connect(node: &BackgroundNode, token_file: Option<&Path>) -> Result<Client, Failure> {
+fn connect(nodes: &Nodes, token_file: Option<&Path>) -> Result<Client, Failure> {
     let read =
         |file: &Path| std::fs::read_to_string(file).map_err(|error| file_failure("read", file, &error));
     let token = token_file.map(read).transpose()?.map(|token| Secret::new(&token));
     let credentials = Credentials { token, ..Credentials::default() };
-    Ok(Client::with_credentials(&format!("http://{}", node.address()), credentials).for_embedder())
+    let address = nodes.addresses().into_iter().next();
+    let address = address.ok_or_else(|| Failure::Failed("no node is running".to_owned()))?;
+    Ok(Client::with_credentials(&format!("http://{address}"), credentials).for_embedder())
 }
 
 fn is_loopback(address: &str) -> bool {

@@ -260,14 +260,19 @@ impl Drop for Node {
 ///
 /// Other tests, in this process or another, do not get it: the UDP port of that number stays bound as a reservation.
 pub fn free_port() -> u16 {
+    free_ports(1)
+}
+
+/// The first of `count` consecutive ports that are free and reserved, like that of [`free_port`].
+pub fn free_ports(count: u16) -> u16 {
     let mut ports = (10_000..19_000).cycle().skip(std::process::id() as usize * 61 % 9_000).take(9_000);
-    let reserve = |port: &u16| {
-        let reservation = UdpSocket::bind(("127.0.0.1", *port));
-        let is_free = reservation.is_ok() && TcpListener::bind(("127.0.0.1", *port)).is_ok();
+    let reserve = |port: u16| {
+        let reservation = UdpSocket::bind(("127.0.0.1", port));
+        let is_free = reservation.is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok();
         std::mem::forget(reservation);
         is_free
     };
-    ports.find(reserve).expect("a free port")
+    ports.find(|first| (*first..first + count).all(reserve)).expect("a free port")
 }
 
 #[test]

@@ -5,6 +5,7 @@
 use super::behaviour::{Contract, Customer};
 use super::calls::Calls;
 use super::gateway::{Gateway, Inbox};
+use super::nodes::Nodes;
 use super::player::{Activity, Player};
 use super::progress::Progress;
 use super::world::{ROUND_MS, World};
@@ -15,7 +16,7 @@ use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use ::playbook::Timestamp;
 use ::playbook::base::customer_id::CustomerId;
-use node::{BackgroundNode, Embedding, TestClock};
+use node::{Embedding, TestClock};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
@@ -41,7 +42,7 @@ pub struct History<'a> {
     pub client: &'a Client,
     /// The node uses this clock or the system's, whichever is earlier.
     pub clock: &'a TestClock,
-    pub node: &'a BackgroundNode,
+    pub nodes: &'a Nodes,
     pub interrupt: &'a Interrupt,
     pub calls: &'a Calls<'a>,
     pub gateway: &'a Gateway,
@@ -68,7 +69,7 @@ impl History<'_> {
         playbook::add_voucher_codes(client, world)?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;
-        let _deferred = self.node.jobs().defer();
+        let _deferred = self.nodes.defer_jobs();
         for day in 0..=world.days {
             progress.show_day(day);
             for (round, start) in world.rounds(day).enumerate() {
@@ -152,7 +153,7 @@ impl History<'_> {
             customers[number as usize].restore(Contract::Erased);
         }
         let playbook =
-            self.node.playbook().ok_or_else(|| Failure::Failed("the node has stopped".to_owned()))?;
+            self.nodes.playbook().ok_or_else(|| Failure::Failed("the node has stopped".to_owned()))?;
 
         let batch_size = BATCH_SIZE.min(customers.len().div_ceil(CONNECTIONS));
         let batches = Mutex::new(customers.chunks_mut(batch_size));
@@ -186,7 +187,7 @@ impl History<'_> {
             if at <= previous || at > now {
                 continue;
             }
-            self.node.jobs().wake("daily_entries");
+            self.nodes.wake("daily_entries");
             let path =
                 format!("/v1/jobs/daily:{}:{:02}{:02}", self.world.date(day), minute / 60, minute % 60);
             self.wait_until(
@@ -228,11 +229,11 @@ impl History<'_> {
 
     /// Fires the timers that are due, and waits until every message and order has its result.
     fn wait_for_deliveries(&self) -> Result<(), Failure> {
-        self.node.send_due(self.timeout()).map(drop).map_err(Failure::Failed)
+        self.nodes.settle(self.timeout()).map_err(Failure::Failed)
     }
 
     fn wait_for_jobs(&self) -> Result<(), Failure> {
-        self.node
+        self.nodes
             .catch_up(self.timeout())
             .map_err(|jobs| Failure::Failed(format!("the node's background jobs did not finish: {jobs}")))
     }
