@@ -5,10 +5,13 @@
 mod search;
 mod offers;
 mod ranking;
+mod channels;
+mod plans;
 mod why_not;
 mod history;
 mod status;
 mod profile;
+mod attributes;
 mod privacy;
 mod actions;
 
@@ -91,6 +94,8 @@ async fn render(
     let history = Box::pin(history::section(context, customer, &decisions)).await;
     let why_not = Box::pin(why_not::section(context, &dry_run_path)).await;
     let whole_decision = Box::pin(ranking::section(context, preview.as_ref().ok(), decisions.first())).await;
+    let by_channel = Box::pin(channels::section(context)).await;
+    let plans = Box::pin(plans::section(context)).await;
     let body = html! {
         (header(context, customer, &title))
         @if let Some(error) = failure {
@@ -98,6 +103,7 @@ async fn render(
         }
         (profile::summary(context, customer))
         (whole_decision)
+        (by_channel)
         div.columns {
             div {
                 @match &preview {
@@ -108,9 +114,13 @@ async fn render(
                 (history)
                 div.halves { (status::upcoming(context, customer, preview.as_ref().ok())) (profile::products_and_orders(context, customer)) }
             }
-            div { (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer)) (data) }
+            div {
+                (plans)
+                @if let Ok(preview) = &preview { (attributes::telling(context, customer, preview)) }
+                (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer)) (data)
+            }
         }
-        (profile::tags(context, customer))
+        (attributes::all(context, customer))
     };
     let mut response = context.page(&title, MenuItem::Customers, &body);
     if let Some(error) = failure {
@@ -157,6 +167,6 @@ fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Head
     } else {
         header
             .back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))
-            .actions(ranking::link(context))
+            .actions(html! { (channels::link(context)) (ranking::link(context)) })
     }
 }

@@ -42,7 +42,7 @@ fn every_offer_is_listed_with_its_score_or_counted_as_removed() {
 
     let page = client.get("/console/customers/ann?why_not=n4&whole=1").page_text();
     for expected in [
-        "7 more Offer n9",
+        "Alternatives Offer n14",
         "Offer n4 : chosen. It is in place 12 of 13.",
         "Priority 1. Offer n15",
         "10 % 150.00 × 1 × 1 15.00 2. Offer n14",
@@ -122,5 +122,50 @@ fn private_factors_are_hidden_from_readers_and_agents_get_the_simple_page() {
     for unexpected in ["whole decision", "Propensity", "each stage", "Already told", "4711"] {
         assert!(!agent.contains(unexpected), "{unexpected}: {agent}");
     }
+    node.stop().unwrap();
+}
+
+/// The app alone has a better offer than the plan.
+const CHANNELS_PLAYBOOK: &str = r#"
+tenant: {currency: EUR}
+tags: [{id: data_gb, type: int}]
+purposes: {profiling: {default_basis: legitimate_interest}}
+explore: {start: 0, steady: 0, ramp: 1d}
+channels: {app: {kind: inbound}, desk: {kind: inbound}}
+price_plans: [{id: sized, unit: GB, volume: {formula: t.data_gb, step: 1}, price: {formula: "2 * c.volume"}, lasts: 30d}]
+offers:
+  - {id: plan, title: Your plan, purpose: service, price_plan: sized, value: {clv: 10}, prior: {default: 0.1}}
+  - {id: game, title: A game, purpose: service, price: 1, value: {clv: 90}, prior: {default: 0.1}, channels: [app]}
+"#;
+
+#[test]
+fn the_page_compares_channels_and_shows_a_personal_plan() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = super::start_with(dir.path(), CHANNELS_PLAYBOOK);
+    let check = |expected: &[&str]| {
+        let page = client.get("/console/customers/ann?channels=1").page_text();
+        assert!(expected.iter().all(|text| page.contains(text)), "{expected:?}: {page}");
+    };
+    client.json("PATCH", "/v1/customers/ann/tags", &json!({"source": "crm", "set": {"data_gb": 7}}));
+    check(&[
+        "App On a visit A game",
+        "Help desk On a visit Your plan",
+        "Personal price plan: 7 GB for EUR 14.00",
+    ]);
+
+    let decision = client.json("POST", "/v1/customers/ann/decisions", &json!({"channel": "desk"})).json();
+    let respond = |response: &str| {
+        let report = json!({"decision_id": decision["decision_id"], "offer": "plan", "response": response});
+        let reply = client.json("POST", "/v1/customers/ann/responses", &report);
+        assert_eq!(reply.status, 200, "{}", reply.json());
+    };
+    respond("seen");
+    check(&["App On a visit Your plan", "Your plan was presented by help desk"]);
+
+    respond("accepted");
+    check(&["Personal price plan 7 GB for EUR 14.00 Accepted"]);
+
+    let suggestions = client.get("/console/search/offers?q=GAME+a").body;
+    assert_eq!(String::from_utf8_lossy(&suggestions), r#"<option value="game">A game</option>"#);
     node.stop().unwrap();
 }

@@ -1,19 +1,17 @@
 //! The best offers, each with its script, its reasons and the buttons for the customer's response.
 
 use super::actions::button;
+use super::plans;
 use crate::formatting::{capitalize, channel, percent};
 use crate::page_context::PageContext;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
 use node_api::customer::CustomerAnswer;
-use node_api::decision::ItemAnswer;
+use node_api::decision::{DecisionAnswer, ItemAnswer, WithheldAnswer};
 use node_api::explanation::ExplanationAnswer;
 use node_web::access::rights::Right;
 use playbook::offer::OfferKind;
-
-/// Further alternatives are collapsed.
-const VISIBLE_ALTERNATIVES: usize = 5;
 
 /// Renders the best offer and its alternatives.
 pub(super) fn section(
@@ -23,11 +21,14 @@ pub(super) fn section(
 ) -> Markup {
     let items = &preview.decision.items;
     let alternatives = items.get(1..).unwrap_or_default();
-    let (first, further) = alternatives.split_at(VISIBLE_ALTERNATIVES.min(alternatives.len()));
     let alternative = |item: &ItemAnswer| {
+        let main_reason = preview.speaks_for.get(&item.offer).and_then(|reasons| reasons.first());
         html! {
             details.alternative {
-                summary { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) }
+                summary {
+                    bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item))
+                    @if let Some(main_reason) = main_reason { bdi.note { (capitalize(main_reason)) } }
+                }
                 (offer(context, preview, customer, item, false))
             }
         }
@@ -44,22 +45,27 @@ pub(super) fn section(
         @if !alternatives.is_empty() {
             section.card {
                 h2 { "Alternatives" }
-                @for item in first { (alternative(item)) }
-                @if !further.is_empty() {
-                    details.alternative {
-                        summary { (further.len()) " more" }
-                        @for item in further { (alternative(item)) }
-                    }
-                }
+                @for item in alternatives { (alternative(item)) }
             }
         }
     }
 }
 
+/// Why a decision is empty: what ends first, or else what withheld the most offers. Most of a large catalogue is meant for other occasions,
+/// which explains little.
+pub(super) fn main_reason(decision: &DecisionAnswer) -> Option<String> {
+    let weight = |withheld: &&WithheldAnswer| {
+        let ends_first = withheld.next_free_at.is_some() && withheld.next_free_at == decision.next_free_at;
+        let is_for_this_occasion =
+            !["channel", "not_in_journey", "not_in_campaign"].contains(&&*withheld.code);
+        (ends_first, is_for_this_occasion, withheld.offers)
+    };
+    decision.withheld.iter().max_by_key(weight).map(|withheld| reason(&withheld.code))
+}
+
 fn no_offer(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
-    let main_reason = preview.decision.withheld.iter().max_by_key(|withheld| withheld.offers);
     html! {
-        p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason { " Main reason: " (reason(&main_reason.code)) "." } }
+        p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason(&preview.decision) { " Main reason: " (main_reason) "." } }
         @if let Some(at) = preview.decision.next_free_at {
             p { "More offers become available " (context.formatter.relative_time(at)) ", " (context.formatter.timestamp(at)) "." }
         }
@@ -137,6 +143,7 @@ fn reasons(
         ul.why {
             @if let Some(pinned) = pinned { li { "Pinned by " bdi { (pinned.by) } ": " bdi { (pinned.reason) } } }
             @if let Some(journey) = journey { li { "The next step of “" (crate::formatting::humanize(&journey.journey)) "”" } }
+            @if let Some(plan) = &item.plan { li { (plans::offered(context, plan)) } }
             @for selling_point in selling_points { li { bdi { (capitalize(selling_point)) } } }
             @if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(presented) = presented {

@@ -1,21 +1,18 @@
-//! The customer's key figures, products, orders and attributes.
+//! The customer's key figures, products and orders.
 
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
-use node_api::customer::{CustomerAnswer, TagAnswer};
+use node_api::customer::CustomerAnswer;
 use node_api::time::Time;
 use playbook::Timestamp;
-use std::collections::BTreeMap;
 
 const PLAN_TAGS: [&str; 3] = ["plan", "tariff", "contract"];
 const SPEND_TAGS: [&str; 5] =
     ["monthly_charges", "monthly_spend", "last_bill_amount", "topup_eur_30d", "arpu"];
 const END_TAGS: [&str; 3] = ["contract_end_at", "contract_end", "contract_end_date"];
 const COMPLAINT_TAGS: [&str; 1] = ["open_complaints"];
-/// The heading for tags without a group.
-const UNGROUPED: &str = "everything else";
 
 /// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has, and is left out if the
 /// playbook declares none of them.
@@ -98,38 +95,4 @@ fn order_state(state: &str) -> &str {
         "taken" => "placed",
         other => other,
     }
-}
-
-/// Every tag with its value, under its group.
-pub(super) fn tags(context: &PageContext, customer: &CustomerAnswer) -> Markup {
-    let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
-    let mut groups: BTreeMap<String, Vec<(String, &TagAnswer)>> = BTreeMap::new();
-    for (id, tag) in tags {
-        let declared = context.formatter.playbook().and_then(|playbook| playbook.tag(id));
-        let group = declared.and_then(|tag| tag.governance.as_ref()?.group.as_ref());
-        let group = group.map_or(UNGROUPED, |group| group);
-        groups.entry(group.to_owned()).or_default().push((context.formatter.tag(id), tag));
-    }
-    groups.values_mut().for_each(|tags| tags.sort_by(|left, right| left.0.cmp(&right.0)));
-    let is_single_group = groups.len() == 1;
-    html! {
-        details.card.attributes {
-            summary { h2 { "Attributes (" (tags.len()) ")" } }
-            @for (group, tags) in &groups {
-                @if !is_single_group { h3 { bdi { (capitalize(&humanize(group))) } } }
-                dl { @for (name, tag) in tags { div { dt { bdi { (capitalize(name)) } } dd title=(provenance(tag)) { (value(context, tag)) } } } }
-            }
-        }
-    }
-}
-
-fn value(context: &PageContext, tag: &TagAnswer) -> Markup {
-    html! {
-        @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (context.formatter.value(&tag.value)) }
-        @if tag.stale { span.quiet { " (out of date)" } }
-    }
-}
-
-fn provenance(tag: &TagAnswer) -> String {
-    format!("from {}, {}", tag.source, tag.as_of.0)
 }

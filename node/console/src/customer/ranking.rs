@@ -18,7 +18,7 @@ use node_web::access::rights::Right;
 const WHOLE: &str = "whole";
 
 /// An agent's page stays simple.
-fn is_available(context: &PageContext) -> bool {
+pub(super) fn is_available(context: &PageContext) -> bool {
     context.may(Right::Report) && !is_framed(context)
 }
 

@@ -14,7 +14,7 @@ use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
 use node_web::access::rights::Right;
 use playbook::{Name, Playbook};
 
-/// With more offers than this, the page suggests no names.
+/// With more offers than this, a script fetches the suggestions.
 const SUGGESTIONS_MAX: usize = 500;
 
 /// Renders the form, and the explanation for the offer entered.
@@ -49,7 +49,8 @@ pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup
             form action={ (context.request.path()) "#why-not" } {
                 label for="why" { "Offer that the customer asks for" }
                 div.ask {
-                    input #why name="why_not" list="offers" value=(search) required maxlength="200" dir="auto";
+                    input #why name="why_not" list="offers" value=(search) required maxlength="200" dir="auto"
+                        data-offers[playbook.offers.len() > SUGGESTIONS_MAX];
                     select name="channel" aria-label="Channel of the offer" {
                         @for name in channels { option value=(name) selected[name == chosen] { (capitalize(&channel(name))) } }
                     }
