@@ -78,6 +78,23 @@ document.addEventListener("keydown", (event) => {
   if (event.key?.length === 1 && !event.ctrlKey && !event.metaKey && !event.altKey) intercept(event, event.key.trim());
 });
 
+// A field for one of very many offers asks the node for those that match what has been typed.
+const SUGGESTION_DELAY_MS = 150;
+const suggestions = Object.assign(document.createElement("datalist"), { id: "offer-suggestions" });
+document.addEventListener("input", ({ target: input }) => {
+  if (!(input instanceof HTMLInputElement) || !input.hasAttribute("data-offers")) return;
+  const typed = input.value;
+  setTimeout(async () => {
+    if (input.value !== typed) return;
+    const answer = await fetch(`/console/search/offers?q=${encodeURIComponent(typed)}`).catch(() => null);
+    const options = answer?.ok && !answer.redirected ? await answer.text() : "";
+    if (input.value !== typed) return;
+    suggestions.innerHTML = options;
+    document.body.append(suggestions);
+    input.setAttribute("list", suggestions.id);
+  }, SUGGESTION_DELAY_MS);
+});
+
 function enhanceGroups() {
   for (const group of document.querySelectorAll(":is(.choices, .rule-checks):not(dialog *, :has(> input[type=search]))")) {
     const labels = [...group.querySelectorAll("label")];

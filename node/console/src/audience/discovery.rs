@@ -23,7 +23,7 @@ use playbook::offer::{Offer, OfferKind};
 use std::time::Duration;
 
 pub(super) const PATH: &str = "/console/audiences/discover";
-/// Maximum offers in the selector. The others are reached from their own pages.
+/// With more offers than this, a text field for the id replaces the drop-down list.
 const OFFERS_MAX: usize = 500;
 /// The groups that an offer's page shows.
 const SUMMARY_GROUPS_MAX: usize = 3;
@@ -138,7 +138,9 @@ fn target_form(context: &PageContext, query: &Form) -> Markup {
 
     html! {
         form.card.fields action=(PATH) {
-            (query.field("offer", "Look for").select(offers))
+            @if playbook.offers.len() > OFFERS_MAX {
+                (query.field("offer", "Buyers of").placeholder("Empty: underserved customers").offer_id())
+            } @else { (query.field("offer", "Look for").select(offers)) }
             @if !query.has("offer") { (query.field("channel", "Underserved in").select(channels)) }
             div.actions { button.primary name="find" value="yes" { "Find groups" } }
         }

@@ -20,8 +20,9 @@ use playbook::outcomes::SEGMENTS_MAX;
 use serde_json::{Value as Json, json};
 
 const SECTION: &str = "audiences";
-/// Maximum offers in the reach estimate's selector. Further ones can be covered by choosing a use case.
+/// With more offers than this, a text field for the id replaces the drop-down list.
 const OFFERS_MAX: usize = 500;
+const BEST_OFFER: &str = "The best for each customer";
 
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`
 pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -216,7 +217,7 @@ async fn page(
 /// The fields that parameterise the live reach estimate. They are not saved.
 fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
     let channels = plan::channels(playbook).into_iter().rev().map(|name| (name, capitalize(&channel(name))));
-    let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX);
+    let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX + 1);
     let mut offers: Vec<(&str, &str)> = offers.map(|offer| (&*offer.id, &*offer.title)).collect();
     offers.sort_by_key(|(_, title)| *title);
     let use_cases =
@@ -224,7 +225,9 @@ fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
     html! {
         div {
             (form.field("channel", "Channel").select(channels))
-            (form.field("offer", "Offer").select([("", "The best for each customer")].into_iter().chain(offers)))
+            @let offer = form.field("offer", "Offer");
+            @if offers.len() > OFFERS_MAX { (offer.placeholder(BEST_OFFER).offer_id()) }
+            @else { (offer.select([("", BEST_OFFER)].into_iter().chain(offers))) }
             @if !playbook.use_cases.is_empty() {
                 (form.field("use_case", "Use case").select([("", "Any".to_owned())].into_iter().chain(use_cases)))
             }

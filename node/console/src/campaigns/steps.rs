@@ -77,7 +77,7 @@ pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
     let fields = html! {
         (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
         @if chosen.len() > 1 { (offer.checkboxes(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
-        @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
+        @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").offer_id()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
         div.with-button {
             @if has_message { button name="go" value="write" { "Edit the message" } } @else {

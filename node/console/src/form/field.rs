@@ -15,6 +15,7 @@ pub struct Field<'a> {
     placeholder: Option<&'a str>,
     unit: Option<&'a str>,
     is_required: bool,
+    suggests_offers: bool,
 }
 
 impl<'a> Field<'a> {
@@ -22,7 +23,7 @@ impl<'a> Field<'a> {
         let hint = None;
         let placeholder = None;
         let unit = None;
-        Field { form, name, label, hint, placeholder, unit, is_required: false }
+        Field { form, name, label, hint, placeholder, unit, is_required: false, suggests_offers: false }
     }
 
     pub fn hint(self, hint: &'a str) -> Self {
@@ -44,6 +45,12 @@ impl<'a> Field<'a> {
 
     pub fn text(self) -> Markup {
         self.single_line("text", None)
+    }
+
+    /// A text input for an offer's id, where a drop-down list would be too long. A script suggests offers by their names.
+    pub fn offer_id(self) -> Markup {
+        let placeholder = self.placeholder.or(Some("Type to search"));
+        Field { placeholder, suggests_offers: true, ..self }.text()
     }
 
     /// A text input, because browsers drop or misread decimal commas in `type="number"`.
@@ -95,7 +102,7 @@ impl<'a> Field<'a> {
     fn single_line(self, kind: &str, mode: Option<&str>) -> Markup {
         let value = (!["password", "file"].contains(&kind)).then(|| self.form.text(self.name));
         self.labelled(&html! {
-            input id=(self.id()) type=(kind) name=(self.name) value=[value] inputmode=[mode] dir="auto"
+            input id=(self.id()) type=(kind) name=(self.name) value=[value] inputmode=[mode] dir="auto" data-offers[self.suggests_offers]
                 placeholder=[self.placeholder] required[self.is_required]
                 aria-invalid=[self.invalid()] aria-describedby=[self.notes_id()];
             @if let Some(unit) = self.unit { span.unit { (unit) } }

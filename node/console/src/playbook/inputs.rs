@@ -23,6 +23,8 @@ pub(super) struct Input {
 
 pub(super) enum Kind {
     Text,
+    /// The id of one of very many offers.
+    OfferId,
     Lines,
     Date,
     Number,
@@ -104,6 +106,7 @@ impl Input {
         }
         match &self.kind {
             Kind::Text | Kind::Formula | Kind::List | Kind::Duration => field.text(),
+            Kind::OfferId => field.offer_id(),
             Kind::Lines => field.textarea(3),
             Kind::Date => field.input("date"),
             Kind::Number | Kind::Percent => field.number(),

@@ -139,6 +139,7 @@ impl Control {
             Control::Duration => Kind::Duration,
             Control::Select(options) => Kind::Select(options.list(playbook)),
             Control::MultiSelect(options) => Kind::Checks(options.list(playbook)),
+            Control::Optional(Options::Offers) if playbook.offers.len() > OPTIONS_MAX => Kind::OfferId,
             Control::Optional(options) => Some(options.list(playbook))
                 .filter(|choices| choices.len() <= OPTIONS_MAX)
                 .map_or(Kind::Text, Kind::Choice),

@@ -39,7 +39,7 @@ pub(super) const STOP_RULES: [(StopRule, &str, &str); 3] = [
 /// A field for choosing one offer.
 pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
     if playbook.offers.len() > CHOICES_MAX {
-        return field.placeholder("The offer's ID").text();
+        return field.offer_id();
     }
     let mut titles = Vec::from_iter(playbook.offers.iter().map(|offer| (&*offer.id, &*offer.title)));
     titles.sort_by_key(|(_, title)| *title);

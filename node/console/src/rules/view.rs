@@ -231,11 +231,12 @@ impl View<'_> {
         let row = &self.rows.0[index];
         let value = if suffix == "limit" { &row.limit } else { row.value() };
         let kind = if row.function() == "date" { "date" } else { "text" };
+        let is_offer = suffix == "value" && [PRODUCT, RESPONSE].contains(&row.subject.as_str());
         html! {
             label {
                 (self.caption(index, label))
                 input type=(kind) name=(self.name(index, suffix)) value=(value) placeholder=(placeholder)
-                    autocomplete="off" dir="auto";
+                    autocomplete="off" dir="auto" data-offers[is_offer];
             }
         }
     }

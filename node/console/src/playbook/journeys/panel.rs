@@ -210,7 +210,7 @@ impl<'a> Panel<'a> {
                 );
                 offers.sort_by_key(|(_, title)| *title);
                 let (hint, control) = if offers.len() > OFFERS_MAX {
-                    ("The offer's ID, as in the address of its page.", Kind::Text)
+                    ("The offer's ID, as in the address of its page.", Kind::OfferId)
                 } else {
                     ("A response in any channel continues the journey.", choice(offers))
                 };
