@@ -45,6 +45,7 @@ use history::History;
 use living::Living;
 use node::{Embedding, Environment, NodeOptions, TestClock};
 use nodes::{NODES_MAX, Nodes};
+use progress::Progress;
 use saved::Saved;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -233,6 +234,7 @@ impl Demo<'_> {
             report::address_message(client.server(), self.token_file)
         ));
 
+        let progress = Progress::new(&world, embedding);
         let history = History {
             world: &world,
             client,
@@ -240,7 +242,7 @@ impl Demo<'_> {
             gateway: &gateway,
             clock,
             nodes,
-            embedding,
+            progress: &progress,
             erasures: &erasures,
             interrupt,
         };
@@ -248,7 +250,9 @@ impl Demo<'_> {
         self.route_channels(&mut saved, self.is_living().then_some(gateway.address))?;
         playbook::submit_price_change(client)?;
         let findings = Findings::measure(client, &world, &truth)?;
+        drop(progress);
         print(&report::summary(client, &world, &truth, &findings)?);
+        tour::save(self.data_dir, &findings)?;
 
         for customer in &truth.customers {
             saved.record(customer);
@@ -256,8 +260,7 @@ impl Demo<'_> {
         saved.is_complete = true;
         saved.write(self.data_dir)?;
         embedding.unfreeze();
-        self.serve_living(Simulation { saved, world, gateway }, truth.customers, erasures);
-        Ok(())
+        self.serve_living(Simulation { saved, world, gateway }, truth.customers, erasures)
     }
 
     /// Serves a directory that has data, with living customers if it can.
@@ -278,7 +281,7 @@ impl Demo<'_> {
                     world.seed
                 ));
                 let customers = simulation.saved.restore_customers(world);
-                self.serve_living(simulation, customers, erasures);
+                self.serve_living(simulation, customers, erasures)?;
             }
             Err(reason) => {
                 print_status(&format_args!(
@@ -315,10 +318,15 @@ impl Demo<'_> {
     }
 
     /// Serves, while the customers live unless a flag says otherwise.
-    fn serve_living(&self, simulation: Simulation, customers: Vec<Customer>, erasures: Receiver<CustomerId>) {
+    fn serve_living(
+        &self,
+        simulation: Simulation,
+        customers: Vec<Customer>,
+        erasures: Receiver<CustomerId>,
+    ) -> Result<(), Failure> {
         let Simulation { saved, world, gateway } = simulation;
         let nodes = self.nodes;
-        let living = Living {
+        let mut living = Living {
             world: &world,
             customers,
             calls: self.calls,
@@ -332,10 +340,11 @@ impl Demo<'_> {
         let interrupt = self.interrupt;
         thread::scope(|scope| {
             if self.is_living() {
-                scope.spawn(move || living.run(interrupt));
+                scope.spawn(|| living.run(interrupt));
             }
             self.serve();
         });
+        living.forget_erased()
     }
 
     /// Serves until Ctrl-C, or with `--exit` not at all.

@@ -16,7 +16,7 @@ use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use ::playbook::Timestamp;
 use ::playbook::base::customer_id::CustomerId;
-use node::{Embedding, TestClock};
+use node::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
@@ -46,7 +46,7 @@ pub struct History<'a> {
     pub interrupt: &'a Interrupt,
     pub calls: &'a Calls<'a>,
     pub gateway: &'a Gateway,
-    pub embedding: &'a Embedding,
+    pub progress: &'a Progress<'a>,
     pub erasures: &'a Receiver<CustomerId>,
 }
 
@@ -63,8 +63,7 @@ type Work<'a> = dyn Fn(&mut Player<'_>, &mut [Customer]) -> Result<(), Failure> 
 impl History<'_> {
     /// Plays all days under the published playbook, and leaves the node on the system's clock.
     pub fn play(&self) -> Result<GroundTruth, Failure> {
-        let History { world, client, .. } = *self;
-        let progress = Progress::new(world, self.embedding);
+        let History { world, client, progress, .. } = *self;
         let mut customers: Vec<_> = (0..world.customers).map(|number| Customer::new(world, number)).collect();
         playbook::add_voucher_codes(client, world)?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
@@ -78,8 +77,8 @@ impl History<'_> {
                 }
                 self.play_round(day, round, start, &mut customers)?;
             }
-            // The learner is deferred, so it trains once per simulated week, however fast the machine is.
-            if day % 7 == 6 {
+            // The learner is deferred, so it trains after the first week and then every other, however fast the machine is.
+            if day % 14 == 6 && day < world.days {
                 self.wait_for_jobs()?;
             }
         }

@@ -66,7 +66,7 @@ struct Step {
 
 impl Living<'_> {
     /// Lives until Ctrl-C. A tick that fails is given up, and only the first failure in a row is printed.
-    pub fn run(mut self, interrupt: &Interrupt) {
+    pub fn run(&mut self, interrupt: &Interrupt) {
         let mut next_turn = turn_at(self.world, now());
         let mut acknowledged = 0;
         let mut is_failing = false;
@@ -83,10 +83,18 @@ impl Living<'_> {
             }
         }
 
-        if let Err(failure) = self.forget_erased() {
-            print_status(&failure);
-        }
         print_status(&format_args!("The living customers sent {} events.", format_count(acknowledged)));
+    }
+
+    /// Saves which customers a visitor has erased since the last call.
+    pub fn forget_erased(&mut self) -> Result<(), Failure> {
+        let mut has_changed = false;
+        for number in self.erasures.try_iter().filter_map(|id| self.world.customer_number(id.as_str())) {
+            let customer = &mut self.customers[number as usize];
+            customer.restore(Contract::Erased);
+            has_changed |= self.saved.record(customer);
+        }
+        if has_changed { self.saved.write(self.data_dir) } else { Ok(()) }
     }
 
     /// Returns the number of events that were acknowledged.
@@ -134,16 +142,6 @@ impl Living<'_> {
             Some(Step { number, activity, inbox: Inbox::default() })
         };
         ROUTINE.into_iter().filter(|(_, ticks)| tick.is_multiple_of(*ticks)).filter_map(choose).collect()
-    }
-
-    fn forget_erased(&mut self) -> Result<(), Failure> {
-        let mut has_changed = false;
-        for number in self.erasures.try_iter().filter_map(|id| self.world.customer_number(id.as_str())) {
-            let customer = &mut self.customers[number as usize];
-            customer.restore(Contract::Erased);
-            has_changed |= self.saved.record(customer);
-        }
-        if has_changed { self.saved.write(self.data_dir) } else { Ok(()) }
     }
 
     fn log_acknowledged(&self, events: &[Value]) -> Result<(), Failure> {
@@ -194,7 +192,8 @@ mod tests {
     #[test]
     fn a_customer_lives_each_day_once_even_when_the_clocks_change() {
         let end = Timestamp::parse("2026-03-28T10:00:00Z").unwrap();
-        let world = World { end, ..World::example(7) };
+        let mut world = World::example(7);
+        world.end = end;
         let midnight = |days_later: u32| world.time(world.days + days_later, 0);
 
         let today = due_between(&world, end, midnight(1));
