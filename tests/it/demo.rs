@@ -2,6 +2,7 @@
 
 mod cluster;
 mod learning;
+mod tour;
 mod living;
 
 use crate::harness::node::free_ports;
@@ -12,6 +13,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use tour::{BASIC_STOPS, check_tour};
 
 const READY: &str = "The demo is ready";
 
@@ -63,10 +65,13 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let started_ms = started.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as i64;
     assert!(playbook::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
 
+    let stops = check_tour(&demo, &BASIC_STOPS);
+
     drop(demo);
     let again = Demo::start(home.path(), &["--still"], Deadline::after_s(120));
     assert!(again.output.contains("served as it is"), "{}", again.output);
     assert_eq!(again.client.get("/v1/kpis").ok()["total"]["accepted"], total["accepted"]);
+    assert_eq!(check_tour(&again, &BASIC_STOPS), stops);
 }
 
 #[test]
@@ -84,6 +89,7 @@ fn check_whole_demo(seed: &str) {
     learning::check_learning(&demo);
     check_operations(&demo);
     check_reports(&demo.client);
+    assert_eq!(check_tour(&demo, &BASIC_STOPS).len(), 6);
     for gap in ["reached nobody", "declined 0."] {
         assert!(!demo.output.contains(gap), "{}", demo.output);
     }

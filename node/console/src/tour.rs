@@ -54,7 +54,7 @@ fn note(note: &PageNote) -> Markup {
 
 fn table(table: &NoteTable) -> Markup {
     html! {
-        div.scroll tabindex="0" { table {
+        div.scroll.note-table tabindex="0" { table {
             thead { tr { @for (index, column) in table.columns.iter().enumerate() { th.number[index > 0] scope="col" { (column) } } } }
             tbody { @for note_row in &table.rows { (row(note_row)) } }
         } }

@@ -28,6 +28,7 @@ mod living;
 mod learning;
 mod truth;
 mod report;
+mod tour;
 
 use crate::client::{Client, Credentials, Secret};
 use crate::clock::now;
@@ -253,6 +254,7 @@ impl Demo<'_> {
         drop(progress);
         print(&report::summary(client, &world, &truth, &findings)?);
         tour::save(self.data_dir, &findings)?;
+        tour::save(self.data_dir, &findings)?;
 
         for customer in &truth.customers {
             saved.record(customer);
@@ -350,10 +352,20 @@ impl Demo<'_> {
     /// Serves until Ctrl-C, or with `--exit` not at all.
     fn serve(&self) {
         if !self.args.exit {
+            self.offer_tour();
             terminal::introduction(self.nodes).inspect(|introduction| print(introduction));
             let address = report::address_message(self.client.server(), self.token_file);
             print(&format_args!("\nThe demo is ready. {address}\nPress Ctrl-C to stop."));
             terminal::serve(self.nodes, self.interrupt);
+        }
+    }
+
+    /// The demo is worth serving without its tour.
+    fn offer_tour(&self) {
+        let Some(playbook) = self.nodes.playbook() else { return };
+        match tour::build(self.data_dir, self.client, &playbook) {
+            Ok(tour) => self.embedding.set_tour(tour),
+            Err(error) => print_status(&format_args!("warning: the console offers no tour: {error}")),
         }
     }
 }

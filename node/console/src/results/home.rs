@@ -219,6 +219,8 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         ui::figure(label, format_count(select(current)), html! { div { (change) } div { (note) } })
     };
     let [cost, earlier_cost] = [current, previous].map(|totals| totals.cost.unwrap_or(0.0));
+    // Cents would not fit into the tile.
+    let cost_text = if cost < 100.0 { context.formatter.money(cost) } else { money(context, cost) };
     let cost_note = html! {
         div { (comparison(previous, relative(cost, earlier_cost), &money(context, earlier_cost))) }
         div { "Messages, offers and orders" }
@@ -238,7 +240,7 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
             @if current.clicked + previous.clicked > 0 { (tile("Clicked", |totals| totals.clicked, "")) }
             @if current.accepted + previous.accepted > 0 { (tile("Accepted", |totals| totals.accepted, "")) }
             (tile("Unsubscribed", |totals| totals.unsubscribed, &(pluralize(current.opt_outs, "opt-out") + " in all")))
-            (ui::figure("Cost", context.formatter.money(cost), cost_note))
+            (ui::figure("Cost", cost_text, cost_note))
         }
     }
 }
