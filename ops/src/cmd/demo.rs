@@ -254,7 +254,6 @@ impl Demo<'_> {
         drop(progress);
         print(&report::summary(client, &world, &truth, &findings)?);
         tour::save(self.data_dir, &findings)?;
-        tour::save(self.data_dir, &findings)?;
 
         for customer in &truth.customers {
             saved.record(customer);
