@@ -2,8 +2,8 @@
 
 mod cluster;
 mod learning;
-mod tour;
 mod living;
+mod tour;
 
 use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
@@ -20,8 +20,11 @@ const READY: &str = "The demo is ready";
 #[test]
 fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
-    let demo =
-        Demo::start(home.path(), &["--customers", "200", "--days", "3", "--offers", "100", "--still"], Deadline::after_s(280));
+    let demo = Demo::start(
+        home.path(),
+        &["--customers", "200", "--days", "3", "--offers", "100", "--still"],
+        Deadline::after_s(280),
+    );
     check_counts(&demo, 200);
     learning::check_world(&demo);
     check_operations(&demo);
@@ -72,6 +75,9 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     assert!(again.output.contains("served as it is"), "{}", again.output);
     assert_eq!(again.client.get("/v1/kpis").ok()["total"]["accepted"], total["accepted"]);
     assert_eq!(check_tour(&again, &BASIC_STOPS), stops);
+
+    drop(again);
+    living::check_resumption(home.path());
 }
 
 #[test]
@@ -93,7 +99,7 @@ fn check_whole_demo(seed: &str) {
     for gap in ["reached nobody", "declined 0."] {
         assert!(!demo.output.contains(gap), "{}", demo.output);
     }
-    for figure in ["Customers who bought", "Customers who left", "Net incremental value"] {
+    for figure in ["Customers who bought", "Customers who left", "Net incremental value", "Earbuds", "Unlimited"] {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
         let [measured, low, high, truth] = numbers[..] else { panic!("{line}") };
@@ -197,7 +203,7 @@ fn check_reports(client: &Client) {
 }
 
 fn active_channel(client: &Client, id: &str) -> Json {
-    client.get(&format!("/v1/playbooks/active/items/channels/{id}")).ok()["item"].take()
+    client.get("/v1/playbooks/active").ok()["document"]["channels"][id].take()
 }
 
 /// A running demo.

@@ -60,7 +60,8 @@ pub fn check_world(demo: &Demo) {
 
 /// The customer's offers under a KPI, as a set, so that exploration does not tell two rankings apart.
 fn ranked_offers(demo: &Demo, kpi: &str) -> BTreeSet<String> {
-    let active = demo.client.get("/v1/playbooks/active/files").ok();
+    let id = demo.client.get("/v1/playbooks").ok()["active"].take();
+    let active = demo.client.get(&format!("/v1/playbooks/{}/files", id.as_str().unwrap())).ok();
     let with_kpi = |file: &Json| {
         let text = file["text"].as_str().unwrap().replace("{active: clv}", &format!("{{active: {kpi}}}"));
         json!({"name": file["name"], "text": text})
@@ -69,7 +70,7 @@ fn ranked_offers(demo: &Demo, kpi: &str) -> BTreeSet<String> {
 
     let request = json!({"channel": "app", "offer": "music", "files": files});
     let look = demo.client.json("POST", &format!("/v1/customers/{CUSTOMER}/looks"), &request).ok();
-    let items = look["decision"]["items"].as_array().unwrap();
+    let items = look["items"].as_array().unwrap();
     items.iter().map(|item| item["offer"].as_str().unwrap().to_owned()).collect()
 }
 

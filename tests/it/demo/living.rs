@@ -6,19 +6,21 @@ use crate::harness::wait::{Deadline, until};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::net::TcpListener;
+use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
-const ERASED: &str = "/v1/customers/c-000003";
+/// Leaves the processor to the demo.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const ERASED: &str = "c-000003";
 
-#[test]
-fn demo_customers_live_beside_a_visitor_and_resume_after_a_restart() {
-    let home = tempfile::tempdir().unwrap();
-    let home = home.path();
+/// Resumes the finished demo of 200 customers below `home`.
+pub fn check_resumption(home: &Path) {
     let deadline = Deadline::after_s(280);
-    let mut demo = Demo::spawn(home, &["--customers", "200", "--days", "1", "--offers", "100"]);
-    visit_during_history(&mut demo, deadline);
+    let demo = Demo::start(home, &[], deadline);
+    assert!(demo.output.contains("200 customers with seed 7, whose customers go on"), "{}", demo.output);
 
+    erase(&demo.client);
     publish_offer(&demo.client);
     launch_and_wait(&demo.client, "first", "accepted");
     let url = active_channel(&demo.client, "sms")["url"].take();
@@ -28,56 +30,70 @@ fn demo_customers_live_beside_a_visitor_and_resume_after_a_restart() {
     let _taken = TcpListener::bind(url.as_str().unwrap().split('/').nth(2).unwrap());
     let log = home.join("events");
     let demo = Demo::start(home, &["--acknowledged", log.to_str().unwrap()], deadline);
-    assert!(
-        demo.output.contains("of 200 customers with seed 7, whose customers go on living"),
-        "{}",
-        demo.output
-    );
     launch_and_wait(&demo.client, "second", "delivered");
     until("usage", || fs::read_to_string(&log).ok().filter(|events| events.contains("data.used")));
-    assert_eq!(demo.client.get(ERASED).status, 404);
-    drop(demo);
+    assert_eq!(read_saved(home)["contracts"]["3"], "erased");
+}
 
-    let file = home.join("data/demo.json");
-    let mut saved: Json = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-    assert_eq!(saved["contracts"]["3"], "erased");
-    saved["is_complete"] = false.into();
-    fs::write(&file, saved.to_string()).unwrap();
+#[test]
+#[ignore = "needs --long"]
+fn a_visitor_does_not_disturb_the_history_of_the_demo() {
+    let home = tempfile::tempdir().unwrap();
+    let deadline = Deadline::after_s(1_200);
+    let mut demo = Demo::spawn(home.path(), &["--customers", "200", "--days", "4", "--offers", "100"]);
+    let address = format!("{}/console", demo.client.server());
+    demo.wait_for(&address, deadline);
+    demo.client.grant("ann");
+
+    demo.wait_for("Playing day 2 of 4", deadline);
+    let withdrawal = json!([{"purpose": "profiling", "channel": "any", "state": "withdrawn"}]);
+    demo.client.json("PUT", "/v1/customers/c-000002/consents", &withdrawal).ok();
+    erase(&demo.client);
+    // A call that was in flight may have created the customer again.
+    demo.wait_for("Playing day 3 of 4", deadline);
+    erase(&demo.client);
+
+    while !demo.has_printed(READY) {
+        for customer in ["ann", "c-000001"] {
+            demo.client.decide(customer, &json!({"channel": "desk"})).ok();
+        }
+        deadline.pause("the history");
+        sleep(POLL_INTERVAL);
+    }
+
+    let positions =
+        [&address, "Playing day 1 of 4", "Simulated 200", READY].map(|text| demo.output.find(text));
+    assert!(positions[0].is_some() && positions.is_sorted(), "{}", demo.output);
+    assert_eq!(demo.client.view(ERASED)["revision"], 0);
+    assert_eq!(read_saved(home.path())["contracts"]["3"], "erased");
+
+    drop(demo);
+    check_resumption(home.path());
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn a_restarted_demo_says_why_its_customers_cannot_live() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    let deadline = Deadline::after_s(280);
+    Demo::spawn(home, &["--customers", "200", "--offers", "100"]).wait_for("Playing day 1 of 90", deadline);
+
     let demo = Demo::start(home, &[], deadline);
     assert!(demo.output.contains("its history was interrupted"), "{}", demo.output);
     assert!(active_channel(&demo.client, "sms")["path"].is_string());
     drop(demo);
 
-    fs::remove_file(file).unwrap();
+    fs::remove_file(home.join("data/demo.json")).unwrap();
     Demo::spawn(home, &["--exit"]).wait_for("made by an older demo", deadline);
 }
 
-/// Makes customer calls from the moment that the address is printed until the demo is ready.
-fn visit_during_history(demo: &mut Demo, deadline: Deadline) {
-    let address = format!("{}/console", demo.client.server());
-    demo.wait_for(&address, deadline);
+fn erase(client: &Client) {
+    client.send("DELETE", &format!("/v1/customers/{ERASED}"), &[], b"").ok();
+}
 
-    let withdrawal = json!([{"purpose": "profiling", "channel": "any", "state": "withdrawn"}]);
-    demo.client.grant("ann");
-    until("a customer's import", || {
-        (demo.client.get("/v1/customers/01611000003").status == 200).then_some(())
-    });
-    demo.client.json("PUT", "/v1/customers/c-000002/consents", &withdrawal).ok();
-    while !demo.has_printed(READY) {
-        for customer in ["ann", "c-000001"] {
-            demo.client.decide(customer, &json!({"channel": "desk"})).ok();
-        }
-        // The erasure is repeated, because a call that was in flight may create the customer again.
-        if demo.client.get(ERASED).status == 200 {
-            demo.client.send("DELETE", ERASED, &[], b"").ok();
-        }
-        deadline.pause("the history");
-        sleep(Duration::from_millis(200));
-    }
-
-    let positions =
-        [&address, "Playing day 1 of 1", "Simulated 200", READY].map(|text| demo.output.find(text));
-    assert!(positions[0].is_some() && positions.is_sorted(), "{}", demo.output);
+fn read_saved(home: &Path) -> Json {
+    serde_json::from_slice(&fs::read(home.join("data/demo.json")).unwrap()).unwrap()
 }
 
 /// Its purpose is exempt from quiet hours, so that the test passes at night.
@@ -96,7 +112,7 @@ fn launch_and_wait(client: &Client, run: &str, response: &str) {
     client.json("POST", "/v1/campaigns", &campaign).ok();
 
     until(response, || {
-        sleep(Duration::from_millis(200));
+        sleep(POLL_INTERVAL);
         let count = client.get(&format!("/v1/campaigns/{run}")).ok()["messages"][response].as_u64();
         count.filter(|count| *count > 0)
     });
