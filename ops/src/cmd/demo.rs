@@ -248,9 +248,10 @@ impl Demo<'_> {
             interrupt,
         };
         let truth = history.play()?;
+        // Before the next publication, whose preflight would compete with it.
+        let findings = Findings::measure(client, &world, &truth)?;
         self.route_channels(&mut saved, self.is_living().then_some(gateway.address))?;
         playbook::submit_price_change(client)?;
-        let findings = Findings::measure(client, &world, &truth)?;
         drop(progress);
         print(&report::summary(client, &world, &truth, &findings)?);
         tour::save(self.data_dir, &findings)?;

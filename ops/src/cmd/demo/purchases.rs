@@ -1,6 +1,6 @@
 //! What customers bought before the history began: about what they would accept if they were shown every offer once.
 
-use super::subscribers::Subscriber;
+use super::subscribers::{README_CUSTOMER, Subscriber};
 use super::tastes::{TAIL_EXPONENT, TASTE_MAX, Tastes, popularity, rank_weight};
 use super::world::{Stream, World};
 use crate::rng::Rng;
@@ -89,15 +89,16 @@ impl<'a> EarlierPurchases<'a> {
     fn partner_products(&self, subscriber: &Subscriber, rng: &mut Rng) -> Vec<&'a str> {
         let world = self.world;
         let tastes = Tastes::new(world, subscriber);
+        // The README's customer has yet to buy the best sellers, which leaves enough to recommend with any seed.
+        let rank_min = if subscriber.number == README_CUSTOMER { 3 } else { 0 };
         let mut products = Vec::new();
 
         for (ix, family) in world.catalogue.families.iter().enumerate() {
             let Some(ranks) = Zipf::new(family.offers.len() as u64, TAIL_EXPONENT) else { continue };
             for _ in 0..rng.poisson(self.demands_max[ix]) {
                 let taste = tastes.for_choice(world, rng).for_family(world, ix);
-                if rng.random_bool(taste / TASTE_MAX) {
-                    products.push(&*family.offers[ranks.sample(rng) as usize].id);
-                }
+                let rank = rng.random_bool(taste / TASTE_MAX).then(|| ranks.sample(rng) as usize);
+                products.extend(rank.filter(|rank| *rank >= rank_min).map(|rank| &*family.offers[rank].id));
             }
         }
         products

@@ -92,7 +92,9 @@ fn operations(client: &Client, world: &World, truth: &GroundTruth) -> Result<Str
     let kpis = client.get::<KpisAnswer>(&format!("/v1/kpis?by=origin&from={}", world.date(0)))?;
     let has_reached_customers = |journey: &str| {
         let origin = format!("journey:{journey}/");
-        kpis.items.iter().any(|step| step.id.starts_with(&origin) && step.sent + step.offered > 0)
+        kpis.items
+            .iter()
+            .any(|step| step.id.starts_with(&origin) && step.sent + step.offered + step.orders > 0)
     };
     let journeys = Vec::from_iter(world.playbook.journeys.iter().map(|journey| &*journey.id));
     let (active, idle): (Vec<&str>, Vec<&str>) = journeys.iter().partition(|id| has_reached_customers(id));
