@@ -58,6 +58,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/withdraw", web::post().to(partner::withdraw))
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
+        .route("/settings/versions/id/{id}/impact", web::get().to(impact::fragment))
         .route(
             "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies}",
             web::get().to(setting::lists::show),

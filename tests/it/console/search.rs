@@ -2,6 +2,7 @@
 
 use super::agent::start;
 use super::browser::Browser;
+use crate::harness::wait::until;
 use serde_json::json;
 
 /// The Enter key, in the WebDriver protocol.
@@ -45,4 +46,28 @@ fn one_box_finds_an_offer_a_campaign_and_a_customer() {
     browser.screenshot("picker");
     browser.fill("Filter the list", &format!("23{ENTER}"));
     assert_eq!(browser.value("Offer"), "o-23");
+}
+
+#[test]
+#[ignore = "needs browser"]
+fn a_large_catalogue_suggests_offers_and_fills_in_the_impact_of_a_draft() {
+    let offer =
+        |n: u32| json!({"id": format!("o-{n}"), "title": format!("<b>Roaming {n} GB"), "value": {"clv": 1}});
+    let offers = json!(Vec::from_iter((1..=2_001).map(offer)));
+    let (_node, client, _gateway) = start(&format!(
+        "tags: [{{id: age, type: int}}]\noffers: {offers}\nchannels: {{desk: {{kind: inbound}}}}"
+    ));
+    let browser = Browser::start(client.server());
+
+    browser.open("/console/audiences/discover");
+    browser.fill("Buyers of", "roaming 1234");
+    let options = "return [...document.querySelector('#f-offer').list?.options ?? []].map((option) => [option.value, option.text])";
+    until("a suggestion", || {
+        (browser.run(options) == json!([["o-1234", "<b>Roaming 1234 GB"]])).then_some(())
+    });
+
+    let edit = json!({"section": "offers", "id": "o-0", "action": "create", "item": offer(0)});
+    client.json("POST", "/v1/drafts/more/edits", &json!({"edits": [edit]})).ok();
+    browser.open("/console/drafts/id/more");
+    browser.see("new, with an audience of");
 }

@@ -16,8 +16,7 @@ use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftState};
-use node_api::impact::{ImpactAnswer, ImpactQuestion};
-use node_api::playbook::{ChangesAnswer, ChangesQuery, PlaybookFile, PlaybookFilesAnswer};
+use node_api::playbook::{ChangesAnswer, ChangesQuery};
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{ProposalState, ProposalsAnswer, RefusalBody};
 use node_api::time::Time;
@@ -275,10 +274,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         context.api.get::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes{query}", encode(id))).await;
 
     let is_candidate = !matches!(state, State::Active | State::Outdated | State::Rejected);
-    let impact_estimate = if is_candidate && context.may(Right::Draft) {
-        estimate_impact(context, id).await.ok()
+    let impact_card = if is_candidate && context.may(Right::Draft) {
+        impact::of_version(context, id).await
     } else {
-        None
+        html! {}
     };
     let breaks = if is_candidate && context.may(Right::Report) {
         Some(context.api.get::<BreaksAnswer>(&format!("/v1/playbooks/{}/breaks", encode(id))).await)
@@ -344,7 +343,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                         ul { @for section in &others { li { (capitalize(&humanize(section))) } } }
                     }))
                 }
-                @if let Some(estimate) = &impact_estimate { (impact::section(context, estimate)) }
+                (impact_card)
                 @if let Some(patch) = changes.patch.as_deref().filter(|patch| !patch.is_empty()) {
                     (review::patch(patch))
                 }
@@ -356,12 +355,6 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         }
     };
     Ok(context.form_page(&version.title(), menu_item, &body, form))
-}
-
-pub(super) async fn estimate_impact(context: &PageContext, id: &str) -> Result<ImpactAnswer, ApiError> {
-    let stored: PlaybookFilesAnswer = context.api.get(&format!("/v1/playbooks/{}/files", encode(id))).await?;
-    let files = stored.files.into_iter().map(PlaybookFile::from).collect();
-    context.api.post("/v1/playbooks/impact", &ImpactQuestion { files }).await
 }
 
 fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Markup) -> Markup {

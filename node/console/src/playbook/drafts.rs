@@ -1,7 +1,7 @@
 //! A draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
 use super::launch_check::{self, Checked};
-use super::{approvals, impact, review, working_draft};
+use super::{impact, review, working_draft};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
@@ -163,10 +163,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let ChangesAnswer { items, patch, .. } = context.api.get(&changes).await?;
     // Against a newer active version, the sample would count other people's changes as undone.
     let is_current = super::change::active_id(context) == draft.began_from;
-    let impact_estimate = if is_current && items.iter().any(ItemChange::has_impact) {
-        approvals::estimate_impact(context, &draft.version).await.ok()
+    let impact_card = if is_current && items.iter().any(ItemChange::has_impact) {
+        impact::of_version(context, &draft.version).await
     } else {
-        None
+        html! {}
     };
     let to_check = if draft.conflicts.is_empty() { &draft.edits[..] } else { &[] };
     let launch = Checked::run(context, to_check).await;
@@ -203,7 +203,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
             div {
                 @if items.is_empty() { (ui::card("", ui::empty("No differences", "The playbook already has these changes.", ""))) }
                 (review::changes(context, &items))
-                @if let Some(estimate) = &impact_estimate { (impact::section(context, estimate)) }
+                (impact_card)
                 (review::patch(patch.as_deref().unwrap_or_default()))
             }
             div {

@@ -1,15 +1,53 @@
 //! Describes which customers a playbook change affects.
 
 use super::journeys::describe_step;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
+use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::sample::SampleCoverage;
 use crate::ui;
+use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::impact::ImpactAnswer;
+use node_api::impact::{ImpactAnswer, ImpactQuestion};
+use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
+use node_api::url::encode;
+use node_web::access::rights::Right;
+use node_web::page_session::CONSOLE_PREFIX;
+
+const TITLE: &str = "Who is affected";
+/// With more offers than this, an estimate takes seconds, so it is filled in after the page has loaded.
+const INLINE_OFFERS_MAX: usize = 2_000;
 
 pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Markup {
-    ui::card("Who is affected", describe(context, impact))
+    ui::card(TITLE, describe(context, impact))
+}
+
+/// The section for a stored version, compared with the active one.
+pub(super) async fn of_version(context: &PageContext, id: &str) -> Markup {
+    if context.formatter.playbook().is_none_or(|playbook| playbook.offers.len() <= INLINE_OFFERS_MAX) {
+        return estimate(context, id).await.map(|impact| section(context, &impact)).unwrap_or_default();
+    }
+
+    let path = format!("{CONSOLE_PREFIX}/settings/versions/id/{}/impact", encode(id));
+    let placeholder = html! {
+        div data-load=(path) aria-live="polite" { p.quiet.js-only { "Estimating…" } a.no-js href=(path) { "Estimate it" } }
+    };
+    html! { @if context.may(Right::Draft) { (ui::card(TITLE, placeholder)) } }
+}
+
+/// `GET /console/settings/versions/id/{id}/impact`: the contents of [`of_version`].
+pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> HttpResponse {
+    context.respond(&match estimate(&context, &id).await {
+        Ok(impact) => describe(&context, &impact),
+        Err(error) => error_notice("The estimate", &error),
+    })
+}
+
+async fn estimate(context: &PageContext, id: &str) -> Result<ImpactAnswer, ApiError> {
+    let stored: PlaybookFilesAnswer = context.api.get(&format!("/v1/playbooks/{}/files", encode(id))).await?;
+    let files = stored.files.into_iter().map(PlaybookFile::from).collect();
+    context.api.post("/v1/playbooks/impact", &ImpactQuestion { files }).await
 }
 
 fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {

@@ -74,7 +74,8 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     }
     let offers = table.render(&context);
     let use_cases = Box::pin(results::use_case_table(&context)).await;
-    let header = Header::new("Offers").description("What customers can be offered.").actions(&new_button);
+    let description = format!("What customers can be offered: {}.", pluralize(rows.len() as u64, "offer"));
+    let header = Header::new("Offers").description(description).actions(&new_button);
     let body = html! {
         (header)
         @if !rows.is_empty() { (period.picker) }
