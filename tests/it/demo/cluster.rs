@@ -20,7 +20,7 @@ const CALLS_MAX: usize = 20_000;
 fn demo_nodes_lose_no_acknowledged_event_when_one_is_drained_and_another_killed() {
     let home = tempfile::tempdir().unwrap();
     let log = home.path().join("events");
-    let deadline = Deadline::after_s(280);
+    let deadline = Deadline::after_s(580);
     let flags = ["--nodes", "3", "--days", "1", "--acknowledged", log.to_str().unwrap()];
     let mut demo = Demo::start(home.path(), &[&SMALL[..], &flags].concat(), deadline);
     let nodes = ["n0", "n1", "n2"].map(|name| node_client(&demo, name));
@@ -110,7 +110,7 @@ fn type_line(demo: &mut Demo, line: &str, reply: &str, deadline: Deadline) {
 
 /// Posts events to the nodes in turn, and passes on those that are acknowledged, until nobody receives them.
 fn keep_calling(nodes: &[Client], acknowledged: &Sender<Json>) {
-    let deadline = Deadline::after_s(280);
+    let deadline = Deadline::after_s(580);
     for (number, node) in (0..CALLS_MAX).zip(nodes.iter().cycle()) {
         let event = usage(number);
         if post(node, &event).is_some() && acknowledged.send(event).is_err() {

@@ -1,15 +1,20 @@
 //! Runs the `sh` blocks of the README, the tutorials and a guide, each page in an empty folder.
 //!
 //! A `json` block is the output of the block before it. One marked `json eventually` may take several runs of that block.
+//! A `text typed` block is typed into the terminal of the page's server.
 
 use super::root;
-use crate::harness::node::free_port;
+use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, binary};
 use serde_json::Value as Json;
 use std::fs::{self, File};
+use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+
+/// It plays a demo on three nodes, which takes minutes in an unoptimised build.
+const CLUSTER_TUTORIAL: &str = "docs/tutorials/demo-cluster.md";
 
 #[test]
 #[ignore = "needs curl, jq"]
@@ -39,8 +44,17 @@ fn the_recipe_in_the_readme_passes_its_test() {
 #[ignore = "needs curl, jq"]
 fn every_tutorial_runs_as_written() {
     for page in fs::read_dir(root().join("docs/tutorials")).expect("the tutorials") {
-        run_page(&format!("docs/tutorials/{}", page.expect("a page").file_name().display()));
+        let page = format!("docs/tutorials/{}", page.expect("a page").file_name().display());
+        if page != CLUSTER_TUTORIAL {
+            run_page(&page);
+        }
     }
+}
+
+#[test]
+#[ignore = "needs jq, --long"]
+fn the_tutorial_on_the_cluster_runs_as_written() {
+    run_page(CLUSTER_TUTORIAL);
 }
 
 #[test]
@@ -62,18 +76,28 @@ impl Drop for Server {
 
 fn run_page(page: &str) {
     let dir = tempfile::tempdir().expect("a directory");
-    let address = format!("127.0.0.1:{}", free_port());
+    // The nodes of a demo take consecutive ports.
+    let address = format!("127.0.0.1:{}", free_ports(4));
     let text = fs::read_to_string(root().join(page)).expect("a page").replace("127.0.0.1:8080", &address);
     let fenced = text.split("\n```").skip(1).step_by(2);
     let blocks = Vec::from_iter(fenced.map(|block| block.split_once('\n').expect("a block with lines")));
-    let mut _server = None;
+    let mut server: Option<Server> = None;
     let mut checked = 0;
-    for (at, (_, script)) in blocks.iter().enumerate().filter(|(_, block)| block.0 == "sh") {
-        let script = script.replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1 --offers 100");
+    for (at, (kind, script)) in blocks.iter().enumerate() {
+        if *kind == "text typed" {
+            let terminal = server.as_mut().and_then(|server| server.0.stdin.as_mut()).expect("a server");
+            writeln!(terminal, "{script}").expect("the server reads its input");
+        }
+        if *kind != "sh" {
+            continue;
+        }
+
+        let script = script
+            .replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1 --offers 100");
         let is_run = |line: &&str| !line.starts_with("cargo install") && !line.starts_with("./tests/run");
         let script = Vec::from_iter(script.lines().filter(is_run)).join("\n");
-        if script.starts_with("rapport node ") || script.starts_with("rapport demo ") {
-            _server = Some(serve(&binary::path(), dir.path(), &script, &address));
+        if script.starts_with("rapport node --") || script.starts_with("rapport demo ") {
+            server = Some(serve(&binary::path(), dir.path(), &script, &address));
             continue;
         }
         let expected = blocks.get(at + 1).filter(|block| block.0.starts_with("json"));
@@ -127,6 +151,7 @@ pub fn serve(program: &Path, dir: &Path, line: &str, address: &str) -> Server {
         dir,
         &format!("{} --http {address}", line.replacen("rapport", r#"exec "$PROGRAM""#, 1)),
     );
+    command.stdin(Stdio::piped());
     let mut server =
         Server(command.stdout(file.try_clone().expect("a log")).stderr(file).spawn().expect("bash runs"));
     let deadline = Deadline::after_s(240);
