@@ -34,7 +34,7 @@ fn check_subject(demo: &Demo, title: &str, page: &str) {
         "The same offer in every channel" => {
             let rows = between(page, "Best offer in each channel", "</table>").split("</tr>");
             let inbound = rows.filter(|row| row.contains("On a visit"));
-            let offers = Vec::from_iter(inbound.map(|row| between(row, r#"data-label="Offer">"#, "<")));
+            let offers = Vec::from_iter(inbound.map(|row| between(row, r#"data-label="Offer"><bdi>"#, "<")));
             assert!(!offers[0].is_empty() && offers == [offers[0]; 3], "{offers:?}");
             assert!(page.contains("It stays first, at the same price"), "{page}");
         }

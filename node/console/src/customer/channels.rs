@@ -82,6 +82,7 @@ fn table(context: &PageContext, decisions: &[DecisionAnswer]) -> Markup {
         .column("Channel", name)
         .column("Offer", |decision| offer(context, decision))
         .column("Price", price)
+        .shown_if_any(|decision| decision.items.iter().any(|item| item.price.is_some()))
         .render(context)
 }
 

@@ -82,9 +82,10 @@ fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
 fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let items = &preview.decision.items;
     let offer = |item: &ItemAnswer| {
-        let reasons = preview.speaks_for.get(&item.offer).map(|reasons| reasons.join("; "));
+        let reasons = preview.speaks_for.get(&item.offer).into_iter().flatten();
+        let reasons = Vec::from_iter(reasons.map(|reason| capitalize(reason)));
         let title = context.formatter.offer_title(&item.offer, item.title.as_deref());
-        Cell::text(format!("{}. {title}", item.rank)).note(capitalize(&reasons.unwrap_or_default()))
+        Cell::text(format!("{}. {title}", item.rank)).note(reasons.join(" · "))
     };
     let number = |value: f64| Cell::number(value, format_decimal(value, 2));
     let weight = |value: f64| Cell::number(value, format!("×\u{a0}{}", format_number(value)));

@@ -226,7 +226,12 @@ impl Subscriber {
 
     /// The line with three months of earlier usage, if it is imported on this day. A gradual import spreads the personal plans over time.
     pub fn usage_line(&self, world: &World, day: u32) -> Option<Value> {
-        (!self.is_new() && day == 1 + self.number % USAGE_IMPORT_DAYS).then(|| {
+        // One in fifty comes last, so that some plans are still on offer when the history ends.
+        let is_late = self.number % 50 == 49;
+        let import_day =
+            if is_late { world.days.saturating_sub(2).max(1) } else { 1 + self.number % USAGE_IMPORT_DAYS };
+
+        (!self.is_new() && day == import_day).then(|| {
             let mut rng = world.rng(self.number, day, Stream::Tags);
             let month = |month: u32| {
                 (format!("usage_mb_month_{month}"), (self.month_mb * rng.between(0.85, 1.15)).round())

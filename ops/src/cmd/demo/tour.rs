@@ -82,8 +82,7 @@ fn stop(title: &str, text: &str, link: String) -> TourStop {
 
 fn segment_stop(findings: &Findings) -> Option<TourStop> {
     let segment = findings.segment.as_ref()?;
-    let text =
-        "Rapport searches all attributes for the groups that buy one offer far more often than others.";
+    let text = "Rapport takes a few seconds to search all attributes for the groups that buy one offer most.";
 
     Some(stop(
         "A discovered micro-segment",

@@ -10,6 +10,7 @@ use node_api::plan::{LedgerPage, LedgerQuery};
 use node_api::url::customer_path;
 use playbook::base::limits::ITEMS_MAX;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The customers who are tried. Even the smallest demo has as many.
 const CANDIDATES: u32 = 200;
@@ -23,18 +24,19 @@ const INBOUND: [&str; 3] = ["app", "web", DESK];
 const OUTBOUND: [&str; 3] = ["sms", "email", "push"];
 const PLAN_JOURNEY: &str = "personal-plan";
 
-/// A customer with a full list of offers, of which as many as possible have a personal reason.
+/// A customer with a full list of offers, which have as many different reasons as possible.
 pub fn with_most_reasons(client: &Client) -> Result<Option<String>, CallError> {
     let mut found = Vec::new();
 
     for id in candidates() {
         let items = preview(client, &id, DESK, ITEMS_MAX)?.items;
-        let reasons = items.iter().filter(|item| !item.reasons.is_empty()).count();
+        let main_reasons = items.iter().filter_map(|item| Some(&item.reasons.first()?.text));
+        let variety = BTreeSet::from_iter(main_reasons).len();
 
-        if items.len() == ITEMS_MAX && reasons > 0 {
-            found.push((Reverse(reasons), id));
+        if items.len() == ITEMS_MAX && variety > 0 {
+            found.push((Reverse(variety), id));
         }
-        if reasons == ITEMS_MAX || found.len() == SHORTLIST_MAX {
+        if found.len() == SHORTLIST_MAX {
             break;
         }
     }
