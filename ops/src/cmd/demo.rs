@@ -137,6 +137,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         embedding.freeze(FREEZE_REASON);
         Ok(simulation)
     } else {
+        embedding.freeze("the demo is starting; try again in a moment");
         Simulation::read(&data_dir)
     };
 
@@ -273,7 +274,10 @@ impl Demo<'_> {
     ) -> Result<(), Failure> {
         let directory = self.data_dir.display();
         let advice = "For a new history, name an empty directory.";
-        match simulation.and_then(|simulation| self.reconnect(simulation)) {
+        let simulation = simulation.and_then(|simulation| self.reconnect(simulation));
+        self.embedding.unfreeze();
+
+        match simulation {
             Ok(simulation) => {
                 let world = &simulation.world;
                 let state = if self.is_living() { "whose customers go on living" } else { "served as it is" };

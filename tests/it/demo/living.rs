@@ -19,6 +19,11 @@ pub fn check_resumption(home: &Path) {
     let deadline = Deadline::after_s(280);
     let demo = Demo::start(home, &[], deadline);
     assert!(demo.output.contains("200 customers with seed 7, whose customers go on"), "{}", demo.output);
+    assert_eq!(
+        demo.client.get("/v1/playbooks/preflight").status,
+        404,
+        "switching channels costs a preflight"
+    );
 
     erase(&demo.client);
     publish_offer(&demo.client);
