@@ -11,6 +11,7 @@ use crate::uplift::EffectModel;
 use crate::{InteractionTable, OfferModel, OutcomeCountsTable};
 use playbook::affinity::logit;
 use playbook::base::value::Name;
+use playbook::index::rows::Rows;
 use playbook::{ModelChoice, Playbook};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,15 +21,17 @@ use std::sync::Arc;
 pub struct PriorTable {
     counts_table_id: Option<Name>,
     columns: PriorColumns,
+    /// The same, rounded and in the order of the index's rows. The ranker reads them in that order, which would miss the cache in `columns`.
+    row_columns: PriorColumns<f32>,
     learned: LearnedTiers,
 }
 
 /// By channel and offer index.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct PriorColumns {
-    by_channel: BTreeMap<Name, Box<[f64]>>,
+pub(crate) struct PriorColumns<T = f64> {
+    by_channel: BTreeMap<Name, Box<[T]>>,
     /// The column for channels that have neither a prior nor outcome counts.
-    default: Box<[f64]>,
+    default: Box<[T]>,
 }
 
 impl PriorColumns {
@@ -43,8 +46,17 @@ impl PriorColumns {
         }
     }
 
+    fn in_row_order(&self, rows: &Rows) -> PriorColumns<f32> {
+        let reorder = |column: &[f64]| rows.offers().map(|offer| column[offer as usize] as f32).collect();
+        let by_channel =
+            self.by_channel.iter().map(|(channel, column)| (Name::clone(channel), reorder(column)));
+        PriorColumns { by_channel: by_channel.collect(), default: reorder(&self.default) }
+    }
+}
+
+impl<T> PriorColumns<T> {
     #[inline]
-    pub fn column(&self, channel: &str) -> &[f64] {
+    pub fn column(&self, channel: &str) -> &[T] {
         self.by_channel.get(channel).unwrap_or(&self.default)
     }
 }
@@ -99,27 +111,28 @@ impl LearnedTiers {
 impl PriorTable {
     /// The playbook's declared priors.
     pub fn from_playbook(playbook: &Playbook) -> PriorTable {
-        PriorTable {
-            counts_table_id: None,
-            columns: PriorColumns::declared(playbook),
-            learned: LearnedTiers::default(),
-        }
+        PriorTable::from_columns(playbook, PriorColumns::declared(playbook), None)
     }
 
     /// The playbook's priors, updated by outcome counts if learning is enabled. Counts of unknown offers are ignored.
     pub fn from_outcome_counts(playbook: &Playbook, table: &OutcomeCountsTable) -> PriorTable {
-        let mut priors = PriorTable::from_playbook(playbook);
         let Some(strength) = playbook.learning.strength().filter(|_| !table.counts().is_empty()) else {
-            return priors;
+            return PriorTable::from_playbook(playbook);
         };
+
+        let mut columns = PriorColumns::declared(playbook);
         for (offer, channel, counts) in table.counts().pairs() {
             let Some(ix) = playbook.offer_ix(offer) else { continue };
-            let PriorColumns { by_channel, default } = &mut priors.columns;
+            let PriorColumns { by_channel, default } = &mut columns;
             let column = by_channel.entry(Name::clone(channel)).or_insert_with(|| default.clone());
             column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, counts);
         }
-        priors.counts_table_id = Some(Name::clone(table.id()));
-        priors
+        PriorTable::from_columns(playbook, columns, Some(Name::clone(table.id())))
+    }
+
+    fn from_columns(playbook: &Playbook, columns: PriorColumns, counts_table_id: Option<Name>) -> PriorTable {
+        let row_columns = columns.in_row_order(&playbook.index.values.rows);
+        PriorTable { counts_table_id, columns, row_columns, learned: LearnedTiers::default() }
     }
 
     #[must_use]
@@ -196,6 +209,12 @@ impl PriorTable {
     #[inline]
     pub fn column(&self, channel: &str) -> &[f64] {
         self.columns.column(channel)
+    }
+
+    /// One channel's rounded priors, by the position of the offer's row.
+    #[inline]
+    pub fn row_column(&self, channel: &str) -> &[f32] {
+        self.row_columns.column(channel)
     }
 
     /// The prior's log-odds of the offer at `offer_ix` of the playbook.

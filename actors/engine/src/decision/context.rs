@@ -268,6 +268,11 @@ impl<'a> DecisionContext<'a> {
         self.priors.column(&self.inputs.request.channel)
     }
 
+    /// [`DecisionContext::priors`] rounded, by the position of the offer's row.
+    pub(crate) fn row_priors(&self) -> &[f32] {
+        self.priors.row_column(&self.inputs.request.channel)
+    }
+
     /// The model input for an offer. `inputs` must be this decision's rule inputs with that offer set.
     pub fn model_input<'b>(
         &'b self,

@@ -70,6 +70,11 @@ impl Rows {
         Rows { rows: rows.into(), positions: positions.into(), blocks: blocks.into() }
     }
 
+    /// The offers in the order of their rows.
+    pub fn offers(&self) -> impl Iterator<Item = u32> {
+        self.rows.iter().map(|row| row.offer)
+    }
+
     #[inline]
     pub fn position(&self, offer: u32) -> u32 {
         self.positions[offer as usize]

@@ -56,7 +56,7 @@ pub fn find_candidates(
         remaining_count += 1;
     }
 
-    let priors = cx.priors();
+    let priors = cx.row_priors();
     let are_factors_static =
         scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
     scratch.candidates.clear();
@@ -72,7 +72,7 @@ pub fn find_candidates(
             let ix = offer as usize;
             let factor =
                 if are_factors_static { ceiling } else { ceiling + factor_shift(cx, index, scratch, offer) };
-            let offset = scratch.offsets.get(ix).copied().unwrap_or_else(|| priors[ix] as f32);
+            let offset = scratch.offsets.get(ix).copied().unwrap_or_else(|| priors[position as usize]);
             let logit = offset + scratch.posting_sums.get(ix).unwrap_or(&0.0) + scratch.offset_slack;
             batch[count] = Visit { position, offer, factor, logit };
             count += usize::from(!is_below(factor, floor));
