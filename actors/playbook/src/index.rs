@@ -5,7 +5,7 @@
 
 pub mod bits;
 mod classes;
-mod slots;
+pub mod slots;
 mod limits;
 pub mod rules;
 pub mod quantised;

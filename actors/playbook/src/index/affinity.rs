@@ -257,7 +257,13 @@ impl AffinityIndex {
     /// [`Feature::strength`] of a feature by its number.
     #[inline]
     pub fn strength(&self, feature: u32, value: &TagValue) -> Option<f64> {
-        self.distinct[self.distinct_of[feature as usize] as usize].strength(value)
+        self.distinct[*self.transform_number(feature) as usize].strength(value)
+    }
+
+    /// What [`AffinityIndex::strength`] reads first, for a caller that prefetches it.
+    #[inline]
+    pub fn transform_number(&self, feature: u32) -> &u32 {
+        &self.distinct_of[feature as usize]
     }
 
     /// Whether any offer has a weight for a purchase.

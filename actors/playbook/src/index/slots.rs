@@ -24,16 +24,16 @@ pub struct TagSlot {
 
 impl TagSlot {
     #[inline]
-    fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.groups.is_empty() && self.features.is_empty()
     }
 }
 
 impl TagSlots {
-    /// Returns `None` if no offer reads the tag.
+    /// `None` or an empty slot if no offer reads the tag. Does not read the slot, so that a caller can prefetch it.
     #[inline]
     pub fn get(&self, tag: TagNumber) -> Option<&TagSlot> {
-        self.slots.get(tag.0 as usize).filter(|slot| !slot.is_empty())
+        self.slots.get(tag.0 as usize)
     }
 
     /// Whether an offer reads any tag with one of these numbers.
@@ -60,7 +60,7 @@ impl TagSlots {
     /// Copies the maximum ages from the tag declarations.
     pub fn load_max_ages(&mut self, tags: &DeclaredTags) {
         for tag in tags.values().filter(|tag| tag.age_max_ms.is_some()) {
-            if self.get(tag.number).is_some() {
+            if self.get(tag.number).is_some_and(|slot| !slot.is_empty()) {
                 self.ages_max_ms.resize(self.slots.len(), None);
                 self.ages_max_ms[tag.number.0 as usize] = tag.age_max_ms;
             }

@@ -111,7 +111,11 @@ impl TagVector {
     }
 
     /// Like [`TagVector::for_each`], but does not decode a block unless `is_wanted` accepts its range of numbers.
-    pub fn for_each_wanted(&self, is_wanted: impl Fn(Range<u32>) -> bool, mut visit: impl FnMut(&TagEntry)) {
+    pub fn for_each_wanted<'a>(
+        &'a self,
+        is_wanted: impl Fn(Range<u32>) -> bool,
+        mut visit: impl FnMut(&'a TagEntry),
+    ) {
         let mut transient = self.transient.as_slice();
         for (ix, block) in self.blocks.iter().enumerate() {
             let end = self.blocks.get(ix + 1).map_or(u32::MAX, |next| next.first().0);

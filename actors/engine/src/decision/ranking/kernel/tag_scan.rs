@@ -4,9 +4,16 @@ use super::{ActiveFeature, Scratch};
 use crate::decision::context::DecisionContext;
 use crate::effects::Basis;
 use crate::state::is_stale;
+use crate::state::profile::tags::TagEntry;
 use fearless_simd::dispatch;
+use playbook::TagValue;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;
+use playbook::index::slots::TagSlot;
+use smallvec::SmallVec;
+
+/// Tags that go through each step together, so that their cache misses overlap.
+const BATCH_SIZE: usize = 64;
 
 /// Finds the offers that fail each rule layer, and the strength of every feature.
 pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
@@ -14,27 +21,15 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
     let inputs = &cx.inputs;
     if inputs.basis == Basis::Full {
         let is_read = |numbers| index.slots.reads_any(numbers);
+        let mut batch = SmallVec::<[&TagEntry; BATCH_SIZE]>::new();
         inputs.customer.tags.for_each_wanted(is_read, |entry| {
-            let Some(slot) = index.slots.get(entry.number) else { return };
-            let age_max_ms = index.slots.age_max_ms(entry.number);
-            if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.lacks_lawful_basis(entry.number) {
-                return;
-            }
-            for number in slot.groups.clone() {
-                scratch.has_value[number as usize] = true;
-                let group = &index.rules.groups[number as usize];
-                let layer = group.layer as usize;
-                let fail = &mut scratch.fail[layer];
-                let unknown = &mut scratch.unknown[layer];
-                dispatch!(scratch.level.0, _ => group.apply(&entry.value, fail, unknown, index.offer_count));
-            }
-            for feature in slot.features.clone() {
-                if let Some(strength) = index.affinity.strength(feature, &entry.value) {
-                    scratch.strengths[feature as usize] = strength;
-                    scratch.active.push(ActiveFeature { feature, strength: strength as f32 });
-                }
+            batch.push(entry);
+            if batch.len() == BATCH_SIZE {
+                scan_batch(cx, index, scratch, &batch);
+                batch.clear();
             }
         });
+        scan_batch(cx, index, scratch, &batch);
     }
     if inputs.basis == Basis::Full && index.affinity.reads_purchases() {
         let purchases = inputs.customer.purchases.iter();
@@ -55,4 +50,46 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
         }
     }
     apply_shared(&index.rules.shared, inputs, &mut scratch.fail, &mut scratch.unknown, index.offer_count);
+}
+
+fn scan_batch(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch, entries: &[&TagEntry]) {
+    let level = scratch.level;
+    for slot in entries.iter().filter_map(|entry| index.slots.get(entry.number)) {
+        level.prefetch(&slot.groups.start);
+    }
+
+    let mut read = SmallVec::<[(&TagSlot, &TagValue); BATCH_SIZE]>::new();
+    for entry in entries {
+        let Some(slot) = index.slots.get(entry.number).filter(|slot| !slot.is_empty()) else { continue };
+        let age_max_ms = index.slots.age_max_ms(entry.number);
+        if is_stale(age_max_ms, entry.as_of, cx.inputs.now) || cx.lacks_lawful_basis(entry.number) {
+            continue;
+        }
+
+        if let Some(feature) = slot.features.clone().next() {
+            level.prefetch(index.affinity.transform_number(feature));
+            level.prefetch(&scratch.strengths[feature as usize]);
+        }
+        read.push((slot, &entry.value));
+    }
+
+    dispatch!(level.0, _ => {
+        for (slot, value) in &read {
+            for number in slot.groups.clone() {
+                scratch.has_value[number as usize] = true;
+                let group = &index.rules.groups[number as usize];
+                let layer = group.layer as usize;
+                group.apply(value, &mut scratch.fail[layer], &mut scratch.unknown[layer], index.offer_count);
+            }
+        }
+    });
+
+    for (slot, value) in &read {
+        for feature in slot.features.clone() {
+            if let Some(strength) = index.affinity.strength(feature, value) {
+                scratch.strengths[feature as usize] = strength;
+                scratch.active.push(ActiveFeature { feature, strength: strength as f32 });
+            }
+        }
+    }
 }

@@ -1,7 +1,6 @@
 //! The choice of vector instructions, which is made at run time.
 
 use fearless_simd::Level;
-use playbook::index::rows::TermBlock;
 
 /// A set of vector instructions that this processor supports. The default is the best one.
 #[derive(Clone, Copy, Debug)]
@@ -29,23 +28,23 @@ impl VectorLevel {
         levels.into_iter().flatten().map(VectorLevel).collect()
     }
 
-    /// Starts to load a block into the CPU cache. Without an instruction for that, an unused read does so.
+    /// Starts to load a value into the CPU cache. Without an instruction for that, an unused read does so.
     #[inline(always)]
-    pub(super) fn prefetch(self, block: &TermBlock) {
+    pub(super) fn prefetch<T: Copy>(self, value: &T) {
         #[cfg(target_arch = "x86_64")]
         if let Some(sse2) = self.0.as_sse2() {
-            return prefetch_x86(sse2, block);
+            return prefetch_x86(sse2, std::ptr::from_ref(value).cast());
         }
-        std::hint::black_box(block.features[0]);
+        std::hint::black_box(*value);
     }
 }
 
 #[cfg(target_arch = "x86_64")]
 fearless_simd::kernel!(
     #[inline(always)]
-    fn prefetch_x86(sse2: Sse2, block: &TermBlock) {
+    fn prefetch_x86(sse2: Sse2, address: *const i8) {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
 
-        _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(block).cast());
+        _mm_prefetch::<_MM_HINT_T0>(address);
     }
 );
