@@ -116,11 +116,7 @@ impl MeasurementMut<'_> {
             group.covariate = self.covariate(&treatment.experiment, tag, turn);
         }
         let mut counts = self.record_exposures(&[group], channel, turn.now, turn);
-        let membership = self
-            .experiments_mut()
-            .results
-            .memberships_mut()
-            .find(|membership| membership.kind == kind && membership.id == *id);
+        let membership = self.experiments_mut().results.membership_mut(kind, id);
         if let Some(membership) =
             membership.filter(|membership| presented > 0 && membership.count(OFFERED) == 0)
         {

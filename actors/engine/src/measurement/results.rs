@@ -352,10 +352,8 @@ impl MeasurementMut<'_> {
             .as_ref()
             .and_then(|run_round| results.run_membership_mut(run_round))
             .map(credit);
-        let of_journey = results
-            .memberships_mut()
-            .filter(|membership| membership.kind == ReportKind::Journey && membership.id == instance.journey);
-        of_journey.map(credit).chain(of_run).collect()
+        let of_journey = results.membership_mut(ReportKind::Journey, &instance.journey);
+        of_journey.map(credit).into_iter().chain(of_run).collect()
     }
 }
 

@@ -3,8 +3,13 @@
 //! Packed MessagePack is as small, but passes over every token twice and allocates every name. Here a type lists its fields with [`record`],
 //! a repeated text refers to its first occurrence and shares its allocation, and a time is the difference from the one before.
 
+mod lazy_list;
+#[cfg(test)]
+mod pinned_bytes;
 #[cfg(test)]
 mod tests;
+
+pub(crate) use lazy_list::{Keyed, LazyList};
 
 use crate::state::encoding::compact::{Input, put_number};
 use crate::state::section::{SectionBytes, SectionFormat};
@@ -29,6 +34,8 @@ const REFERENCE: usize = 0;
 const LITERAL: usize = 1;
 /// An id such as `d-0a1b`. Its letter follows, and that number of bytes for its digits.
 const HEX_ID: usize = 2;
+/// In an item of a [`LazyList`]: the number is 0 for the item's id, or else counts the texts of the list's table.
+const SHARED: usize = 3;
 /// A longer text is never referred to, which bounds the memory that corrupt input can claim.
 const SHARED_BYTES_MAX: usize = 128;
 const SLOTS: usize = 512;
@@ -160,13 +167,35 @@ pub struct Writer<'a> {
     /// Indexes into `texts`, by hash. A collision only costs a reference.
     indexes: [u32; SLOTS],
     last_ms: i64,
+    /// Set while an item of a [`LazyList`] is written.
+    shared: Option<SharedTexts<'a>>,
+}
+
+/// The only texts that an item of a [`LazyList`] refers to, so that it can be read alone.
+struct SharedTexts<'a> {
+    id: &'a str,
+    table: Vec<&'a str>,
+}
+
+impl<'a> SharedTexts<'a> {
+    /// Adds the text if it is new.
+    fn number_of(&mut self, text: &'a str) -> usize {
+        if text == self.id {
+            return 0;
+        }
+        let ix = self.table.iter().position(|known| *known == text).unwrap_or(self.table.len());
+        if ix == self.table.len() {
+            self.table.push(text);
+        }
+        ix + 1
+    }
 }
 
 impl<'a> Writer<'a> {
     /// Begins a section.
     pub fn new(out: &'a mut Vec<u8>) -> Self {
         out.push(MARKER);
-        Writer { out, texts: Vec::with_capacity(64), indexes: [0; SLOTS], last_ms: 0 }
+        Writer { out, texts: Vec::with_capacity(64), indexes: [0; SLOTS], last_ms: 0, shared: None }
     }
 
     #[inline]
@@ -195,6 +224,10 @@ impl<'a> Writer<'a> {
 
     fn text(&mut self, text: &'a str) {
         if text.len() <= SHARED_BYTES_MAX {
+            if let Some(number) = self.shared.as_mut().map(|shared| shared.number_of(text)) {
+                return self.text_head(number, SHARED);
+            }
+
             let slot = xxh3_64(text.as_bytes()) as usize % SLOTS;
             let index = self.indexes[slot] as usize;
             if self.texts.get(index) == Some(&text) {
@@ -230,13 +263,19 @@ pub struct Reader<'a> {
     /// The buffer in which an id is spelled out.
     id: Vec<u8>,
     last_ms: i64,
+    /// For an item of a [`LazyList`]: its id, and the list's table.
+    shared: Option<(&'a Name, &'a [Name])>,
 }
 
 impl<'a> Reader<'a> {
     /// Returns `None` if the section has an earlier encoding.
     pub fn open(section: &'a [u8]) -> Option<Self> {
         let rest = section.strip_prefix(&[MARKER])?;
-        Some(Reader { rest, texts: Vec::with_capacity(64), id: Vec::new(), last_ms: 0 })
+        Some(Reader { texts: Vec::with_capacity(64), ..Reader::new(rest) })
+    }
+
+    fn new(rest: &'a [u8]) -> Self {
+        Reader { rest, texts: Vec::new(), id: Vec::new(), last_ms: 0, shared: None }
     }
 
     /// Reads a section that is one value.
@@ -252,6 +291,12 @@ impl<'a> Reader<'a> {
     #[inline]
     pub fn unsigned(&mut self) -> Option<u64> {
         take_unsigned(&mut self.rest)
+    }
+
+    /// A number of bytes, or of items that take at least one byte each.
+    #[inline]
+    fn count(&mut self) -> Option<usize> {
+        usize::read(self).filter(|count| *count <= self.rest.len())
     }
 
     /// Takes the lowest of a record's flags, and reads the field if it is set.
@@ -274,6 +319,11 @@ impl<'a> Reader<'a> {
         let number = head >> FORM_BITS;
         let bytes = match head % (1 << FORM_BITS) {
             REFERENCE => return self.texts.get(number).cloned(),
+            SHARED => {
+                let (id, table) = self.shared?;
+                let text = number.checked_sub(1).map_or(Some(id), |ix| table.get(ix));
+                return text.filter(|text| text.len() <= SHARED_BYTES_MAX).cloned();
+            }
             LITERAL => self.rest.split_off(..number)?,
             HEX_ID => {
                 let (letter, digits) = self.rest.split_off(..=number)?.split_first()?;
@@ -390,8 +440,7 @@ impl<T: Field> Field for Vec<T> {
     }
 
     fn read(input: &mut Reader<'_>) -> Option<Self> {
-        // An item takes at least one byte.
-        let count = usize::read(input).filter(|count| *count <= input.rest.len())?;
+        let count = input.count()?;
         let mut items = Vec::with_capacity(count);
         for _ in 0..count {
             items.push(T::read(input)?);

@@ -16,7 +16,9 @@ pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub use programme::{final_test_day, period_id};
 pub use rounds::{NET_SERIES, ROUNDS_SERIES, amount_series};
 
-use crate::state::encoding::records::{Field, Reader, Writer, as_msgpack, record, variants};
+use crate::state::encoding::records::{
+    Field, LazyList, Reader, Writer, as_msgpack, corrupt_error, record, variants,
+};
 use crate::state::fact::FactFields;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
@@ -69,6 +71,13 @@ playbook::string_enum! {
     }
 }
 
+impl ReportKind {
+    /// The class of its memberships, which is stored. Only experiments are looked up without an id.
+    fn class(self) -> u8 {
+        u8::from(self == ReportKind::Experiment)
+    }
+}
+
 /// The group to which a customer was assigned in a report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AssignedGroup {
@@ -93,14 +102,14 @@ impl AssignedGroup {
 /// A customer's report memberships.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReportMemberships {
-    #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
-    memberships: Vec<ReportMembership>,
+    #[serde(rename = "p", default, skip_serializing_if = "LazyList::is_empty")]
+    memberships: LazyList<ReportMembership>,
     /// Hashes of events that counted, oldest first.
     #[serde(rename = "e", default, skip_serializing_if = "Vec::is_empty")]
     events: Vec<u64>,
     /// For each universal holdout, one membership for all time since the assignment, and one per open calendar period.
-    #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
-    programme: Vec<ReportMembership>,
+    #[serde(rename = "w", default, skip_serializing_if = "LazyList::is_empty")]
+    programme: LazyList<ReportMembership>,
     /// Holdouts under which the customer has been treated or held out. Until then both of their groups have the same history.
     #[serde(rename = "h", default, skip_serializing_if = "Vec::is_empty")]
     diverged: Vec<Name>,
@@ -151,25 +160,28 @@ impl<'a> ReportOutcome<'a> {
 impl ReportMemberships {
     /// Whether [`ReportMemberships::expose`] would count the customer.
     pub fn is_new(&self, assignment: &AssignedGroup) -> bool {
-        let existing = self
-            .memberships
-            .iter()
-            .find(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        let existing = self.find(assignment.kind, &assignment.id, assignment.round);
         existing.is_none_or(|existing| existing.is_superseded_by(assignment))
     }
 
     /// Whether the customer counts in a group that is compared.
     pub fn is_compared(&self, kind: ReportKind, id: &str) -> bool {
-        self.memberships.iter().any(|membership| membership.matches(kind, id, 0) && membership.is_compared())
+        self.find(kind, id, 0).is_some_and(ReportMembership::is_compared)
+    }
+
+    fn find(&self, kind: ReportKind, id: &str, round: u32) -> Option<&ReportMembership> {
+        self.position(kind, id, round).map(|ix| &self.memberships[ix])
+    }
+
+    fn position(&self, kind: ReportKind, id: &str, round: u32) -> Option<usize> {
+        let found = self.memberships.with_id(id).find(|(_, membership)| membership.matches(kind, id, round));
+        found.map(|(ix, _)| ix)
     }
 
     /// Records an exposure and returns the changes to the counts. Only the first exposure counts, unless the customer moves from an
     /// uncompared group to a compared one.
     pub fn expose(&mut self, assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Vec<FactFields> {
-        let existing = self
-            .memberships
-            .iter()
-            .position(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        let existing = self.position(assignment.kind, &assignment.id, assignment.round);
         if let Some(existing) = existing.filter(|ix| !self.memberships[*ix].is_superseded_by(assignment)) {
             self.memberships[existing].record_repeat(exposure);
             return Vec::new();
@@ -227,9 +239,16 @@ impl ReportMemberships {
     pub(crate) fn run_membership_mut(&mut self, run_round: &RunRound) -> Option<&mut ReportMembership> {
         let rounds = self
             .memberships
-            .iter_mut()
-            .filter(|membership| membership.kind == ReportKind::Campaign && membership.id == run_round.run);
-        rounds.min_by_key(|membership| membership.round.max(1).abs_diff(run_round.round))
+            .with_id(&run_round.run)
+            .filter(|(_, membership)| membership.kind == ReportKind::Campaign);
+        let (ix, _) =
+            rounds.min_by_key(|(_, membership)| membership.round.max(1).abs_diff(run_round.round))?;
+        Some(&mut self.memberships[ix])
+    }
+
+    /// The customer's membership in a report without rounds.
+    pub(crate) fn membership_mut(&mut self, kind: ReportKind, id: &str) -> Option<&mut ReportMembership> {
+        self.position(kind, id, 0).map(|ix| &mut self.memberships[ix])
     }
 
     /// All memberships except those of universal holdouts.
@@ -244,11 +263,9 @@ impl ReportMemberships {
         within_ms: i64,
         predicate: impl Fn(&str) -> bool,
     ) -> Option<(&Name, &Name)> {
-        let candidates = self.memberships.iter().filter(|membership| {
-            membership.kind == ReportKind::Experiment
-                && membership.has_decision_within(at, within_ms)
-                && predicate(&membership.id)
-        });
+        let experiments = self.memberships.of_class(ReportKind::Experiment.class());
+        let candidates = experiments
+            .filter(|membership| membership.has_decision_within(at, within_ms) && predicate(&membership.id));
         let last = candidates.max_by_key(|membership| membership.last_decided_at())?;
         Some((&last.id, &last.group))
     }
@@ -267,18 +284,12 @@ impl ReportMemberships {
 
     /// The group in which the customer counts.
     pub fn group(&self, kind: ReportKind, id: &str) -> Option<&Name> {
-        self.memberships
-            .iter()
-            .find(|membership| membership.matches(kind, id, 0))
-            .map(|membership| &membership.group)
+        self.find(kind, id, 0).map(|membership| &membership.group)
     }
 
     /// The customer's count of a metric in one report.
     pub fn count(&self, kind: ReportKind, id: &str, metric: &str) -> u32 {
-        self.memberships
-            .iter()
-            .find(|membership| membership.matches(kind, id, 0))
-            .map_or(0, |membership| membership.count(metric))
+        self.find(kind, id, 0).map_or(0, |membership| membership.count(metric))
     }
 
     /// Whether the customer has been treated or held out under this holdout.
@@ -310,15 +321,12 @@ impl ReportMemberships {
         within_ms: &dyn Fn(&str) -> i64,
     ) -> Vec<FactFields> {
         let mut counts = self.absorb_programme(other);
-        for membership in &other.memberships {
-            let Some(survivor) = self
-                .memberships
-                .iter_mut()
-                .find(|existing| existing.matches(membership.kind, &membership.id, membership.round))
-            else {
+        for membership in other.memberships.iter() {
+            let Some(ix) = self.position(membership.kind, &membership.id, membership.round) else {
                 self.memberships.push(membership.clone());
                 continue;
             };
+            let survivor = &mut self.memberships[ix];
             let rank = |membership: &ReportMembership| (!membership.is_compared(), membership.since);
             let dropped = if rank(survivor) <= rank(membership) {
                 membership.clone()
@@ -342,8 +350,8 @@ impl ReportMemberships {
 
     /// After an unmerge, the survivor keeps the memberships and this customer starts without any.
     pub fn clear_after_unmerge(&mut self) {
-        self.memberships.clear();
-        self.programme.clear();
+        self.memberships = LazyList::default();
+        self.programme = LazyList::default();
     }
 
     pub fn is_empty(&self) -> bool {
@@ -411,6 +419,11 @@ impl SectionFormat for ExperimentsWithResults {
         }
         let (experiments, results) = read_with_extension(section, ["trials", "results"])?;
         Ok(ExperimentsWithResults { experiments, results })
+    }
+
+    fn validate_section(&self) -> Result<(), Unreadable> {
+        let is_valid = self.results.memberships.is_valid() && self.results.programme.is_valid();
+        is_valid.then_some(()).ok_or_else(corrupt_error)
     }
 }
 

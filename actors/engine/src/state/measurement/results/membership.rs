@@ -2,7 +2,7 @@
 
 use super::rounds::{ROUNDS_SERIES, RoundTotals, series_values};
 use super::{AssignedGroup, Covariate, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
-use crate::state::encoding::records::record;
+use crate::state::encoding::records::{Keyed, record};
 use crate::state::fact::FactFields;
 use playbook::base::day::Day;
 use playbook::{Name, Timestamp};
@@ -71,6 +71,16 @@ record!(ReportMembership { kind, id, group, channel, day, since } optional {
     rule, probability, tallies, last_ms, streak_start_ms, segments, round, repeats, until, last_day, earlier_totals, dropped_totals, offer,
     covariate,
 });
+
+impl Keyed for ReportMembership {
+    fn id(&self) -> &Name {
+        &self.id
+    }
+
+    fn class(&self) -> u8 {
+        self.kind.class()
+    }
+}
 
 /// The totals of one kind of outcome.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

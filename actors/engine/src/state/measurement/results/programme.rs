@@ -24,13 +24,13 @@ pub fn final_test_day(period: Period) -> Day {
 impl ReportMemberships {
     /// Whether the customer counts in this phase of a universal holdout.
     pub fn is_assigned(&self, report_id: &str) -> bool {
-        self.programme.iter().any(|membership| *membership.id == *report_id)
+        self.programme.with_id(report_id).next().is_some()
     }
 
     /// Assigns the customer to a group of a universal holdout. Its segments and its covariate track its attributes until it is first
     /// treated or held out.
     pub fn assign(&mut self, assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Vec<FactFields> {
-        if !self.programme.iter().any(|membership| membership.id == assignment.id) {
+        if !self.is_assigned(&assignment.id) {
             // Drop any membership created under the earlier rule.
             self.memberships.retain(|membership| !membership.matches(assignment.kind, &assignment.id, 0));
             let membership = ReportMembership::new(assignment, exposure);
@@ -118,7 +118,7 @@ impl ReportMemberships {
     /// Moves the merged customer's results to the survivor's group, which determines treatment from now on.
     pub(super) fn absorb_programme(&mut self, other: &ReportMemberships) -> Vec<FactFields> {
         let mut counts = Vec::new();
-        for membership in &other.programme {
+        for membership in other.programme.iter() {
             let Some(all_time_ix) =
                 self.programme.iter().position(|existing| *existing.id == *holdout_id(membership))
             else {
@@ -140,7 +140,8 @@ impl ReportMemberships {
     }
 
     fn period_mut(&mut self, all_time_ix: usize, id: &str, days: [i32; 2]) -> &mut ReportMembership {
-        let ix = self.programme.iter().position(|membership| *membership.id == *id).unwrap_or_else(|| {
+        let existing = self.programme.with_id(id).next().map(|(ix, _)| ix);
+        let ix = existing.unwrap_or_else(|| {
             self.programme.push(self.programme[all_time_ix].for_period(id.into(), days));
             self.programme.len() - 1
         });
