@@ -94,7 +94,7 @@ impl ContactHistory {
 
     pub fn get(&self, id: &str) -> Option<&Contact> {
         let newer = self.newer.iter().find(|contact| contact.id == id);
-        newer.or_else(|| self.unpacked(self.older.entries().find(|contact| contact.has_id(id))?))
+        newer.or_else(|| self.unpacked(self.older.find(id)?))
     }
 
     pub fn get_mut(&mut self, id: &str) -> Option<&mut Contact> {
@@ -197,8 +197,7 @@ impl ContactHistory {
 
     /// Moves a contact out of the packed list, with the others of its decision so that they keep their order.
     fn unpack(&mut self, id: &str) {
-        let found =
-            self.older.entries().find(|contact| contact.has_id(id)).map(|contact| contact.to_contact());
+        let found = self.older.find(id).map(|contact| contact.to_contact());
         let Some(Contact { decision_id, reserved_at, .. }) = found else { return };
         let should_unpack = |contact: &ContactEntry<'_>| {
             contact.has_id(id) || (!decision_id.is_empty() && contact.has_decision_id(&decision_id))

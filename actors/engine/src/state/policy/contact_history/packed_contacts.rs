@@ -7,6 +7,7 @@ mod deltas;
 
 use super::{Contact, ContactProgress, ReceivedReceipts};
 use crate::state::encoding::packed::SectionReader;
+use crate::state::encoding::records::LazyList;
 use crate::state::section::{Section, SectionBytes};
 use deltas::RecordList;
 use playbook::Timestamp;
@@ -34,7 +35,7 @@ const NOT_SENT: u64 = (1 << 48) - 1;
 /// Packed contacts, oldest first.
 #[derive(Default)]
 pub(super) struct PackedContacts {
-    kinds: Vec<ContactKind>,
+    kinds: LazyList<ContactKind>,
     /// Decoded only when a turn looks beyond the unpacked contacts.
     records: Section<RecordList>,
     /// Cache of all contacts, unpacked.
@@ -111,6 +112,10 @@ impl PackedContacts {
 
     pub fn entries(&self) -> impl Iterator<Item = ContactEntry<'_>> {
         self.records.iter().map(|record| entry(&self.kinds, record))
+    }
+
+    pub fn find(&self, id: &str) -> Option<ContactEntry<'_>> {
+        self.may_have_id(id).then(|| self.entries().find(|contact| contact.has_id(id)))?
     }
 
     /// The entries whose kind matches.
@@ -194,7 +199,8 @@ impl PackedContacts {
             receipts: ReceivedReceipts::default(),
             ..contact.clone()
         };
-        let kind_ix = self.kinds.iter().position(|kind| kind.template == template);
+        let kind_ix =
+            self.kinds.with_id(&contact.offer).find(|(_, kind)| kind.template == template).map(|(ix, _)| ix);
         write_uint(&mut record[KIND], kind_ix.unwrap_or(self.kinds.len()) as i64)?;
         if kind_ix.is_none() {
             self.kinds.push(ContactKind::new(template));
@@ -205,6 +211,10 @@ impl PackedContacts {
     fn drop_unused_kinds(&mut self) {
         let mut is_used = vec![false; self.kinds.len()];
         self.records.iter().for_each(|record| is_used[kind(record)] = true);
+        if !is_used.contains(&false) {
+            return;
+        }
+
         let mut used = 0;
         let next_index = |is_used: &bool| {
             used += usize::from(*is_used);
@@ -238,7 +248,7 @@ impl ContactKind {
     }
 }
 
-fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
+fn entry<'a>(kinds: &'a LazyList<ContactKind>, record: &'a Record) -> ContactEntry<'a> {
     let kind = &kinds[kind(record)];
     let (id_digits, rest) = record[DIGITS].split_at(kind.id_bytes);
     let reserved_at = reserved_at(record);

@@ -184,6 +184,21 @@ proptest! {
 }
 
 #[test]
+fn a_long_id_is_found_in_stored_records_or_ruled_out_without_them() {
+    let long_id = |number: u128| format!("m-{:032x}", number * 0x1234_5678_9abc_def0_1234_5678_9abc);
+    let mut history = ContactHistory::default();
+    // With a whole decision id, the digits do not fit in a record.
+    for (number, decision_id) in [(0, String::new()), (1, String::new()), (2, format!("d-{:032x}", 7))] {
+        history.add(Contact { id: long_id(number), decision_id, ..contact(0, 0, Direction::Outbound) });
+    }
+    history.pack(0);
+
+    let stored = loaded(&history, ContactHistory::encode_records).expect("readable");
+    assert_eq!([0, 1, 2, 3].map(|number| stored.get(&long_id(number)).is_some()), [true, true, true, false]);
+    assert!(!stored.older.may_have_id(&long_id(3)));
+}
+
+#[test]
 fn a_packed_contact_takes_less_than_40_bytes() {
     let mut history = ContactHistory::default();
     (0..3_000).for_each(|number| history.add(contact(4 + number % 2 + number * 10, 0, Direction::Outbound)));

@@ -9,14 +9,15 @@
 
 use super::{
     ContactKind, DIGITS, KIND, LIFETIME_MS, PackedContacts, RECEIPTS, RECORD_BYTES, RESERVED_AT, Record,
-    SENT_AFTER_MS, kind, read_uint, write_uint,
+    SENT_AFTER_MS, digits, kind, read_uint, write_uint,
 };
 use crate::state::encoding::compact::{Input, put_count, put_signed};
 use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
-use crate::state::encoding::records::{Field, Reader, Writer, corrupt_error};
+use crate::state::encoding::records::{Field, Keyed, Reader, Writer, corrupt_error};
 use crate::state::policy::contact_history::Contact;
 use crate::state::policy::contact_history::history::FORMAT_NAME;
 use crate::state::section::{Section, SectionBytes, SectionFormat};
+use playbook::Name;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use std::ops::{Deref, DerefMut, Range};
@@ -36,7 +37,7 @@ const RANK_MAX: u8 = (1 << RANK_BITS) - 1;
 impl PackedContacts {
     pub fn write_records(&self, newer: &[Contact], out: &mut Vec<u8>) {
         let mut writer = Writer::new(out);
-        writer.list(self.kinds.iter().map(|kind| &kind.template));
+        self.kinds.write(&mut writer);
         writer.list(newer.iter());
         Section::write(&self.records, out);
     }
@@ -44,7 +45,7 @@ impl PackedContacts {
     /// Reads the output of [`PackedContacts::write_records`], which must be [checked](PackedContacts::check) once.
     pub fn read_records(section: &SectionBytes) -> Option<(Self, Vec<Contact>)> {
         let mut input = Reader::open(section)?;
-        let kinds = Vec::<Contact>::read(&mut input)?.into_iter().map(ContactKind::new).collect();
+        let kinds = Field::read(&mut input)?;
         let newer = Field::read(&mut input)?;
         let records = Section::from_stored(section.slice(section.len() - input.rest().len()..section.len()));
         Some((PackedContacts { kinds, records, unpacked: OnceLock::new() }, newer))
@@ -53,7 +54,19 @@ impl PackedContacts {
     pub fn check(&self) -> Result<(), Unreadable> {
         Section::check(&self.records)?;
         let has_kinds = self.records.iter().all(|record| kind(record) < self.kinds.len());
-        has_kinds.then_some(()).ok_or_else(corrupt_error)
+        (has_kinds && self.kinds.is_valid()).then_some(()).ok_or_else(corrupt_error)
+    }
+
+    /// Rules out the id of a new message without decoding the records. Such an id reaches into [`DECISION_ID`], which is stored verbatim.
+    pub fn may_have_id(&self, id: &str) -> bool {
+        let mut bytes = [0; 16];
+        let is_long = hex::decode_to_slice(digits(id), &mut bytes).is_ok();
+        let verbatim = &bytes[ID.len()..];
+        let Some(stored) = Section::stored(&self.records).filter(|_| is_long && verbatim != [0; 8]) else {
+            return true;
+        };
+        memchr::memmem::find(stored, verbatim).is_some()
+            || self.kinds.iter().any(|kind| kind.template.id == id)
     }
 
     pub fn write_deltas(&self, newer: &[Contact], out: &mut Vec<u8>) {
@@ -80,6 +93,22 @@ impl PackedContacts {
     }
 }
 
+impl Field for ContactKind {
+    fn write<'a>(&'a self, out: &mut Writer<'a>) {
+        self.template.write(out);
+    }
+
+    fn read(input: &mut Reader<'_>) -> Option<Self> {
+        Contact::read(input).map(ContactKind::new)
+    }
+}
+
+impl Keyed for ContactKind {
+    fn id(&self) -> &Name {
+        &self.template.offer
+    }
+}
+
 /// The records of the packed contacts.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct RecordList(pub Vec<Record>);
@@ -102,20 +131,22 @@ impl SectionFormat for RecordList {
     fn encode_section(&self, out: &mut Vec<u8>) {
         put_count(out, self.len());
         let mut previous = &[0; RECORD_BYTES];
-        let mut decision = DecisionId::from_record(previous);
+        let mut decision = None;
         let mut rank = 0;
         for record in &self.0 {
             let is_new_decision = record[DECISION_ID] != previous[DECISION_ID];
             put_count(out, kind(record) << 1 | usize::from(is_new_decision));
             if is_new_decision {
                 out.extend_from_slice(&record[DECISION_ID]);
-                decision = DecisionId::from_record(record);
+                decision = None;
                 rank = 0;
             }
-            // A message without a decision has no rank.
-            let rank_count = if record[DECISION_ID] == [0; 16] { 0 } else { RANK_MAX };
+            // A message without a decision has no rank. Its own id ends halfway through that field.
+            let rank_count = if record[DECISION_ID].ends_with(&[0; 8]) { 0 } else { RANK_MAX };
             let mut ranks = (rank..rank + rank_count).map(|before| before % RANK_MAX + 1);
-            rank = ranks.find(|rank| decision.contact_id(*rank) == record[ID]).unwrap_or(0);
+            rank = ranks
+                .find(|rank| predict_contact_id(&mut decision, record, *rank) == record[ID])
+                .unwrap_or(0);
             let head = out.len();
             out.push(rank);
             if rank == 0 {
@@ -150,18 +181,21 @@ impl RecordList {
         let count = input.count()?;
         let mut records = Vec::with_capacity(count);
         let mut record = [0; RECORD_BYTES];
-        let mut decision = DecisionId::from_record(&record);
+        let mut decision = None;
         for _ in 0..count {
             let kind = input.index()?;
             write_uint(&mut record[KIND], (kind >> 1) as i64).ok_or_else(|| input.corrupt_error())?;
             if kind & HAS_DECISION_ID != 0 {
                 record[DECISION_ID].copy_from_slice(input.take(DECISION_ID.len())?);
-                decision = DecisionId::from_record(&record);
+                decision = None;
             }
             let head = input.byte()?;
             match head & RANK_MAX {
                 0 => record[ID].copy_from_slice(input.take(ID.len())?),
-                rank => record[ID].copy_from_slice(&decision.contact_id(rank)),
+                rank => {
+                    let id = predict_contact_id(&mut decision, &record, rank);
+                    record[ID].copy_from_slice(&id);
+                }
             }
             for (ix, field) in FIELDS.into_iter().enumerate() {
                 if head & 1 << (RANK_BITS + ix) != 0 {
@@ -175,19 +209,14 @@ impl RecordList {
     }
 }
 
-/// `d-` and 32 hex digits.
-struct DecisionId([u8; 34]);
-
-impl DecisionId {
-    fn from_record(record: &Record) -> Self {
+/// Predicts the id that `decision::reserve` gives an item's contact. This copy is part of the stored format, and never changes.
+/// `decision_id` caches the text of the record's decision id.
+fn predict_contact_id(decision_id: &mut Option<[u8; 34]>, record: &Record, rank: u8) -> [u8; 8] {
+    let text = decision_id.get_or_insert_with(|| {
         let mut text = [b'-'; 34];
         text[0] = b'd';
         hex::encode_to_slice(&record[DECISION_ID], &mut text[2..]).expect("two digits per byte");
-        DecisionId(text)
-    }
-
-    /// Predicts the id that `decision::reserve` gives an item's contact. This copy is part of the stored format, and never changes.
-    fn contact_id(&self, rank: u8) -> [u8; 8] {
-        xxh3_64_with_seed(&self.0, rank.into()).to_be_bytes()
-    }
+        text
+    });
+    xxh3_64_with_seed(text, rank.into()).to_be_bytes()
 }
