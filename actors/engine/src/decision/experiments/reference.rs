@@ -3,9 +3,9 @@
 //!
 //! The actual decision would be biased: treated customers reject offers, fill caps, buy and opt out, and a control group never does.
 
+use crate::decision::DecisionEnv;
 use crate::decision::context::DecisionContext;
 use crate::decision::ranking::kernel::Kernel;
-use crate::decision::{DecisionEnv, Ranker};
 use crate::state::Customer;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
@@ -30,11 +30,7 @@ pub(crate) fn best_offer<'p>(
     env: &DecisionEnv,
 ) -> Option<&'p Offer> {
     let best = |cx: DecisionContext<'_>| {
-        Kernel::for_current_thread()
-            .select(&cx.without_assignments().without_deferral(), None)
-            .list
-            .first()
-            .map(|best| best.ix)
+        Kernel::for_current_thread().best(&cx.without_assignments().without_deferral()).map(|best| best.ix)
     };
     let ix = match history {
         History::Whole => best(DecisionContext::new(customer, playbook, request, env)),
@@ -60,7 +56,7 @@ pub(crate) fn best_priority(
     env: &DecisionEnv,
 ) -> Option<f64> {
     let cx = DecisionContext::new(customer, playbook, request, env).without_assignments();
-    Kernel::for_current_thread().select(&cx, None).list.first().map(|best| best.priority.max(0.0))
+    Kernel::for_current_thread().best(&cx).map(|best| best.priority.max(0.0))
 }
 
 /// The requested offers for which the customer is eligible by criteria that no treatment changes: the channel, the rollout, the `eligible`

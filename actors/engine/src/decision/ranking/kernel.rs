@@ -155,8 +155,13 @@ impl Drop for Kernel {
     }
 }
 
-impl Ranker for Kernel {
-    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+impl Kernel {
+    /// The first offer of [`Ranker::select`], without ranking the others.
+    pub fn best(&mut self, cx: &DecisionContext<'_>) -> Option<ScoredOffer> {
+        self.select_up_to(1, cx, None).list.first().copied()
+    }
+
+    fn select_up_to(&mut self, limit: usize, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let index = &cx.inputs.playbook.index;
         let scratch = &mut self.scratch;
         let mut withheld = WithheldCounts::default();
@@ -173,7 +178,7 @@ impl Ranker for Kernel {
         best::drop_not_finite(cx, index, scratch, &mut withheld);
         let mut survivors = std::mem::take(&mut scratch.survivors);
         let pool = CandidatePool::new(cx, &survivors);
-        let ranked = best::select_best(cx, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
+        let ranked = best::select_best(cx, index, scratch, &mut survivors, limit, lead, &mut withheld);
         scratch.survivors = survivors;
         let counterfactual = is_control.then(|| {
             let mut candidates = std::mem::take(&mut scratch.held_out);
@@ -185,6 +190,12 @@ impl Ranker for Kernel {
         let lead = ranked.lead;
         let list = ranked.list;
         Selection { lead, list, withheld, counterfactual: counterfactual.flatten(), pool }
+    }
+}
+
+impl Ranker for Kernel {
+    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+        self.select_up_to(ITEMS_MAX, cx, lead)
     }
 
     fn contributions<'a>(
