@@ -8,7 +8,12 @@ use std::borrow::Cow;
 /// Whether two names are equal, ignoring case and whitespace.
 #[inline]
 pub fn is_same_name(left: &str, right: &str) -> bool {
-    left == right || folded_chars(left).eq(folded_chars(right))
+    match left.bytes().zip(right.bytes()).find(|(ours, theirs)| !ours.eq_ignore_ascii_case(theirs)) {
+        // Folding neither drops nor changes these, apart from their case.
+        Some((ours, theirs)) if ours.is_ascii_graphic() && theirs.is_ascii_graphic() => false,
+        None if left.len() == right.len() => true,
+        _ => folded_chars(left).eq(folded_chars(right)),
+    }
 }
 
 /// The canonical form of a name: lower case, without whitespace.
@@ -41,6 +46,9 @@ mod tests {
         check("in app", "InApp", true);
         check("MARKETİNG", "marketing", true);
         check("ÜBERSICHT", "übersicht", true);
+        check("sms ", "SMS", true);
+        check("\u{212a}iosk", "kiosk", true);
+        check("büro", "bäro", false);
         check("sms", "mms", false);
         check("sms", "smss", false);
         check("in-app", "inapp", false);
