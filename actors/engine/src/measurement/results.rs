@@ -214,7 +214,7 @@ impl MeasurementMut<'_> {
             _ => Name::clone(context.id),
         };
 
-        let is_credited = |membership: &&mut ReportMembership| match membership.kind {
+        let is_credited = |membership: &ReportMembership| match membership.kind {
             _ if context.is_order_correction && membership.count(ORDER_PLACED) == 0 => false,
             // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
             ReportKind::Experiment if is_holdout_report(&membership.id, turn) => {
@@ -260,7 +260,10 @@ impl MeasurementMut<'_> {
         {
             credit(membership);
         }
-        self.experiments_mut().results.memberships_mut().filter(is_credited).for_each(credit);
+
+        // Without an origin, any run may have presented the offer.
+        let ids = context.origin.map(|_| Vec::from_iter(reports.iter().map(|(_, id)| *id)));
+        self.experiments_mut().results.credit_each(ids.as_deref(), &is_credited, &mut credit);
 
         if !holdouts.is_empty() {
             counts.extend(self.credit_programme(context.at, report_outcome, turn));
@@ -311,12 +314,13 @@ impl MeasurementMut<'_> {
             let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
-                let results = &mut self.experiments_mut().results;
-                let observing = results.memberships_mut().filter(|membership| {
+                let is_observing = |membership: &ReportMembership| {
                     membership.is_in_window(applied_event.at, rule.within_ms)
                         && is_in_phase(membership, applied_event.at, turn)
-                });
-                counts.extend(observing.map(|membership| membership.credit(report_outcome)));
+                };
+                let mut credit =
+                    |membership: &mut ReportMembership| counts.push(membership.credit(report_outcome));
+                self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
                 counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
             }
             let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);

@@ -251,9 +251,23 @@ impl ReportMemberships {
         self.position(kind, id, 0).map(|ix| &mut self.memberships[ix])
     }
 
-    /// All memberships except those of universal holdouts.
-    pub(crate) fn memberships_mut(&mut self) -> impl Iterator<Item = &mut ReportMembership> {
-        self.memberships.iter_mut()
+    /// Calls `credit` with each membership that `is_credited`, apart from those of universal holdouts. Given `ids`, it examines only
+    /// experiments and the reports with one of these.
+    pub(crate) fn credit_each(
+        &mut self,
+        ids: Option<&[&Name]>,
+        is_credited: &dyn Fn(&ReportMembership) -> bool,
+        credit: &mut dyn FnMut(&mut ReportMembership),
+    ) {
+        let is_examined = |class, id: &[u8]| {
+            class == ReportKind::Experiment.class()
+                || ids.is_none_or(|ids| ids.iter().any(|listed| listed.as_bytes() == id))
+        };
+        for ix in Vec::from_iter(self.memberships.select(is_examined)) {
+            if is_credited(&self.memberships[ix]) {
+                credit(&mut self.memberships[ix]);
+            }
+        }
     }
 
     /// The experiment and arm with the latest decision in the `within_ms` before `at`.
@@ -263,8 +277,9 @@ impl ReportMemberships {
         within_ms: i64,
         predicate: impl Fn(&str) -> bool,
     ) -> Option<(&Name, &Name)> {
-        let experiments = self.memberships.of_class(ReportKind::Experiment.class());
+        let experiments = self.memberships.select(|class, _| class == ReportKind::Experiment.class());
         let candidates = experiments
+            .map(|ix| &self.memberships[ix])
             .filter(|membership| membership.has_decision_within(at, within_ms) && predicate(&membership.id));
         let last = candidates.max_by_key(|membership| membership.last_decided_at())?;
         Some((&last.id, &last.group))

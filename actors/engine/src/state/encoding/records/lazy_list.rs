@@ -62,22 +62,17 @@ impl<T> LazyList<T> {
 }
 
 impl<T: Keyed> LazyList<T> {
-    /// The items with this id, and their indexes. Decodes no others.
-    pub fn with_id<'a>(&'a self, id: &str) -> impl Iterator<Item = (usize, &'a T)> {
-        let has_id = move |ix: &usize| match &self.items[*ix].stored {
-            Some(stored) => self.bytes[stored.id.clone()] == *id.as_bytes(),
-            None => **self[*ix].id() == *id,
-        };
-        (0..self.len()).filter(has_id).map(|ix| (ix, &self[ix]))
+    /// The indexes of the items whose class and id match. Decodes nothing.
+    pub fn select(&self, is_match: impl Fn(u8, &[u8]) -> bool) -> impl Iterator<Item = usize> {
+        (0..self.len()).filter(move |ix| match &self.items[*ix].stored {
+            Some(stored) => is_match(stored.class, &self.bytes[stored.id.clone()]),
+            None => is_match(self[*ix].class(), self[*ix].id().as_bytes()),
+        })
     }
 
-    /// The items of this class. Decodes no others.
-    pub fn of_class(&self, class: u8) -> impl Iterator<Item = &T> {
-        let is_of_class = move |ix: &usize| match &self.items[*ix].stored {
-            Some(stored) => stored.class == class,
-            None => self[*ix].class() == class,
-        };
-        (0..self.len()).filter(is_of_class).map(|ix| &self[ix])
+    /// The items with this id, and their indexes. Decodes no others.
+    pub fn with_id<'a>(&'a self, id: &str) -> impl Iterator<Item = (usize, &'a T)> {
+        self.select(move |_, other| other == id.as_bytes()).map(|ix| (ix, &self[ix]))
     }
 
     /// Decodes each item that it reaches.

@@ -97,7 +97,7 @@ proptest! {
             }
 
             let stored: LazyList<Sample> = decode(&encode(&list)).expect("readable");
-            prop_assert!(stored.of_class(1).eq(plain.iter().filter(|sample| sample.amount.is_some())));
+            prop_assert!(stored.select(|class, _| class == 1).eq((0..plain.len()).filter(|ix| plain[*ix].amount.is_some())));
             prop_assert!(stored.is_valid() && stored.iter().eq(&plain));
         }
     }
