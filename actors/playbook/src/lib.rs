@@ -31,6 +31,7 @@ pub mod vouchers;
 pub mod use_cases;
 pub mod outcomes;
 pub mod goals;
+pub mod groups;
 pub mod alias_kinds;
 pub mod addresses;
 pub mod address_forms;

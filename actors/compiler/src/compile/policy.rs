@@ -29,6 +29,7 @@ use playbook::experiments::{Explore, Holdout};
 use playbook::extras::GeoCircle;
 use playbook::fences::{Fence, Fences, LAT_MAX, RADIUS_M_MAX};
 use playbook::fields::OFFER_FIELDS;
+use playbook::groups;
 use playbook::mail::is_links_url;
 use playbook::offer::{ContextWeight, OfferScope};
 use playbook::outcomes::ResultRules;
@@ -404,6 +405,19 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
     cx.check_unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
     let mut holdouts = Vec::new();
     for raw in &source.holdouts {
+        if groups::RESERVED.contains(&raw.id.value.as_str()) {
+            let message = format!(
+                "holdout {} has the name of a group in reports, so it can't be compared",
+                raw.id.value
+            );
+            cx.error_since(
+                Edition::THIRD,
+                raw.id.at,
+                message,
+                "give it another id, and keep its salt".into(),
+            );
+        }
+
         let share = cx.check_range(&raw.share, 0.0, 1.0, format_args!("share of holdout {}", raw.id.value));
         if let Some(share) = share {
             let buckets = (share * 10_000.0).round() as u32;

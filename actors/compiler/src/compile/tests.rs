@@ -725,3 +725,18 @@ fn experiments_must_be_complete_with_valid_references() {
         &["x.yaml:1: experiment x: arm a is defined twice; rename or remove one of them"],
     );
 }
+
+#[test]
+fn holdout_may_not_have_the_name_of_a_group_in_reports() {
+    let check = |edition: u8, id: &str| {
+        let text = format!("edition: {edition}\nholdouts: [{{id: {id}, share: 0.1, salt: s}}]");
+        let found = mistakes(&[("h.yaml", &text)]);
+        found.into_iter().find(|line| line.contains("has the name of a group in reports"))
+    };
+
+    assert_eq!(check(3, "universal"), None);
+    for id in ["test", "optimised", "listed", "follow_up", "campaign_control"] {
+        assert!(check(3, id).unwrap().starts_with(&format!("h.yaml:2: holdout {id} ")));
+        assert!(check(2, id).unwrap().starts_with("h.yaml:2: warning: "));
+    }
+}

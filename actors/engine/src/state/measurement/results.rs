@@ -26,6 +26,7 @@ use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use playbook::base::origin::RunRound;
 use playbook::base::unreadable::Unreadable;
+pub use playbook::groups::{FOLLOW_UP, LISTED, OPTIMISED, RUN_CONTROL, TEST, UNCOMPARED};
 use playbook::{Name, Timestamp};
 use rounds::RoundTotals;
 use serde::{Deserialize, Serialize};
@@ -37,19 +38,6 @@ pub const MEMBERSHIPS_MAX: usize = 64;
 const ROUNDS_MAX: usize = 3;
 /// Credited events kept for deduplication regardless of age, eight bytes each.
 const EVENTS_MAX: usize = 64;
-
-/// The group that is compared with a control group.
-pub const OPTIMISED: &str = "optimised";
-/// The group of an offer that exploration ranked first.
-pub const TEST: &str = "test";
-/// The group of an offer that was accepted or clicked although another ranked first.
-pub const LISTED: &str = "listed";
-/// The group of an offer that ranked first only because of earlier marketing, which a control group never gets.
-pub const FOLLOW_UP: &str = "follow_up";
-/// A campaign run's own control group.
-pub const RUN_CONTROL: &str = "campaign_control";
-/// The groups that have no counterpart in a control group.
-pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
 playbook::string_enum! {
     /// The subject of a report.
