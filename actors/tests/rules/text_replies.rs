@@ -91,6 +91,23 @@ fn yes_and_no_answer_the_last_offer_in_the_customers_language() {
 }
 
 #[test]
+fn a_reply_finds_its_message_among_packed_contacts() {
+    for (word, meaning) in [("ok", ReplyIntent::Yes), ("stop", ReplyIntent::Stop)] {
+        let mut ann = ann();
+        let [_, latest, _] = ["sms", "sms", "push"].map(|channel| {
+            ann.wait(1_000);
+            sent(&mut ann, channel)
+        });
+        let mut customer = ann.customer();
+        customer.contacts.pack(0);
+        ann.snapshot = customer.encode();
+
+        let outcome = receive_text(&mut ann, text("t1", word)).expect("heard");
+        assert_eq!((outcome.meaning, outcome.applied, outcome.contact_id), (meaning, true, Some(latest)));
+    }
+}
+
+#[test]
 fn stop_withdraws_channel_consent_with_proof_and_cancels_queued_messages() {
     let mut ann = ann();
     let contact = sent(&mut ann, "sms");

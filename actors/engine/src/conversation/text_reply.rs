@@ -14,7 +14,7 @@ use crate::inputs::{Event, Response, TextReply, Turn, idempotency};
 use crate::journeys::question::GivenAnswer;
 use crate::offers::response_window::REPEATED;
 use crate::state::profile::consent::is_service;
-use crate::state::{Contact, Customer, FingerprintMatch, IdHash};
+use crate::state::{Contact, ContactEntry, Customer, FingerprintMatch, IdHash};
 use owner::{Owner, OwnerKind};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
@@ -221,17 +221,27 @@ impl ConversationMut<'_> {
     }
 }
 
+/// A message that a reply may refer to.
+struct Repliable<'a> {
+    contact: ContactEntry<'a>,
+    presented_at: Timestamp,
+}
+
 impl Customer {
     /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
     /// since it may have arrived.
     fn find_replied_contact(&self, text: &TextReply, meaning: ReplyIntent, at: Timestamp) -> Option<Contact> {
-        let candidates =
-            self.contacts.iter().filter(|contact| self.is_reply_candidate(contact, text, meaning, at));
+        let candidates = self.reply_candidates(text, meaning, at);
         // For STOP, prefer a message that was definitely sent.
-        let is_preferred = |contact: &Contact| meaning != ReplyIntent::Stop || contact.sent_at.is_some();
-        candidates
-            .max_by_key(|contact| (is_preferred(contact), self.presented_at(contact), &contact.id))
-            .cloned()
+        let rank = |candidate: &Repliable<'_>| {
+            (
+                meaning != ReplyIntent::Stop || candidate.contact.progress.sent_at.is_some(),
+                candidate.presented_at,
+            )
+        };
+        let highest = candidates.iter().map(rank).max()?;
+        let tied = candidates.iter().filter(|candidate| rank(candidate) == highest);
+        tied.map(|candidate| candidate.contact.to_contact()).max_by(|a, b| a.id.cmp(&b.id))
     }
 
     /// The other contacts that a reply could refer to: the last one definitely sent, and any that may have been sent after it.
@@ -242,44 +252,45 @@ impl Customer {
         at: Timestamp,
         replied_contact: &Contact,
     ) -> Vec<Contact> {
-        let is_candidate = |contact: &&Contact| self.is_reply_candidate(contact, text, meaning, at);
-        let candidates: Vec<&Contact> = self.contacts.iter().filter(is_candidate).collect();
-        let last = candidates.iter().filter_map(|contact| contact.sent_at).max();
-        let may_be_last = |contact: &&Contact| match contact.sent_at {
+        let candidates = self.reply_candidates(text, meaning, at);
+        let last = candidates.iter().filter_map(|candidate| candidate.contact.progress.sent_at).max();
+        let may_be_last = |contact: &ContactEntry<'_>| match contact.progress.sent_at {
             Some(sent_at) => Some(sent_at) == last,
-            None => last.is_none_or(|last| contact.span().1 >= last),
+            None => last.is_none_or(|last| contact.progress.span().1 >= last),
         };
         candidates
             .into_iter()
-            .filter(may_be_last)
-            .filter(|contact| contact.id != replied_contact.id)
-            .cloned()
+            .map(|candidate| candidate.contact)
+            .filter(|contact| may_be_last(contact) && !contact.has_id(&replied_contact.id))
+            .map(ContactEntry::to_contact)
             .collect()
     }
 
-    fn is_reply_candidate(
-        &self,
-        contact: &Contact,
-        text: &TextReply,
-        meaning: ReplyIntent,
-        at: Timestamp,
-    ) -> bool {
-        let needs_offer = matches!(meaning, ReplyIntent::Yes | ReplyIntent::No);
-        let is_fresh =
-            || self.presented_at(contact).is_some_and(|sent_at| at.since_ms(sent_at) <= LOOKBACK_MS);
-        self.is_repliable(contact, text, at)
-            && if needs_offer { !contact.decision_id.is_empty() } else { is_fresh() }
+    fn reply_candidates(&self, text: &TextReply, meaning: ReplyIntent, at: Timestamp) -> Vec<Repliable<'_>> {
+        let mut candidates = self.repliable_messages(text, at);
+        if matches!(meaning, ReplyIntent::Yes | ReplyIntent::No) {
+            candidates.retain(|candidate| !candidate.contact.subject.decision_id.is_empty());
+        } else {
+            candidates.retain(|candidate| at.since_ms(candidate.presented_at) <= LOOKBACK_MS);
+        }
+        candidates
     }
 
-    /// Whether the customer may have had the message, in the reply's channel, at this time.
-    fn is_repliable(&self, contact: &Contact, text: &TextReply, at: Timestamp) -> bool {
-        let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
-        is_same_name(&contact.channel, &text.channel)
-            && contact.direction == Direction::Outbound
-            && contact.holds_slot()
-            && same_line
-            // Allow for gateway clock skew.
-            && self.presented_at(contact).is_some_and(|sent_at| sent_at.since_ms(at) <= FUTURE_MAX_MS)
+    /// The messages that the customer may have had, in the reply's channel, at this time. There may be thousands, so they stay packed.
+    fn repliable_messages(&self, text: &TextReply, at: Timestamp) -> Vec<Repliable<'_>> {
+        let (channel, line) = (Name::clone(&text.channel), text.line.clone());
+        let in_channel = self.contacts.filter_by_subject(move |contact| {
+            let same_line = contact.line.is_none() || line.is_none() || contact.line == line;
+            is_same_name(&contact.channel, &channel) && contact.direction == Direction::Outbound && same_line
+        });
+
+        let messages = in_channel.filter(|contact| contact.progress.holds_slot()).filter_map(|contact| {
+            let presented_at =
+                contact.progress.sent_at.or_else(|| self.presented_at(&contact.to_contact()))?;
+            Some(Repliable { contact, presented_at })
+        });
+        // Allow for gateway clock skew.
+        messages.filter(|message| message.presented_at.since_ms(at) <= FUTURE_MAX_MS).collect()
     }
 
     /// The reply as an event, for journeys and tags. `None` if the playbook does not declare the type.

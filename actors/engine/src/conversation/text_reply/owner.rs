@@ -85,18 +85,16 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
     ) -> Option<Owner> {
-        let mut candidates = self.repliable_contacts(text, at);
-        if let Some(id) = &text.contact_id {
-            candidates = Vec::from_iter(self.contacts.get(id));
-        }
+        let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
+        let repliable = text.contact_id.is_none().then(|| self.repliable_contacts(text, at));
+        let mut candidates = named.into_iter().chain(repliable.into_iter().flatten()).peekable();
+        let latest = candidates.peek()?.clone();
 
-        let listing = candidates.iter().find_map(|contact| {
-            Some(Owner { kind: self.claim_reply(contact, reply, at, turn)?, contact: (*contact).clone() })
-        });
+        let listing = candidates
+            .find_map(|contact| Some(Owner { kind: self.claim_reply(&contact, reply, at, turn)?, contact }));
         let owner = listing.or_else(|| {
-            let latest = *candidates.first()?;
-            let kind = self.open_step(latest, &|question| question.find_default_answer(reply), turn)?;
-            Some(Owner { contact: latest.clone(), kind })
+            let kind = self.open_step(&latest, &|question| question.find_default_answer(reply), turn)?;
+            Some(Owner { contact: latest, kind })
         })?;
 
         let is_open = matches!(owner.kind, OwnerKind::OpenStep { .. });
@@ -105,24 +103,27 @@ impl Customer {
 
     /// Whether the channel has sent nothing since this contact.
     pub(super) fn is_latest_in_channel(&self, contact: &Contact, text: &TextReply, at: Timestamp) -> bool {
-        self.repliable_contacts(text, at).first().is_some_and(|latest| latest.id == contact.id)
+        self.repliable_contacts(text, at).next().is_some_and(|latest| latest.id == contact.id)
     }
 
     /// The messages that the customer may have had when replying, latest first. Of simultaneous ones, an open question comes first, and an
-    /// offer last.
-    fn repliable_contacts(&self, text: &TextReply, at: Timestamp) -> Vec<&Contact> {
-        let mut contacts =
-            Vec::from_iter(self.contacts.iter().filter(|contact| self.is_repliable(contact, text, at)));
-        contacts.shared_sort_by_key(|&contact| {
-            let is_open = self.journeys.awaiting_answer_to(&contact.id).is_some();
-            std::cmp::Reverse((
-                self.presented_at(contact),
-                is_open,
-                contact.decision_id.is_empty(),
-                &contact.id,
-            ))
-        });
-        contacts
+    /// offer last. Each is unpacked when it is reached.
+    fn repliable_contacts(&self, text: &TextReply, at: Timestamp) -> impl Iterator<Item = Contact> + use<'_> {
+        let mut messages = self.repliable_messages(text, at);
+        messages.shared_sort_by_key(|message| message.presented_at);
+
+        let take_latest = move || {
+            let latest = messages.last()?.presented_at;
+            let simultaneous =
+                messages.drain(messages.partition_point(|message| message.presented_at < latest)..);
+            let mut contacts = Vec::from_iter(simultaneous.map(|message| message.contact.to_contact()));
+            contacts.shared_sort_by_key(|contact| {
+                let is_open = self.journeys.awaiting_answer_to(&contact.id).is_some();
+                std::cmp::Reverse((is_open, contact.decision_id.is_empty(), contact.id.clone()))
+            });
+            Some(contacts)
+        };
+        std::iter::from_fn(take_latest).flatten()
     }
 
     /// How the contact takes the reply; `None` if it does not understand it.

@@ -82,7 +82,7 @@ impl<'a> ContactEntry<'a> {
         by_time.then_with(|| fill_template(&self.subject.id, self.id_digits).cmp(&other.id)).is_lt()
     }
 
-    pub(super) fn to_contact(self) -> Contact {
+    pub(crate) fn to_contact(self) -> Contact {
         let ContactProgress { reserved_at, expires_at, sent_at, receipts } = self.progress;
         Contact {
             id: fill_template(&self.subject.id, self.id_digits),
