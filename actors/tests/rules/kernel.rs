@@ -3,9 +3,11 @@
 use crate::catalogue::{SeededRng, advance_history, compiled, customer, playbook_text, random_request};
 use crate::fixture::{Subject, playbook_of, request};
 use crate::history::{TODAY, buy};
+use engine::decision::context::DecisionContext;
 use engine::decision::ranking::full_scan::FullScan;
 use engine::decision::ranking::kernel::{Kernel, SumStrategy, VectorLevel};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
+use engine::state::Customer;
 use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
@@ -27,12 +29,7 @@ use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What a decision in some way comes to: its bytes, the slots it takes and what stands afterwards.
-fn decided(
-    way: &mut impl Ranker,
-    subject: &Subject,
-    request: &DecisionRequest,
-) -> (Vec<u8>, String, DecisionEffects) {
+fn inputs(subject: &Subject) -> (Customer, DecisionEnv) {
     let mut customer = subject.customer();
     customer.refresh(&subject.active.playbook, subject.now);
     let moment = DecisionEnv {
@@ -46,6 +43,16 @@ fn decided(
         revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     };
+    (customer, moment)
+}
+
+/// What a decision in some way comes to: its bytes, the slots it takes and what stands afterwards.
+fn decided(
+    way: &mut impl Ranker,
+    subject: &Subject,
+    request: &DecisionRequest,
+) -> (Vec<u8>, String, DecisionEffects) {
+    let (customer, moment) = inputs(subject);
     let decided = decide_with(way, &customer, &subject.active.playbook, request, &moment);
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");
     (
@@ -66,6 +73,14 @@ pub fn difference(subject: &Subject, request: &DecisionRequest) -> Result<Decisi
         if bytes != other_bytes || rest != other_rest {
             return Err(format!("{form:?}\nwalk   {:#?}\nkernel {:#?}", scanned.decision, other.decision));
         }
+    }
+
+    let (customer, moment) = inputs(subject);
+    let cx = DecisionContext::new(&customer, &subject.active.playbook, request, &moment);
+    let firsts = [Kernel::for_current_thread().best(&cx), FullScan.select(&cx, None).list.first().copied()];
+    let [best, first] = firsts.map(|scored| format!("{scored:?}"));
+    if best != first {
+        return Err(format!("the best offer alone is {best}, and the first of the list {first}"));
     }
     Ok(scanned)
 }
