@@ -99,8 +99,18 @@ pub fn active_features_of(
 }
 
 /// Looks up a tag among tags that are sorted by number.
+///
+/// Two tags are at most as many places apart as their numbers differ. Numbers are mostly consecutive, so that usually finds a tag in three
+/// reads, where each step of a binary search would miss the cache.
 pub(crate) fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option<&TagValue> {
-    Some(&tags[tags.binary_search_by_key(&tag, |(number, _)| *number).ok()?].1)
+    let last_place = (tag.0.checked_sub(tags.first()?.0.0)? as usize).min(tags.len() - 1);
+    let first_place = last_place.saturating_sub(tags[last_place].0.0.checked_sub(tag.0)? as usize);
+    if tags[first_place].0 == tag {
+        return Some(&tags[first_place].1);
+    }
+
+    let range = &tags[first_place..=last_place];
+    Some(&range[range.binary_search_by_key(&tag, |(number, _)| *number).ok()?].1)
 }
 
 /// A customer's model inputs: the channel, if relevant, and the tags.
@@ -217,6 +227,21 @@ mod tests {
 
     fn tags(tags: &[(u32, TagValue)]) -> Vec<(TagNumber, TagValue)> {
         tags.iter().map(|(tag, value)| (TagNumber(*tag), value.clone())).collect()
+    }
+
+    #[test]
+    fn a_tag_is_found_among_any_others() {
+        for members in 0..1_u32 << 9 {
+            let has = |number: &u32| members >> number & 1 == 1;
+            let present =
+                Vec::from_iter((0..9).filter(has).map(|number| (number, TagValue::Int(number.into()))));
+            let present = tags(&present);
+
+            for number in 0..11 {
+                let expected = has(&number).then_some(TagValue::Int(number.into()));
+                assert_eq!(value_of(&present, TagNumber(number)), expected.as_ref(), "{members:b}");
+            }
+        }
     }
 
     #[test]
