@@ -99,7 +99,9 @@ fn check_whole_demo(seed: &str) {
     for gap in ["reached nobody", "declined 0."] {
         assert!(!demo.output.contains(gap), "{}", demo.output);
     }
-    for figure in ["Customers who bought", "Customers who left", "Net incremental value", "Earbuds", "Unlimited"] {
+    for figure in
+        ["Customers who bought", "Customers who left", "Net incremental value", "Earbuds", "Unlimited"]
+    {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
         let [measured, low, high, truth] = numbers[..] else { panic!("{line}") };

@@ -97,7 +97,9 @@ impl Terminal<'_> {
             }
             ("kill", false) => format!("{name} is not running."),
             (_, true) => format!("{name} is already running."),
-            (_, false) if number >= usize::from(NODES_MAX) => format!("The demo runs at most {NODES_MAX} nodes."),
+            (_, false) if number >= usize::from(NODES_MAX) => {
+                format!("The demo runs at most {NODES_MAX} nodes.")
+            }
             (_, false) => {
                 let sender = self.sender.clone();
                 self.starting.insert(number);
