@@ -41,7 +41,7 @@ fn check_subject(demo: &Demo, title: &str, page: &str) {
         "A discovered micro-segment" => assert!(page.contains("card segment"), "{page}"),
         "The KPI switch" => assert!(page.contains(r#"value="revenue_30d" checked"#), "{page}"),
         "A personal price plan" => {
-            assert!(between(page, "Personal price plan", "</li>").contains(" GB for "))
+            assert!(between(page, "Personal price plan", "</li>").contains(" GB for "));
         }
         "Measured and true uplift" => {
             let is_net_value = |line: &&str| line.contains("Net incremental value");
