@@ -133,7 +133,10 @@ impl History<'_> {
                 .try_for_each(|run| self.post("/v1/campaigns", run))?;
             self.wait_for_campaigns()?;
         }
-        self.advance_to(start.plus_ms(ROUND_MS))?;
+
+        // Each day a second earlier. Otherwise an offer that is open for whole days would end in the very instant in which a customer responds.
+        let end = start.plus_ms(ROUND_MS);
+        self.advance_to(end.plus_ms(-1_000 * i64::from(day + 1)))?;
         let inboxes = self.gateway.take_inboxes(usize::MAX);
         let empty = Inbox::default();
         self.for_each_batch(customers, day, &|player, batch| {
@@ -144,7 +147,9 @@ impl History<'_> {
                     if round == World::active_round(number) { Activity::Day } else { Activity::Reading };
                 player.play(customer, activity, inbox, &mut self.world.response_rng(number, day, round))
             })
-        })
+        })?;
+
+        self.advance_to(end)
     }
 
     fn for_each_batch(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// The clock stands still while anything is in flight, so a day is played in rounds. They begin at these minutes after midnight.
 const ROUND_MINUTES: [u16; 4] = [10 * 60, 13 * 60, 16 * 60, 19 * 60];
-/// The time from the beginning of a round, when the node sends what is due, until customers act.
+/// The time from the beginning of a round, when the node sends what is due, until customers have acted.
 pub const ROUND_MS: i64 = 20 * MINUTE_MS;
 
 /// What determines a simulation, apart from its dates.
