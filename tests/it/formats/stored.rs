@@ -16,6 +16,7 @@ const NOT_STORED: &[&str] = &[
     "node_protocols",
     "node_simulator",
     "node_tables",
+    "node_runtime::embedding",
     "node_runtime::options",
 ];
 
