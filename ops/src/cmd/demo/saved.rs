@@ -38,17 +38,8 @@ impl Saved {
         }
     }
 
-    /// Replaces the file atomically.
     pub fn write(&self, data_dir: &Path) -> Result<(), Failure> {
-        let path = data_dir.join(FILE_NAME);
-        let replace = || -> io::Result<()> {
-            let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
-            file.write_all(&serde_json::to_vec(self)?)?;
-            file.as_file().sync_all()?;
-            file.persist(&path)?;
-            Ok(())
-        };
-        replace().map_err(|error| file_failure("write", &path, &error))
+        write_json(data_dir, FILE_NAME, self)
     }
 
     /// Records the state of a customer's contract. Returns whether it has changed.
@@ -71,4 +62,17 @@ impl Saved {
         };
         (0..world.customers).map(restore).collect()
     }
+}
+
+/// Replaces a file in the data directory atomically.
+pub fn write_json(data_dir: &Path, name: &str, value: &impl Serialize) -> Result<(), Failure> {
+    let path = data_dir.join(name);
+    let replace = || -> io::Result<()> {
+        let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
+        file.write_all(&serde_json::to_vec(value)?)?;
+        file.as_file().sync_all()?;
+        file.persist(&path)?;
+        Ok(())
+    };
+    replace().map_err(|error| file_failure("write", &path, &error))
 }

@@ -56,7 +56,7 @@ impl Tastes {
         Tastes::new(world, &Subscriber::new(world, rng.int_between(0, world.customers - 1)))
     }
 
-    /// The probability of accepting an offer that is for sale, whoever has published it.
+    /// The probability of accepting an offer that is for sale, including one that a visitor has published.
     pub fn acceptance(self, world: &World, offer: &Offer) -> f64 {
         if let Some(Position { family, rank }) = world.catalogue.position(offer) {
             let demand = self.for_family(world, family) * popularity(world, family) * rank_weight(rank);

@@ -1,10 +1,11 @@
 //! The tour on the console's Home page, and the true effects beside the measured ones.
 //!
-//! A stop is left out if its subject does not exist, as in a small demo. Customers move on, so the [`examples`] are chosen anew at each
+//! A stop is left out if its subject does not exist, as in a small demo. Customers move on, so the [`examples`] are chosen again at each
 //! start. What only the history knows is saved in the data directory.
 
 mod examples;
 
+use super::saved::write_json;
 use super::truth::{Effect, Findings};
 use crate::client::Client;
 use crate::error::{Failure, file_failure};
@@ -35,10 +36,7 @@ struct SavedTour {
 pub fn save(data_dir: &Path, findings: &Findings) -> Result<(), Failure> {
     let saved =
         SavedTour { segment: segment_stop(findings), uplift: uplift_stop(findings), notes: notes(findings) };
-    let path = data_dir.join(FILE_NAME);
-    let json = serde_json::to_vec_pretty(&saved).expect("texts can be serialised");
-
-    std::fs::write(&path, json).map_err(|error| file_failure("write", &path, &error))
+    write_json(data_dir, FILE_NAME, &saved)
 }
 
 /// Puts the tour together for the active playbook.
