@@ -63,6 +63,7 @@ pub fn find_candidates(
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
     let mut unvisited = positions.iter();
+    let mut upcoming = positions.iter().skip(BATCH_SIZE);
     let mut batch = [Visit::default(); BATCH_SIZE];
     for _ in (0..remaining_count).step_by(BATCH_SIZE) {
         // No branch depends on these loads, so their cache misses overlap.
@@ -78,13 +79,18 @@ pub fn find_candidates(
             count += usize::from(!is_below(factor, floor));
         }
 
+        for position in upcoming.by_ref().take(BATCH_SIZE) {
+            scratch.level.prefetch(rows.at(position));
+            scratch.level.prefetch(&priors[position as usize]);
+        }
+
         add_row_sums(rows, scratch, &mut batch[..count]);
         floor = add_candidates(index, scratch, &batch[..count], floor, top_k);
         if are_factors_static && count < BATCH_SIZE {
             break;
         }
     }
-    drop(unvisited);
+    drop((unvisited, upcoming));
     scratch.marked = positions;
 
     scratch.candidates.retain(|candidate| !is_below(candidate.ceiling, floor));
