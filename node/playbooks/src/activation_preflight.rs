@@ -21,9 +21,10 @@ use tracing::warn;
 const KEY: &str = "activation preflight";
 /// The polling interval, in case a notification is lost.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// The same sample as in `rapport playbook apply`; it takes five seconds.
-const SAMPLE_LIMITS: ScanBudget =
-    ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
+/// A preflight evaluates every offer's rules for each customer, so a large catalogue gets a smaller sample. Either takes about five seconds.
+const OFFER_CHECKS_MAX: u64 = 10_000_000;
+const SAMPLE_MIN: u64 = 100;
+const SAMPLE_MAX: u64 = 10_000;
 /// The limit on each list in the record (findings, offers, calendar conflicts), since the record is a single store value.
 const LIST_LEN_MAX: usize = 1_000;
 /// Maximum findings logged, most severe first.
@@ -35,7 +36,7 @@ pub(crate) fn job() -> Job {
 
 /// Requests the preflight of a playbook that was just activated. Returns its id; `None` if the store failed, which is logged.
 ///
-/// There is none during a change freeze, when only the embedding program publishes. With the demo's offers it takes minutes.
+/// There is none during a change freeze, when only the embedding program publishes.
 pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
     if core.embedding.freeze_reason().is_some() {
         return None;
@@ -75,10 +76,12 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
         return Ok(());
     }
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
+    let customers_max = Some(sample_size(playbook.offers.len()));
+    let budget = ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max };
+
     let output = Mutex::default();
     let result =
-        scan(core, as_if_active(core, playbook), (SAMPLE_LIMITS, FailureThresholds::default()), &output)
-            .await;
+        scan(core, as_if_active(core, playbook), (budget, FailureThresholds::default()), &output).await;
     let task =
         Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
     let mut completed = PreflightAnswer { playbook: requested.playbook, ..to_response(&task) };
@@ -103,6 +106,20 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     Ok(())
 }
 
+fn sample_size(offers: usize) -> u64 {
+    (OFFER_CHECKS_MAX / offers.max(1) as u64).clamp(SAMPLE_MIN, SAMPLE_MAX)
+}
+
 fn document(core: &Core) -> Document<'_, PreflightAnswer> {
     Document::new(&*core.store, KEY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_catalogue_gets_a_smaller_sample() {
+        assert_eq!([0, 1_000, 20_000, 1_000_000].map(sample_size), [10_000, 10_000, 500, 100]);
+    }
 }
