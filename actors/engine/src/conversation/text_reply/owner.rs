@@ -85,6 +85,12 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
     ) -> Option<Owner> {
+        // Only a step's question takes other words. Testing that first spares unpacking every message.
+        let is_question = |contact: &Contact| !self.asking_steps(contact, turn).is_empty();
+        if !reply.is_yes_or_no() && self.contacts.filter_by_subject(is_question).next().is_none() {
+            return None;
+        }
+
         let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
         let repliable = text.contact_id.is_none().then(|| self.repliable_contacts(text, at));
         let mut candidates = named.into_iter().chain(repliable.into_iter().flatten()).peekable();
