@@ -121,7 +121,11 @@ impl ConversationMut<'_> {
 
         // A STOP or NO applies to every contact that it could refer to.
         let others = match (&explicit_contact, &contact) {
-            (None, Some(contact)) if !is_claimed => self.other_reply_candidates(text, meaning, at, contact),
+            (None, Some(contact))
+                if !is_claimed && matches!(meaning, ReplyIntent::Stop | ReplyIntent::No) =>
+            {
+                self.other_reply_candidates(text, meaning, at, contact)
+            }
             _ => Vec::new(),
         };
 
