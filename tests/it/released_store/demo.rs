@@ -70,6 +70,17 @@ fn the_demo_keyspace_of_0_3_0_opens_whole_and_replays() {
     check_keyspace("0.3.0");
 }
 
+#[test]
+fn the_demo_store_of_0_4_0_opens_whole_and_replays() {
+    check_embedded_with_playbook_ids("0.4.0");
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn the_demo_keyspace_of_0_4_0_opens_whole_and_replays() {
+    check_keyspace("0.4.0");
+}
+
 fn check_embedded_with_playbook_ids(release: &str) {
     let dir = demo_dir(release);
     let home = check_embedded(&dir);
