@@ -27,7 +27,7 @@ use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
 /// The last release's version. The golden file has its samples, and those of earlier versions.
-const RELEASED: ClusterVersion = ClusterVersion::V2;
+const RELEASED: ClusterVersion = ClusterVersion::V3;
 
 #[test]
 fn bytes_change_only_behind_a_cluster_version() {
@@ -51,32 +51,37 @@ fn bytes_change_only_behind_a_cluster_version() {
     assert_eq!(lines.len(), golden.lines().count());
 }
 
-/// The other samples equal those of version 2, except for the frames of logged decisions. They lack the start of their chain; the released
-/// stores of 0.2.0 have whole ones.
+/// The samples of logged decisions lack the start of their chain; the released stores have whole ones.
 #[test]
-fn the_samples_of_cluster_version_1_are_read() {
-    let [old, new] = ["V1", "V2"].map(|version| {
+fn the_samples_of_earlier_cluster_versions_are_read() {
+    let customers = |version| {
         let first = golden_sample(version, "snapshot");
         let last = storage::delta::apply(&first, &golden_sample(version, "snapshot delta")).unwrap();
         [first, last].map(|snapshot| Customer::decode(&id("ann"), &snapshot).unwrap())
-    });
-    for (old, new) in old.iter().zip(&new) {
-        assert_eq!(old.tags, new.tags);
+    };
+    let packed_contacts = |version| {
+        let bytes: Arc<[u8]> = golden_sample(version, "packed contacts").into();
+        ContactHistory::decode_section(&SectionBytes::new(&bytes, 0..bytes.len())).unwrap()
+    };
+
+    for (old, new) in customers("V1").iter().zip(&customers("V2")) {
         assert_eq!(old.derivations, new.derivations);
         assert_eq!(old.contacts, new.contacts);
     }
+    assert_eq!(packed_contacts("V1"), packed_contacts("V2"));
 
-    let [old, new] = ["V1", "V2"].map(|version| {
-        let bytes: Arc<[u8]> = golden_sample(version, "packed contacts").into();
-        ContactHistory::decode_section(&SectionBytes::new(&bytes, 0..bytes.len())).unwrap()
-    });
-    assert_eq!(old.len(), 2);
-    assert_eq!(old, new);
-
-    let logged = LoggedDecision::decode(&golden_sample("V1", "decision row")).unwrap();
-    assert_eq!(Revision(logged.revision), Revision::R1);
     let active = with_history().active;
-    assert_eq!(logged.replay(&id("ann"), &active.playbook, &active.priors).unwrap(), *logged.decision);
+    for (version, revision) in [("V1", Revision::R1), ("V2", Revision::R2), ("V3", Revision::R3)] {
+        for (old, new) in customers(version).iter().zip(&customers("V3")) {
+            assert_eq!(old.tags, new.tags);
+            assert_eq!(old.contacts.len(), new.contacts.len());
+        }
+        assert_eq!(packed_contacts(version).len(), 2);
+
+        let logged = LoggedDecision::decode(&golden_sample(version, "decision row")).unwrap();
+        assert_eq!(Revision(logged.revision), revision);
+        assert_eq!(logged.replay(&id("ann"), &active.playbook, &active.priors).unwrap(), *logged.decision);
+    }
 }
 
 #[test]

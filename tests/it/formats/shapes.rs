@@ -245,9 +245,6 @@ impl<'a> Writer<'a> {
 fn library_type(name: &str, arguments: &[String]) -> String {
     match (name, arguments) {
         ("Box" | "Arc" | "Rc" | "Cow" | "OnceLock", [inner]) => inner.clone(),
-        // Unknown until their version is released. Before that, they store their content unchanged, which the sample bytes check.
-        ("Records", [inner]) => inner.clone(),
-        ("LazyList", [inner]) => format!("[{inner}]"),
         ("Option", [inner]) => format!("{inner}?"),
         ("Vec" | "VecDeque", [inner]) => format!("[{inner}]"),
         ("BTreeSet" | "HashSet", _) => with_arguments("set", arguments),
