@@ -152,6 +152,14 @@ fn play(
         Player { client: Client::new(&format!("http://{}", cluster.nodes[0].address())), systems: &systems };
     until("the node to be ready", || (player.client.get("/readyz").status == 200).then_some(()));
 
+    // The simulator's pools never run out, and have only this code.
+    for pool in playbook.vouchers.keys() {
+        player
+            .client
+            .json("POST", &format!("/v1/vouchers/{pool}/codes"), &json!({"codes": ["TEST-CODE"]}))
+            .ok();
+    }
+
     // The clock also stops just before each message, so that one that the node sends earlier has another time.
     let sent = report.timeline.iter().filter(|record| simulated_body(record).is_some());
     let mut stops = BTreeSet::from_iter(sent.map(|record| record.at.plus_ms(-1).max(scenario.start)));
