@@ -13,6 +13,7 @@ use node_playbooks::directory::read_directory;
 use node_simulator::scenario::{Action, GatewayBehaviour, Input, Report, Scenario, read_scenarios};
 use node_simulator::timeline::{Record, RecordKind, order_data};
 use parking_lot::Mutex;
+use playbook::vouchers::voucher_pool_name;
 use playbook::{Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,8 +44,10 @@ fn compare(topic: &Path) -> String {
     for scenario in read_scenarios(&directory.scenarios, &playbook).unwrap() {
         println!("{}: {}", scenario.file, scenario.name);
         let report = scenario.run(&playbook);
-        let mut simulated =
-            Vec::from_iter(report.timeline.iter().filter_map(simulated_body).map(|body| summarize(&body)));
+        let bodies = report.timeline.iter().filter_map(simulated_body);
+        let mut simulated = Vec::from_iter(
+            bodies.filter(|body| !is_voucher_order(body, &playbook)).map(|body| summarize(&body)),
+        );
         let mut real = Vec::from_iter(play(&scenario, &report, &files, &playbook).iter().map(summarize));
         simulated.sort();
         real.sort();
@@ -69,6 +72,11 @@ fn simulated_body(record: &Record) -> Option<Json> {
     body["at"] = json!(record.at.to_string());
     body["customer"] = json!(record.customer);
     Some(body)
+}
+
+/// A node fulfils these itself, so no gateway gets them.
+fn is_voucher_order(body: &Json, playbook: &Playbook) -> bool {
+    body["order"].as_str().is_some_and(|order| voucher_pool_name(&playbook.orders[order].to).is_some())
 }
 
 fn summarize(body: &Json) -> String {
