@@ -204,6 +204,10 @@ fn a_model_ages_while_the_learner_is_stopped() {
     site.clock.advance(Duration::from_secs_f64(9.0 * DAY_S));
     let age_days = |client: &RawClient| (client.metric("node_model_age_seconds").unwrap() / DAY_S).round();
     wait_until("the model is stale", || age_days(&clients[0]) == 9.0);
+
+    // A model is as old as its data, so only new examples are sure to make it younger.
+    (10..20).for_each(|number| drop(visit(&clients[0], number)));
+    site.clock.advance(Duration::from_secs(3_601));
     cluster.stop().unwrap();
     let (cluster, clients) = start_nodes(&site, 1);
     cluster.catch_up().unwrap();
