@@ -2,13 +2,12 @@
 
 use crate::harness::binary::command;
 use crate::harness::node::free_port;
-use crate::harness::{Client, CommandOutput, Home, Node, event, rapport, until};
+use crate::harness::{Client, CommandOutput, Home, Node, event, rapport, send_signal, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 #[test]
@@ -158,7 +157,7 @@ fn a_node_serves_and_stops_at_every_level_of_its_log() {
                 .then_some(())
         });
         assert_eq!(node.try_wait().unwrap(), None, "{level}: it ended by itself");
-        Command::new("kill").args(["-TERM", &node.id().to_string()]).status().unwrap();
+        assert!(send_signal("-TERM", node.id()));
         let status = until("the node to stop", || node.try_wait().unwrap());
         assert_eq!(status.code(), Some(0), "{level}");
         let logged_stop = fs::read_to_string(&log).unwrap().contains("stopping");

@@ -3,11 +3,10 @@
 use super::proxies::{Cuts, PeerProxy};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
-use crate::harness::{Home, Node};
+use crate::harness::{Home, Node, send_signal};
 use crate::scylla::keyspace;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
-use std::process::Command;
 use std::sync::Arc;
 
 /// Into how many shards the clusters of these tests are cut.
@@ -215,6 +214,5 @@ pub fn wait_until_drained(seen_by: &Node, name: &str) {
 
 /// Sends a signal to a node's process.
 pub fn signal(node: &Node, signal: &str) {
-    let sent = Command::new("kill").args([signal, &node.pid().to_string()]).status().expect("kill runs");
-    assert!(sent.success(), "{signal} reached the node");
+    assert!(send_signal(signal, node.pid()), "{signal} reached the node");
 }

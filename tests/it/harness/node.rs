@@ -4,6 +4,7 @@
 
 use super::binary;
 use super::client::Client;
+use super::send_signal;
 use super::wait::{Deadline, until};
 use serde_json::Value as Json;
 use std::cell::Cell;
@@ -202,9 +203,8 @@ impl Node {
 
     /// Sends SIGTERM and returns the exit status.
     pub fn terminate(mut self) -> ExitStatus {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-TERM", &pid]).status().expect("kill runs");
-        assert!(sent.success(), "SIGTERM reached {pid}");
+        let pid = self.child.id();
+        assert!(send_signal("-TERM", pid), "SIGTERM reached {pid}");
         let deadline = Deadline::after_s(60);
         loop {
             match self.child.try_wait().expect("our own child") {

@@ -1,5 +1,6 @@
 //! A Kafka broker of a test's own, to be killed and started again, and a reader of its topics: Kafka's, not ours.
 
+use crate::harness::send_signal;
 use crate::harness::wait::{Deadline, until};
 use serde_json::Value as Json;
 use std::fs::{self, File};
@@ -35,8 +36,7 @@ impl Broker {
     /// SIGKILL; waits until it is gone.
     pub fn kill(&self) {
         let pid = self.pid().expect("the broker's pid");
-        let sent = Command::new("kill").args(["-KILL", &pid]).status().expect("kill runs");
-        assert!(sent.success(), "SIGKILL reached {pid}");
+        assert!(send_signal("-KILL", &pid), "SIGKILL reached {pid}");
         let deadline = Deadline::after_s(60);
         while Path::new(&format!("/proc/{pid}")).exists() {
             deadline.pause("the broker to be gone");
@@ -150,8 +150,8 @@ impl Broker {
 impl Drop for Broker {
     fn drop(&mut self) {
         if let Some(pid) = self.pid() {
-            // An error means that it has ended already.
-            let _ = Command::new("kill").args(["-KILL", &pid]).status();
+            // It may have ended already.
+            send_signal("-KILL", pid);
         }
         let _ = fs::remove_dir_all(&self.work);
     }
@@ -204,7 +204,7 @@ impl Reader {
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        // An error means that it has ended already.
+        // It may have ended already.
         let _ = self.reading.kill();
         let _ = self.reading.wait();
     }

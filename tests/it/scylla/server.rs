@@ -3,6 +3,7 @@
 //! `tests/servers/cassandra/serve` starts them, and a test that does is marked `#[ignore = "needs cassandra"]`. Each costs a start of
 //! some ten seconds, so few tests have one. Also here: what somebody at cqlsh would type.
 
+use crate::harness::send_signal;
 use crate::harness::wait::{Deadline, until};
 use ::scylla::client::session::Session;
 use ::scylla::client::session_builder::SessionBuilder;
@@ -29,8 +30,7 @@ impl OwnServer {
 
     /// Lets the process stand still, or go on: `-STOP`, `-CONT`.
     pub fn signal(&self, signal: &str) {
-        let sent = Command::new("kill").args([signal, &self.pid()]).status().expect("kill runs");
-        assert!(sent.success(), "{signal} reached {}", self.pid());
+        assert!(send_signal(signal, self.pid()), "{signal} reached {}", self.pid());
     }
 
     /// SIGKILL; waits until it is gone.
@@ -95,8 +95,8 @@ impl OwnServer {
 impl Drop for OwnServer {
     fn drop(&mut self) {
         if let Ok(pid) = std::fs::read_to_string(self.work.join("pid")) {
-            // An error means that it has ended already; one that stands still is killed as well.
-            let _ = Command::new("kill").args(["-KILL", pid.trim()]).status();
+            // It may have ended already; one that stands still is killed as well.
+            send_signal("-KILL", pid.trim());
         }
         let _ = std::fs::remove_dir_all(&self.work);
     }
