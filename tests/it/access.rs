@@ -179,6 +179,7 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn callers_speak_tls_with_a_certificate_that_is_renewed_while_the_node_runs() {
     let home = Home::new();
     let certificates = |name: &str| {

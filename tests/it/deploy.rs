@@ -153,6 +153,7 @@ fn the_service_has_copies_of_certificates_that_only_root_can_read() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn no_container_of_a_node_sees_the_key_of_the_authority() {
     let mounts = arguments_in_file("compose.yaml", "volumes");
     let with_authority: Vec<_> =
@@ -183,6 +184,7 @@ fn no_container_of_a_node_sees_the_key_of_the_authority() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
     let dir = tempfile::tempdir().unwrap();
     let authority = dir.path().join("authority.pem");
@@ -198,6 +200,7 @@ fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_new_cluster_gets_a_journal_key_and_a_renewal_neither_changes_nor_adds_one() {
     let dir = tempfile::tempdir().unwrap();
     let make = || {
