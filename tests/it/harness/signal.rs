@@ -7,5 +7,5 @@ use std::process::Command;
 pub fn send_signal(signal: &str, pid: impl Display) -> bool {
     // The shell's own `kill`, since a minimal system has no program of that name.
     let words = ["-c", r#"kill "$@""#, "sh", signal, &pid.to_string()];
-    Command::new("sh").args(words).status().expect("sh runs").success()
+    Command::new("sh").args(words).status().is_ok_and(|status| status.success())
 }
