@@ -104,7 +104,7 @@ static bool flush(int file, const char *name) {
     return false;
 }
 
-int fdatasync(int file) {
+int fsync(int file) {
     char path[PATH_MAX];
     const char *name = name_of(file, path);
     pthread_mutex_lock(&disk);
@@ -114,7 +114,12 @@ int fdatasync(int file) {
     return is_flushed ? 0 : -1;
 }
 
-int fsync(int file) { return fdatasync(file); }
+// Only SQLite flushes a directory this way, in a connection's first flush of the log, and it ignores the result. That must not use up
+// a failure which is meant for the node's own flush.
+int fdatasync(int file) {
+    struct stat status;
+    return !fstat(file, &status) && S_ISDIR(status.st_mode) ? 0 : fsync(file);
+}
 
 // Writes at an offset, or at the descriptor's position if `at` is negative, and makes the pages dirty again.
 static ssize_t write_pages(int file, const void *bytes, size_t count, off_t at) {
