@@ -1,9 +1,14 @@
 //! An experiment's counts, stop and budget belong to its definition.
 
+use crate::RawClient;
 use crate::jobs::{Setup, start, wait_until};
+use node::NodeOptions;
+use node::harness::Site;
+use playbook::Timestamp;
 use playbook::arms::bucket;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
+use storage::faulty::{Fault, Gate, Operation};
 
 const BASE: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -156,6 +161,48 @@ fn the_overview_adds_the_phases_of_the_universal_holdout() {
     }
     assert!((programme["net_value"]["low"].as_f64().unwrap() - low).abs() < 1e-6, "{low}: {programme}");
     setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn customers_of_a_node_that_activates_late_enter_the_new_phase() {
+    let with_salt = |salt: &str| format!("{BASE}holdouts: [{{id: control, salt: {salt}, share: 0.5}}]");
+    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
+    let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
+    let site = Site::new(now, options).with_playbook(&with_salt("a"));
+    let cluster = site.start(2);
+    let [client, late] = [0, 1].map(|number| RawClient(cluster.nodes[number].address()));
+    let status = |client: &RawClient| client.get("/v1/cluster").json();
+    wait_until("both nodes serve", || {
+        status(&late)["owned_shards"] == 8 && late.get("/readyz").status == 200
+    });
+    for customer in 0..CUSTOMERS {
+        let path = format!("/v1/customers/c{customer}/decisions");
+        client.json("POST", &path, &json!({"channel": "app"})).ok();
+    }
+
+    let gate = Gate::new();
+    let hold = Fault::HoldBefore(gate.clone());
+    cluster.store_of(1).set_fault_policy(move |call| match call.operation {
+        Operation::Playbook => hold.clone(),
+        _ => Fault::Pass,
+    });
+    site.clock.advance(Duration::from_secs(60));
+    let files = json!([{"name": "all.yaml", "text": with_salt("b")}]);
+    client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true})).ok();
+
+    let entered = || {
+        let report = client.get("/v1/reports/experiment/control?phase=2").json();
+        let groups = report["groups"].as_array().into_iter().flatten();
+        groups.filter_map(|group| group["customers"].as_u64()).sum::<u64>()
+    };
+    wait_until("the scan has entered somebody", || entered() > 0);
+    assert_ne!(status(&late)["playbook"], status(&client)["playbook"]);
+
+    gate.open();
+    wait_until("the scan has ended", || client.get("/v1/overview").json()["is_enrolling"] == false);
+    cluster.catch_up().unwrap();
+    assert_eq!(entered(), CUSTOMERS);
+    cluster.stop().unwrap();
 }
 
 #[test]

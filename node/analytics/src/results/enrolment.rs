@@ -4,7 +4,7 @@
 //! comparable.
 
 use engine::state::Customer;
-use engine::turn::Command;
+use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::call_error::CallError;
@@ -15,6 +15,7 @@ use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::base::customer_id::CustomerId;
 use playbook::holdout_phases::HoldoutPhase;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
@@ -84,8 +85,11 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
+/// Reads each page until everybody on it has entered. A turn enters nobody while the customer's own node has the earlier playbook.
 async fn enrol_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let sequence: u32 = serde_json::from_value(part.scan().params.clone())?;
+    // The customers of the current page who have had a turn, and whether it was applied.
+    let mut attempts = BTreeMap::<CustomerId, bool>::new();
     loop {
         let phases = core.node.require_playbook()?.phases;
         if phases.holdouts.last_inheriting() < Some(sequence) {
@@ -93,31 +97,46 @@ async fn enrol_part(core: &Core, part: &mut ScanPart) -> JobResult {
             part.job().idle().await;
             continue;
         }
+
         let if_missing = move |customer: Customer| {
             (!customer.missed_holdout_phases(&phases.holdouts).is_empty())
                 .then(|| customer.customer_id().clone())
         };
-        let Some(page) = part.read(PAGE_ROWS, if_missing).await? else { return Ok(()) };
-        let counters = ScanCounters::from([("entered".to_owned(), page.items.len() as u64)]);
+        let Some(mut page) = part.read(PAGE_ROWS, if_missing).await? else { return Ok(()) };
+        page.items.retain(|customer| attempts.get(customer) != Some(&false));
+        if page.items.is_empty() {
+            let counters = ScanCounters::from([("entered".to_owned(), attempts.len() as u64)]);
+            part.commit(page.end, &counters).await?;
+            attempts.clear();
+            continue;
+        }
+
+        if !attempts.is_empty() {
+            part.job().idle().await;
+        }
         let turns = page.items.into_iter().map(|customer| enrol(core, customer));
         let results: Vec<_> = stream::iter(turns).buffer_unordered(TURN_CONCURRENCY).collect().await;
         for result in results {
-            match result {
-                // A retry would fail again, and block the remaining customers.
-                Err(error) if error.needs_operator() => {
-                    warn!(%error, "the holdout's enrolment skipped a customer");
-                }
-                result => result.map_err(|error| error.to_string())?,
-            }
+            let (customer, is_applied) = result.map_err(|error| error.to_string())?;
+            attempts.insert(customer, is_applied);
         }
-        part.commit(page.end, &counters).await?;
     }
 }
 
-async fn enrol(core: &Core, customer: CustomerId) -> Result<(), CallError> {
+/// Returns false for a turn that a retry would not help, so that it does not block the remaining customers.
+async fn enrol(core: &Core, customer: CustomerId) -> Result<(CustomerId, bool), CallError> {
     let admitted = core.router.admit_bulk().await?;
     let command = Arc::new(Command::Timer((core.clock)()));
-    actors::serving::identity::call(&admitted, &customer, command).await.map(drop)
+    let is_applied = match actors::serving::identity::call(&admitted, &customer, command).await {
+        // A timer that waits for a busy channel enters its customer when it fires.
+        Ok(response) => !matches!(response.reply, Reply::Refused(_)),
+        Err(error) if error.needs_operator() => {
+            warn!(%error, "the holdout's enrolment skipped a customer");
+            false
+        }
+        Err(error) => return Err(error),
+    };
+    Ok((customer, is_applied))
 }
 
 async fn record_end(core: &Core, scan: &Scan) -> JobResult {
