@@ -47,11 +47,6 @@ impl TestCluster {
         self.insert(number, options, store, clock)
     }
 
-    /// The handle through which one running node calls the store.
-    pub fn store_of(&self, number: usize) -> &Faulty {
-        self.handles[number].as_deref().expect("the node has a handle")
-    }
-
     /// Makes a node's calls of the store fail, if it has a handle.
     pub(super) fn cut_off_from_store(&mut self, number: usize) {
         if let Some(handle) = self.handles.get_mut(number).and_then(Option::take) {

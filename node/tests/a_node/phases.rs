@@ -182,7 +182,8 @@ fn customers_of_a_node_that_activates_late_enter_the_new_phase() {
 
     let gate = Gate::new();
     let hold = Fault::HoldBefore(gate.clone());
-    cluster.store_of(1).set_fault_policy(move |call| match call.operation {
+    let store = cluster.handles[1].clone().unwrap();
+    store.set_fault_policy(move |call| match call.operation {
         Operation::Playbook => hold.clone(),
         _ => Fault::Pass,
     });
