@@ -77,7 +77,7 @@ fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
 
 #[test]
 #[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
-fn a_leader_of_the_previous_release_reads_the_renewals_of_a_sick_node() {
+fn a_leader_from_the_previous_release_evicts_a_sick_node() {
     let mut fleet = start_mixed_cluster("+0", "+0");
     let proxy = CqlProxy::start(fleet.store().0);
     let program = binary::path().display().to_string();
@@ -87,14 +87,11 @@ fn a_leader_of_the_previous_release_reads_the_renewals_of_a_sick_node() {
 
     proxy.cut();
     fleet.node(1).until_not_ready(&["the store does not answer"]);
-    // Longer than a lease, and than an eviction would take.
-    std::thread::sleep(Duration::from_secs(6));
+    wait_until_drained(fleet.node(0), "n2");
 
     let log = fleet.node(0).log();
     assert!(!log.contains("skipped a message"), "{log}");
-    until("the sick node to own shards", || {
-        (member(&cluster_state(fleet.node(0)), "n2")["owned_count"].as_u64() > Some(0)).then_some(())
-    });
+    assert_eq!(member(&cluster_state(fleet.node(0)), "n2")["health"]["evicted"], true);
 }
 
 /// Waits until the other nodes serve all customers, and every node names the cause.

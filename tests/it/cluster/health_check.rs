@@ -43,16 +43,16 @@ fn a_frozen_member_is_named_and_holds_up_neither_command() {
 
 #[test]
 #[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
-fn a_member_of_the_previous_release_is_listed_as_not_checked() {
+fn a_member_from_the_previous_release_checks_and_is_checked() {
     let fleet = start_mixed_cluster("+0", "+0");
-    let old = fleet.node(0);
-    let new = fleet.node(1);
 
-    until_check(new, 0, &["warning older_release: n1", "the upgrade is not finalised", "no problems"]);
-    assert_eq!(bundle(fleet.home(1), new)["missing"], json!([{"node": "n1", "reason": "older_release"}]));
-
-    let refused = check(old);
-    assert!(refused.exit_code == 1 && refused.stderr.contains("name an upgraded node"), "{refused:?}");
+    until_check(fleet.node(1), 0, &["the upgrade is not finalised", "no problems"]);
+    until_check(fleet.node(0), 0, &["no problems"]);
+    for ix in 0..2 {
+        until("the reports of both members", || {
+            (bundle(fleet.home(ix), fleet.node(ix))["missing"] == json!([])).then_some(())
+        });
+    }
 }
 
 fn check(node: &Node) -> CommandOutput {

@@ -31,6 +31,8 @@ impl Revision {
     /// A contact that is dated more than a week ahead counts in caps from when that was noticed.
     /// Reasons' contributions have five significant digits. Below the first item, so have a model's `shown_probability` and a fact's propensity.
     pub const R3: Revision = Revision(3);
+    /// Release 0.5. It decides like `R3`.
+    pub const R4: Revision = Revision(4);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
     pub fn arithmetic(self) -> Arithmetic {
@@ -40,7 +42,9 @@ impl Revision {
     /// The newest revision that all nodes of a cluster at this version implement.
     #[inline]
     pub fn for_version(version: ClusterVersion) -> Revision {
-        if version >= ClusterVersion::V3 {
+        if version >= ClusterVersion::V4 {
+            Revision::R4
+        } else if version >= ClusterVersion::V3 {
             Revision::R3
         } else if version >= ClusterVersion::V2 {
             Revision::R2

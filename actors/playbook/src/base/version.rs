@@ -25,8 +25,10 @@ impl ClusterVersion {
     pub const V2: ClusterVersion = ClusterVersion(2);
     /// The formats of release 0.4.
     pub const V3: ClusterVersion = ClusterVersion(3);
+    /// The formats of release 0.5.
+    pub const V4: ClusterVersion = ClusterVersion(4);
     /// The formats of this release.
-    pub const LATEST: ClusterVersion = ClusterVersion::V3;
+    pub const LATEST: ClusterVersion = ClusterVersion::V4;
     /// A made-up next release for the upgrade drill. It adds a column, and to playbooks a key, a value, a function, a filter
     /// and an edition.
     #[cfg(feature = "test-util")]
