@@ -17,7 +17,6 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -190,7 +189,7 @@ fn expand_zeros((_, weights): &mut Weights, length: usize) {
 
 /// Whether the weights and trees are fitted to an example.
 pub(crate) fn is_fitted(example: &TrainingExample) -> bool {
-    !example.is_imported || !ClusterVersion::V3.is_active()
+    !example.is_imported
 }
 
 /// Adds a batch of examples to the online regression.
@@ -257,25 +256,24 @@ pub(crate) fn fit(
     top_offers.truncate(OFFERS_MAX);
     top_offers.shared_sort_by_key(|(offer, _)| *offer);
 
-    let sum = |pools: &[Option<&Linear>]| {
+    let quantize_pool = |pool: Option<&Linear>| {
         let mut linear = Linear { intercept: 0.0, weights: vec![0.0; model.features.len()] };
-        pools.iter().flatten().for_each(|pool| linear.add(pool));
+        if let Some(pool) = pool {
+            linear.add(pool);
+        }
         quantize(&linear)
     };
-    let separates_families = ClusterVersion::V3.is_active();
     let mut offers = BTreeMap::new();
     let mut families = BTreeMap::new();
     for (offer, (_, family)) in &top_offers {
-        let mut of_family = model.pools[1].get(*family);
-        if let Some(pool) = of_family.take_if(|_| separates_families) {
-            families.entry(Name::clone(family)).or_insert_with(|| sum(&[Some(pool)]));
+        if let Some(pool) = model.pools[1].get(*family) {
+            families.entry(Name::clone(family)).or_insert_with(|| quantize_pool(Some(pool)));
         }
-        offers.insert(Name::clone(offer), sum(&[of_family, model.pools[2].get(*offer)]));
+        offers.insert(Name::clone(offer), quantize_pool(model.pools[2].get(*offer)));
     }
-    if separates_families {
-        let extension = supplement.extension.get_or_insert_default();
-        (extension.families, extension.history_lines) = (families, history_lines);
-    }
+
+    let extension = supplement.extension.get_or_insert_default();
+    (extension.families, extension.history_lines) = (families, history_lines);
 
     let (intercept, shared) = quantize(&model.shared);
     supplement.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();

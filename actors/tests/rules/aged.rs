@@ -10,13 +10,12 @@ use engine::inputs::event::Event;
 use engine::inputs::response::Response;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
-use engine::state::policy::contact_history::ContactHistory;
 use engine::state::section::{Section, SectionFormat};
-use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::Direction;
+use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
@@ -65,7 +64,7 @@ impl Checked {
             assert_eq!(read.decision, taken.decision);
             *logged = vec![read];
         }
-        *snapshot = customer.snapshot_under(ClusterVersion::active()).bytes().to_vec();
+        *snapshot = customer.encode();
         let read = Customer::decode(id, snapshot).expect("readable");
         assert_eq!(read.derivations, customer.derivations);
         assert_eq!(read.contacts, customer.contacts);
@@ -138,19 +137,19 @@ fn months_with_the_sample_playbook_come_back_exactly_and_are_packed() {
     let mut rest = customer.clone();
     (rest.experiments, rest.plans) = Default::default();
     let stored_bytes = ann.subject.snapshot.len() - rest.encode().len();
-    let plain_bytes = encoded(&*customer.experiments).len() + encoded(&*customer.plans).len();
+    let plain_bytes = msgpack::to_vec(&(&**customer.experiments, &customer.plans.0)).len()
+        + msgpack::to_vec_named(&customer.experiments.results).len();
     assert!(stored_bytes * 2 < plain_bytes, "{stored_bytes} of {plain_bytes} bytes");
 }
 
 #[test]
-fn a_customer_of_0_3_0_gets_records_once_the_upgrade_is_finalised() {
+fn a_customer_of_0_3_0_gets_records() {
     for name in ["sample-playbook", "impressions"] {
         let stored =
             std::fs::read(format!("../tests/data/released/old-customers-0.3.0/{name}.packed.bin")).unwrap();
         let customer = Customer::decode(&id("ann"), &stored).expect("readable");
-        assert_eq!(**customer.snapshot_under(ClusterVersion::V2).bytes(), *stored, "{name}");
 
-        let converted = customer.snapshot_under(ClusterVersion::V3);
+        let converted = customer.snapshot();
         assert_ne!(**converted.bytes(), *stored, "{name}");
         assert!(
             converted.len() < stored.len() * 11 / 10,
@@ -159,23 +158,6 @@ fn a_customer_of_0_3_0_gets_records_once_the_upgrade_is_finalised() {
             stored.len()
         );
         assert_eq!(Customer::decode(&id("ann"), converted.bytes()).expect("readable"), customer, "{name}");
-    }
-}
-
-#[test]
-fn a_turn_saves_the_encodings_of_its_cluster_version() {
-    let ann = Subject::consenting(impression_playbook("1d"));
-    let command = Command::Decide(Box::new(request("app", Direction::Inbound)));
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let turn = Turn { before: &ann.snapshot, ..Turn::new(&ann.active, ann.now, version) };
-        let entry = StoredEntry::Customer(Box::new(ann.customer()));
-        let (_, EntryUpdate::Save(saved)) = entry.apply(&ann.id, &command, None, turn) else {
-            panic!("not saved")
-        };
-
-        let mut rewritten = saved.open(&ann.id);
-        rewritten.contacts = ContactHistory::clone(&rewritten.contacts).into();
-        assert_eq!(rewritten.snapshot_under(ClusterVersion::V2) == saved, version == ClusterVersion::V2);
     }
 }
 
@@ -216,7 +198,7 @@ fn a_scan_reads_the_same_tags_and_rewrites_no_other_section() {
 
 /// The format must not change once it is released.
 #[test]
-fn packed_plans_keep_their_bytes() {
+fn many_plans_keep_their_bytes() {
     let mut customer = Subject::new(playbook_of(DERIVED_TAGS)).customer();
     let start = crate::fixture::at("2026-11-10T12:00:00Z");
     for number in 0..16 {
@@ -239,7 +221,7 @@ fn packed_plans_keep_their_bytes() {
         customer.plans.mark_presented(&terms, &format!("d-{number:032x}"), "own");
     }
     let snapshot = customer.encode();
-    assert_eq!((snapshot.len(), xxhash_rust::xxh3::xxh3_64(&snapshot)), (897, 17_358_728_743_635_560_370));
+    assert_eq!((snapshot.len(), xxhash_rust::xxh3::xxh3_64(&snapshot)), (1_072, 14_087_151_330_892_603_084));
 }
 
 const DERIVED_TAGS: &str = "

@@ -1,6 +1,4 @@
 //! Decided offers, offer steps, message steps and replies wait and expire by the same rules.
-//!
-//! Each test also checks the behaviour before `ClusterVersion::V3`, which a cluster keeps until its upgrade is finalised.
 
 use crate::delivery::to_deliver;
 use crate::fixture::{Subject, at, map, playbook_of};
@@ -17,7 +15,6 @@ use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use playbook::replies::REFUSAL_SUBJECT;
 use std::sync::Arc;
 
@@ -65,9 +62,8 @@ struct Case {
 }
 
 impl Case {
-    fn new(version: ClusterVersion, quiet_hours: &str, now: &str) -> Self {
+    fn new(quiet_hours: &str, now: &str) -> Self {
         let mut ann = Subject::consenting(playbook_with_quiet_hours(quiet_hours));
-        ann.version = Some(version);
         ann.now = at(now);
         ann.tag("phone", Value::Text(PHONE.into()));
         Case { ann, gateway_up_at: at(now), sent: Vec::new() }
@@ -168,40 +164,34 @@ fn playbook_with_quiet_hours(quiet_hours: &str) -> Arc<Playbook> {
     playbook_of(&format!("{PLAYBOOK}quiet_hours: [{quiet_hours}]"))
 }
 
-/// Compares the results of `KINDS` before and after the upgrade is finalised.
+/// Compares the results of `KINDS`.
 #[track_caller]
-fn check(before: [&str; 4], after: [&str; 4], play: impl Fn(ClusterVersion, Kind) -> Case) {
-    let results = [ClusterVersion::V2, ClusterVersion::V3]
-        .map(|version| KINDS.map(|kind| play(version, kind).result()));
-    assert_eq!(results, [before, after]);
+fn check(expected: [&str; 4], play: impl Fn(Kind) -> Case) {
+    assert_eq!(KINDS.map(|kind| play(kind).result()), expected);
 }
 
-fn start_in_the_evening(version: ClusterVersion, kind: Kind, quiet_hours: &str) -> Case {
-    let mut case = Case::new(version, quiet_hours, EVENING);
+fn start_in_the_evening(kind: Kind, quiet_hours: &str) -> Case {
+    let mut case = Case::new(quiet_hours, EVENING);
     case.start(kind);
     case
 }
 
 #[test]
 fn every_message_waits_out_a_night() {
-    check(["sms 11 08h"; 4], ["sms 11 08h"; 4], |version, kind| start_in_the_evening(version, kind, NIGHTS));
+    check(["sms 11 08h"; 4], |kind| start_in_the_evening(kind, NIGHTS));
 }
 
 #[test]
 fn no_message_is_sent_after_quiet_hours_that_outlast_expire() {
     let holidays =
         r#"{match: "true", local: ["21:00-08:00"], holidays: [2026-11-11, 2026-11-12, 2026-11-13]}"#;
-    check(
-        ["expired", "sms 14 08h", "expired", "refused"],
-        ["expired", "expired", "expired", "refused"],
-        |version, kind| start_in_the_evening(version, kind, holidays),
-    );
+    check(["expired", "expired", "expired", "refused"], |kind| start_in_the_evening(kind, holidays));
 }
 
 #[test]
 fn expire_counts_from_the_first_deferral() {
-    check(["expired", "sms 12 08h", "expired", "expired"], ["expired"; 4], |version, kind| {
-        let mut case = start_in_the_evening(version, kind, NIGHTS);
+    check(["expired"; 4], |kind| {
+        let mut case = start_in_the_evening(kind, NIGHTS);
 
         // The timer of the morning fires in the next night.
         case.ann.wait(DAY_MS - MINUTE_MS);
@@ -211,8 +201,8 @@ fn expire_counts_from_the_first_deferral() {
 
 #[test]
 fn a_late_timer_sends_no_expired_message() {
-    check(["expired", "sms 13 10h", "expired", "expired"], ["expired"; 4], |version, kind| {
-        let mut case = start_in_the_evening(version, kind, NIGHTS);
+    check(["expired"; 4], |kind| {
+        let mut case = start_in_the_evening(kind, NIGHTS);
         case.ann.wait(2 * DAY_MS + 12 * HOUR_MS);
         case
     });
@@ -220,9 +210,9 @@ fn a_late_timer_sends_no_expired_message() {
 
 #[test]
 fn a_message_that_is_retried_into_quiet_hours_expires_like_a_new_one() {
-    check(["sms 11 08h"; 4], ["expired"; 4], |version, kind| {
+    check(["expired"; 4], |kind| {
         let short_expiry = r#"{match: "true", local: ["21:00-08:00"], expire: 2h}"#;
-        let mut case = Case::new(version, short_expiry, "2026-11-10T20:50:00Z");
+        let mut case = Case::new(short_expiry, "2026-11-10T20:50:00Z");
         case.gateway_up_at = at(MORNING);
         case.start(kind);
         case
@@ -232,54 +222,38 @@ fn a_message_that_is_retried_into_quiet_hours_expires_like_a_new_one() {
 #[test]
 fn quiet_hours_that_drop_a_message_are_final() {
     let holiday = r#"{match: "true", holidays: [2026-11-10], on_hit: drop}"#;
-    check(
-        ["refused", "sms 11 22h", "quiet_hours", "refused"],
-        ["refused", "quiet_hours", "quiet_hours", "refused"],
-        |version, kind| start_in_the_evening(version, kind, holiday),
-    );
+    check(["refused", "quiet_hours", "quiet_hours", "refused"], |kind| start_in_the_evening(kind, holiday));
 }
 
 #[test]
 fn every_message_switches_its_channel() {
     let switch = r#"{match: "c.channel == 'sms'", local: ["21:00-08:00"], on_hit: switch_channel}"#;
-    check(
-        ["email 10 22h", "email 10 22h", "email 10 22h", "refused"],
-        ["email 10 22h"; 4],
-        |version, kind| start_in_the_evening(version, kind, switch),
-    );
+    check(["email 10 22h"; 4], |kind| start_in_the_evening(kind, switch));
 }
 
 #[test]
 fn a_deferred_message_switches_its_channel_when_it_is_due() {
     let switch = r#"{match: "c.channel == 'sms'", local: ["07:00-09:00"], on_hit: switch_channel}"#;
-    check(
-        ["email 11 08h", "email 11 08h", "quiet_hours", "quiet_hours"],
-        ["email 11 08h"; 4],
-        |version, kind| {
-            let mut case = start_in_the_evening(version, kind, NIGHTS);
-            case.ann.active.playbook = playbook_with_quiet_hours(switch);
-            case
-        },
-    );
+    check(["email 11 08h"; 4], |kind| {
+        let mut case = start_in_the_evening(kind, NIGHTS);
+        case.ann.active.playbook = playbook_with_quiet_hours(switch);
+        case
+    });
 }
 
 #[test]
 fn only_a_step_outlasts_its_expiry_in_a_pause() {
-    check(
-        ["expired", "sms 13 10h", "sms 13 10h", "sms 13 10h"],
-        ["expired", "sms 13 10h", "sms 13 10h", "expired"],
-        |version, kind| {
-            let mut case = start_in_the_evening(version, kind, NIGHTS);
-            case.pause_for(2 * DAY_MS + 12 * HOUR_MS);
-            case
-        },
-    );
+    check(["expired", "sms 13 10h", "sms 13 10h", "expired"], |kind| {
+        let mut case = start_in_the_evening(kind, NIGHTS);
+        case.pause_for(2 * DAY_MS + 12 * HOUR_MS);
+        case
+    });
 }
 
 #[test]
 fn no_step_outlasts_a_week_of_a_pause() {
-    check(["expired", "sms 18 10h", "expired", "expired"], ["expired"; 4], |version, kind| {
-        let mut case = start_in_the_evening(version, kind, NIGHTS);
+    check(["expired"; 4], |kind| {
+        let mut case = start_in_the_evening(kind, NIGHTS);
         case.pause_for(7 * DAY_MS + 12 * HOUR_MS);
         case
     });
@@ -288,8 +262,8 @@ fn no_step_outlasts_a_week_of_a_pause() {
 #[test]
 fn a_pause_does_not_lift_the_expiry_of_later_quiet_hours() {
     let holidays = r#"{match: "true", local: ["21:00-08:00"], holidays: [2026-11-12, 2026-11-13]}"#;
-    check(["expired", "sms 14 08h", "sms 14 08h", "sms 14 08h"], ["expired"; 4], |version, kind| {
-        let mut case = start_in_the_evening(version, kind, holidays);
+    check(["expired"; 4], |kind| {
+        let mut case = start_in_the_evening(kind, holidays);
         case.pause_for(DAY_MS + HOUR_MS);
         case
     });
@@ -298,38 +272,32 @@ fn a_pause_does_not_lift_the_expiry_of_later_quiet_hours() {
 #[test]
 fn no_marketing_waits_for_a_stale_blocklist_for_over_a_day() {
     let service = "sms 10 22h";
-    check(
-        ["expired", "sms 12 10h", "expired", service],
-        ["expired", "expired", "expired", service],
-        |version, kind| {
-            let mut case = Case::new(version, "", EVENING);
-            let mut lookups = AddressLookups::default();
-            lookups.insert(
-                PHONE.into(),
-                Some(BlocklistStatus { stale: vec!["dnd".into()], ..BlocklistStatus::default() }),
-            );
-            case.ann.lookups = Some(lookups);
-            case.start(kind);
+    check(["expired", "expired", "expired", service], |kind| {
+        let mut case = Case::new("", EVENING);
+        let mut lookups = AddressLookups::default();
+        lookups.insert(
+            PHONE.into(),
+            Some(BlocklistStatus { stale: vec!["dnd".into()], ..BlocklistStatus::default() }),
+        );
+        case.ann.lookups = Some(lookups);
+        case.start(kind);
 
-            case.run_for(DAY_MS + 12 * HOUR_MS);
-            case.ann.lookups = None;
-            case
-        },
-    );
+        case.run_for(DAY_MS + 12 * HOUR_MS);
+        case.ann.lookups = None;
+        case
+    });
 }
 
 #[test]
 fn an_offer_step_waits_for_the_quiet_hours_of_its_own_offer() {
     let own_only = r#"{match: "c.offer == 'bundle'", local: ["21:00-08:00"]}"#;
-    let results = [ClusterVersion::V2, ClusterVersion::V3]
-        .map(|version| start_in_the_evening(version, Kind::OfferStep, own_only).result());
-    assert_eq!(results, ["quiet_hours", "sms 11 08h"]);
+    assert_eq!(start_in_the_evening(Kind::OfferStep, own_only).result(), "sms 11 08h");
 }
 
 #[test]
 fn an_offer_step_that_is_withheld_for_another_reason_is_evaluated_again() {
     let short_expiry = r#"{match: "true", local: ["21:00-08:00"], expire: 2h}"#;
-    let mut case = Case::new(ClusterVersion::V3, short_expiry, EVENING);
+    let mut case = Case::new(short_expiry, EVENING);
     case.ann.consent("marketing", "any", ConsentState::Withdrawn);
     case.start(Kind::OfferStep);
 
@@ -339,15 +307,7 @@ fn an_offer_step_that_is_withheld_for_another_reason_is_evaluated_again() {
 }
 
 #[test]
-fn an_offer_step_stores_its_deferral_only_after_the_upgrade() {
-    let has_deferral = |case: &Case| {
-        case.ann.customer().journeys.running().any(|instance| instance.sending.deferral.is_some())
-    };
-    assert!(has_deferral(&start_in_the_evening(ClusterVersion::V3, Kind::OfferStep, NIGHTS)));
-
-    let mut case = start_in_the_evening(ClusterVersion::V2, Kind::OfferStep, NIGHTS);
-    assert!(!has_deferral(&case));
-
-    case.ann.version = Some(ClusterVersion::V3);
-    assert_eq!(case.result(), "sms 11 08h");
+fn an_offer_step_stores_its_deferral() {
+    let case = start_in_the_evening(Kind::OfferStep, NIGHTS);
+    assert!(case.ann.customer().journeys.running().any(|instance| instance.sending.deferral.is_some()));
 }

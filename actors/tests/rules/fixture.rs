@@ -169,7 +169,7 @@ impl Subject {
         let turn = self.turn();
         let outcome = customer.apply(command, turn);
         if outcome.effects.changed {
-            self.snapshot = customer.snapshot_under(turn.version).bytes().to_vec();
+            self.snapshot = customer.encode();
         }
         self.logged.extend(outcome.effects.decisions.iter().cloned());
         outcome

@@ -85,6 +85,30 @@ fn the_samples_of_earlier_cluster_versions_are_read() {
 }
 
 #[test]
+fn damaged_contacts_of_earlier_cluster_versions_are_refused_or_can_be_converted() {
+    let decode = |bytes: &[u8]| {
+        let history = ContactHistory::decode_section(&SectionBytes::new(&bytes.into(), 0..bytes.len()))?;
+        history.validate_section().map(|()| history)
+    };
+
+    for version in ["V1", "V2"] {
+        let sample = golden_sample(version, "packed contacts");
+        for place in 0..sample.len() {
+            assert!(decode(&sample[..place]).is_err(), "{version}, cut at {place}");
+
+            for value in [0, 1, 0x7f, 0x80, 0xc1, 0xff] {
+                let mut damaged = sample.clone();
+                damaged[place] = value;
+                if let Ok(history) = decode(&damaged) {
+                    let converted = decode(&crate::aged::encoded(&history)).expect("readable");
+                    assert_eq!(format!("{converted:?}"), format!("{history:?}"));
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn a_decision_chain_of_cluster_version_1_is_not_continued() {
     let logged = with_history().logged.pop().unwrap();
     for (version, is_continued) in [("V1", false), ("V2", true)] {

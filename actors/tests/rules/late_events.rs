@@ -5,7 +5,6 @@ use crate::journeys::{positions, tag};
 use engine::inputs::event::Event;
 use playbook::Value;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 
 const PLAYBOOK: &str = "
 tags: [{id: today, type: number}]
@@ -40,17 +39,15 @@ fn enters(ann: &mut Subject, cart: i64) -> bool {
 #[test]
 fn an_exit_overtakes_an_entry_if_its_key_and_rule_match() {
     let cart = |number| ("cart", Value::Int(number));
-    for (purchase, version, expected) in [
-        (vec![cart(1)], ClusterVersion::V3, false),
-        (vec![], ClusterVersion::V3, false),
-        (vec![cart(2)], ClusterVersion::V3, true),
-        (vec![cart(1), ("refunded", Value::Bool(true))], ClusterVersion::V3, true),
-        (vec![cart(1)], ClusterVersion::V2, true),
+    for (purchase, expected) in [
+        (vec![cart(1)], false),
+        (vec![], false),
+        (vec![cart(2)], true),
+        (vec![cart(1), ("refunded", Value::Bool(true))], true),
     ] {
         let mut ann = Subject::new(playbook_of(PLAYBOOK));
-        ann.version = Some(version);
         ann.event("bought", &purchase);
-        assert_eq!(enters(&mut ann, 1), expected, "{purchase:?} in {version:?}");
+        assert_eq!(enters(&mut ann, 1), expected, "{purchase:?}");
     }
 }
 

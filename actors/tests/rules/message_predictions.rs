@@ -8,7 +8,6 @@ use learning::OutcomeChange;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
-use playbook::base::version::ClusterVersion;
 
 fn subject(offer_keys: &str) -> Subject {
     Subject::consenting(playbook_of(&format!(
@@ -86,11 +85,12 @@ fn a_repeated_recommendation_is_known_to_have_no_prediction() {
 #[test]
 fn a_message_of_an_earlier_version_leaves_its_prediction_to_the_lookup() {
     let mut ann = subject("");
-    ann.version = Some(ClusterVersion::V2);
     let contact_id = decide(&mut ann, Delivery::Outbox);
+    let mut customer = ann.customer();
+    customer.outbox.predictions = Default::default();
+    ann.snapshot = customer.encode();
     assert!(!has_predictions(&ann));
 
-    ann.version = Some(ClusterVersion::V3);
     let changes = report(&mut ann, contact_id, DispatchResult::Sent);
     assert_eq!((changes[0].impression.prediction, changes[0].is_repeat), (None, false));
 }

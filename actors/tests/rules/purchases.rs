@@ -10,14 +10,12 @@ use engine::state::Customer;
 use engine::state::profile::ownership_times::REMOVALS_MAX;
 use engine::state::profile::purchases::{DAYS_MAX, PRODUCTS_MAX};
 use engine::state::section::SectionFormat;
-use engine::state::snapshot::Snapshot;
 use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp};
 use proptest::prelude::*;
 
@@ -138,20 +136,32 @@ fn ownership_is_never_evicted_and_the_list_keeps_the_latest_products_and_days() 
 
 #[test]
 fn an_import_never_undoes_a_later_removal() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
+    for has_tombstones in [false, true] {
         let mut ann = subject("ann");
-        ann.version = Some(version);
         event(&mut ann, "ended", "tv");
         event(&mut ann, "bought", "fibre");
         let simultaneous = ImportedPurchase { at: ann.now, ..row("tv", 0, None) };
 
+        if has_tombstones {
+            // The state that cluster version 2 left.
+            let mut customer = ann.customer();
+            customer.ownership_times = Default::default();
+            for product in ["tv", "fibre"] {
+                customer.derivations.tombstones.record_product(&product.into(), ann.now);
+            }
+            ann.snapshot = customer.encode();
+        }
+
         // The tombstones expire.
-        ann.version = Some(ClusterVersion::V3);
         ann.wait(400 * DAY_MS);
         event(&mut ann, "bought", "router");
         import(&mut ann, &many("p", 600, 1, Some(2)));
         import(&mut ann, &[row("tv", 1, None), simultaneous, row("fibre", 1, Some(2))]);
-        assert_eq!(["tv", "fibre"].map(|product| ann.customer().owns(product)), [false, true], "{version:?}");
+        assert_eq!(
+            ["tv", "fibre"].map(|product| ann.customer().owns(product)),
+            [false, true],
+            "{has_tombstones}"
+        );
     }
 }
 
@@ -185,30 +195,18 @@ fn an_import_changes_the_next_decision_but_enters_no_journey_and_emits_nothing()
 }
 
 #[test]
-fn events_and_acceptances_join_the_list_once_the_upgrade_is_finalised() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let mut ann = subject("ann");
-        ann.version = Some(version);
-        for channel in ["app", "desk"] {
-            event(&mut ann, "bought", "router");
-            let decision_id = Some(ann.decide(channel, Direction::Inbound).decision_id);
-            assert!(ann.respond(Response { decision_id, ..response(ResponseKind::Accepted) }).applied);
-            ann.wait(DAY_MS);
-        }
-        import_response(&mut ann, ResponseKind::Rejected, 1);
-
-        if version == ClusterVersion::V3 {
-            assert_eq!(bought(&ann), ["router", "tv"]);
-            assert_eq!(ann.customer().purchases.get("router").unwrap().days().len(), 2);
-            continue;
-        }
-        let reply = ann.apply(&Command::ImportPurchases(vec![row("tv", 1, None)])).reply;
-        assert!(matches!(reply, Reply::Refused(refusal) if refusal.code == "not_finalized"));
-        let sections = Snapshot::check(ann.snapshot.into()).unwrap().sections();
-        assert!(
-            ["purchases", "past_responses", "ownership_times"].iter().all(|name| !sections.contains(name))
-        );
+fn events_and_acceptances_join_the_list() {
+    let mut ann = subject("ann");
+    for channel in ["app", "desk"] {
+        event(&mut ann, "bought", "router");
+        let decision_id = Some(ann.decide(channel, Direction::Inbound).decision_id);
+        assert!(ann.respond(Response { decision_id, ..response(ResponseKind::Accepted) }).applied);
+        ann.wait(DAY_MS);
     }
+    import_response(&mut ann, ResponseKind::Rejected, 1);
+
+    assert_eq!(bought(&ann), ["router", "tv"]);
+    assert_eq!(ann.customer().purchases.get("router").unwrap().days().len(), 2);
 }
 
 #[test]

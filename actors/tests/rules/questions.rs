@@ -13,7 +13,6 @@ use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Dictionary;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 use playbook::replies::ReplyIntent;
 
 const PLAYBOOK: &str = "
@@ -220,16 +219,13 @@ fn an_open_question_survives_a_merge() {
 }
 
 #[test]
-fn a_yes_passes_an_offer_that_only_an_event_accepts_once_the_upgrade_is_finalised() {
-    for (version, code) in [(ClusterVersion::V2, Some("needs_event")), (ClusterVersion::V3, None)] {
-        let mut case = Case::new();
-        case.ann.version = Some(version);
-        case.event("sell");
-        case.event("silent");
+fn a_yes_passes_an_offer_that_only_an_event_accepts() {
+    let mut case = Case::new();
+    case.event("sell");
+    case.event("silent");
 
-        assert_eq!(case.sent_count, 2);
-        assert_eq!(case.reply("r1", "yes").code, code, "{version:?}");
-    }
+    assert_eq!(case.sent_count, 2);
+    assert_eq!(case.reply("r1", "yes").code, None);
 }
 
 #[test]

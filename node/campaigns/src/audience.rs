@@ -127,15 +127,6 @@ pub fn validate_spec(spec: &RunSpec, playbook: &Playbook) -> Result<Option<Arc<R
     if offers_of(spec, playbook).next().is_none() {
         return Err("the playbook has none of the offers that the run is for".to_owned());
     }
-    if let Some(OfferFilter::UseCase(id)) = &spec.offer_filter
-        && !ClusterVersion::V3.is_active()
-        && offers_of(spec, playbook).all(|offer| offer.use_case().is_none())
-    {
-        return Err(format!(
-            "a run for use case {id}, which is fully rolled out, needs cluster version 3; name its offers, or finish the upgrade with \
-             `rapport cluster finalize`"
-        ));
-    }
     Ok(rule)
 }
 

@@ -41,7 +41,6 @@ use playbook::base::decision_request::OfferFilter;
 use playbook::base::hold::Hold;
 use playbook::base::origin::campaign_key;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
 use playbook::offer::Offer;
 use playbook::{Playbook, Timestamp};
@@ -400,16 +399,15 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
 }
 
 fn check_outcome(id: &str, playbook: &Playbook) -> Result<(), FieldError> {
-    let reason = if !ClusterVersion::V3.is_active() {
-        "it needs cluster version 3; omit it, or finish the upgrade with `rapport cluster finalize`"
-            .to_owned()
-    } else if playbook.results.goal(id).is_none() {
-        let ids = Vec::from_iter(playbook.results.goal_ids()).join(", ");
-        format!("the playbook has no outcome {id}; choose one of {ids}")
-    } else {
+    if playbook.results.goal(id).is_some() {
         return Ok(());
-    };
-    Err(FieldError::new("bad_campaign", format!("outcome: {reason}")))
+    }
+
+    let ids = Vec::from_iter(playbook.results.goal_ids()).join(", ");
+    Err(FieldError::new(
+        "bad_campaign",
+        format!("outcome: the playbook has no outcome {id}; choose one of {ids}"),
+    ))
 }
 
 pub(crate) fn warnings(

@@ -17,7 +17,6 @@ use node_web::scan::{Scan, ScanCounters};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds, RunDeadline};
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::version::ClusterVersion;
 use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -724,7 +723,7 @@ impl CampaignRun {
             is_recurring: self.settings.interval().is_some(),
             is_notice: self.spec.is_notice,
             per_second: self.settings.per_second,
-            audience: if ClusterVersion::V3.is_active() { audience.map(Name::from) } else { None },
+            audience: audience.map(Name::from),
         };
         DecisionRequest {
             purpose: Some(Name::clone(&self.spec.purpose)),

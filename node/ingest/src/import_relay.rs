@@ -17,7 +17,6 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
-use playbook::base::version::ClusterVersion;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -90,9 +89,7 @@ pub(super) async fn distribute(
 ) -> Result<(), Problem> {
     tally.take_header(&mut lines)?;
     let format = tally.format();
-    // A node of release 0.3 would date undated opt-outs by this node's clock.
-    let may_relay = ClusterVersion::V3.is_active() || !matches!(format, ImportFormat::Consents { .. });
-    if core.router.peers().is_none() || !may_relay {
+    if core.router.peers().is_none() {
         return tally.apply(core, lines).await;
     }
 

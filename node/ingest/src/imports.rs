@@ -49,7 +49,6 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use playbook::{Timestamp, Vocabulary};
 use purchases::PurchaseLines;
 use responses::ResponseLines;
@@ -115,10 +114,6 @@ pub async fn purchases(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    if !ClusterVersion::V3.is_active() {
-        return Err(Problem::conflict("not_finalized", engine::profile::products::NOT_FINALIZED));
-    }
-
     let mut tally = ImportTally::new(PurchaseLines);
     import_rows(&request, &core, payload, &query, RowKind::Purchases, &mut tally).await?;
     tally.into_response()

@@ -5,7 +5,6 @@
 
 use actors::serving::error::TurnError;
 use engine::turn::Command;
-use playbook::base::version::ClusterVersion;
 
 /// Why a call failed. It is sent between nodes, so the serialised names of variants and fields must not change.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -117,7 +116,7 @@ impl CallError {
     /// Whether the router may retry immediately: the error is short-lived, and the call was not applied or is idempotent.
     pub fn is_safe_to_retry(&self, command: &Command) -> bool {
         let Advice { is_short_lived, applied, .. } = self.advice();
-        is_short_lived && (applied == Applied::No || command.is_idempotent(ClusterVersion::active()))
+        is_short_lived && (applied == Applied::No || command.is_idempotent())
     }
 
     /// When the caller may send the call again, in milliseconds.
@@ -224,10 +223,7 @@ mod tests {
     fn a_call_is_retried_only_if_unapplied_or_idempotent() {
         let idempotent = Command::View;
         let non_idempotent = Command::Erase;
-        assert!(
-            idempotent.is_idempotent(ClusterVersion::LATEST)
-                && !non_idempotent.is_idempotent(ClusterVersion::LATEST)
-        );
+        assert!(idempotent.is_idempotent() && !non_idempotent.is_idempotent());
         let check = |error: CallError, retries_idempotent: bool, retries_non_idempotent: bool| {
             let actual = (error.is_safe_to_retry(&idempotent), error.is_safe_to_retry(&non_idempotent));
             assert_eq!(actual, (retries_idempotent, retries_non_idempotent), "{error:?}");

@@ -9,7 +9,6 @@ use playbook::Timestamp;
 use playbook::base::msgpack;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::{Row, RowRange, Store, StoreError};
@@ -95,10 +94,7 @@ pub async fn slowest_node(
     let mut slowest = SlowestNode { node: local.clone(), fired_until: node.timers_fired_until(placement) };
 
     let mut others = shard_hashes(placement);
-    others.retain(|id, _| {
-        let member = view.state.members.get(id);
-        *id != local && member.is_none_or(|member| member.release.version >= ClusterVersion::V3.0)
-    });
+    others.remove(local);
     if others.is_empty() {
         return Ok(slowest);
     }

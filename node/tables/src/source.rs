@@ -16,7 +16,6 @@ pub const NO_ID: &str = "row-without-id";
 /// Any mapping error that can be detected without a file.
 pub fn folder_mapping(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, TableSchema), String> {
     let mapping = parse_mapping(&source.reading)?;
-    // Nodes of release 0.3 cannot read a source without it.
     if mapping.columns.is_some() && mapping.customer.is_none() {
         return Err("customer: name the column with the id".to_owned());
     }

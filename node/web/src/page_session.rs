@@ -14,10 +14,9 @@ use actix_web::dev::{RequestHead, ServiceResponse};
 use actix_web::http::header::{COOKIE, HeaderMap, SET_COOKIE};
 use actix_web::{HttpMessage, HttpRequest};
 use node_api::url::encode;
-use playbook::base::version::ClusterVersion;
 use ring::hmac;
 use storage::StoreError;
-use tracing::{info, warn};
+use tracing::info;
 
 /// The console's path prefix.
 pub const CONSOLE_PREFIX: &str = "/console";
@@ -64,19 +63,11 @@ pub async fn current(core: &Core, request: &HttpRequest) -> Option<Session> {
 /// Makes the response replace the browser's session.
 ///
 /// # Errors
-/// A long session can't be stored: the store has failed, or the upgrade is not finalised.
+/// A long session can't be stored, because the store has failed.
 pub async fn replace(core: &Core, request: &HttpRequest, session: Session) -> Result<(), TokenError> {
     let mut cookies = Cookies { session: session.token.clone(), refresh: encode(&session.refresh_token) };
     let is_long = cookies.session.len().max(cookies.refresh.len()) >= COOKIE_BYTES_MAX;
-    if is_long && !ClusterVersion::V3.is_active() {
-        if cookies.session.len() >= COOKIE_BYTES_MAX {
-            let reason = "the token is too long for a cookie; omit claims, or finalise the cluster's upgrade";
-            return Err(TokenError::Refused(reason.to_owned()));
-        }
-
-        warn!("the provider's refresh token is too long for a cookie, so the session ends with its token");
-        cookies.refresh.clear();
-    } else if is_long {
+    if is_long {
         let secret = new_secret().map_err(TokenError::Unavailable)?;
         stored_session(core, &secret).write(&session).await.map_err(|error| store_outage(&error))?;
         cookies = Cookies { session: format!("{STORED_PREFIX}{secret}"), refresh: String::new() };

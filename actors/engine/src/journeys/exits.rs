@@ -12,7 +12,6 @@ use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::journey::RecentExit;
 use crate::state::{Customer, JourneyInstance, JourneyRef, Order};
 use playbook::base::command_error::CommandError;
-use playbook::base::version::ClusterVersion;
 use playbook::journeys::ExitCondition;
 use playbook::{Journey, Name};
 use std::sync::Arc;
@@ -221,9 +220,9 @@ pub(crate) fn journeys_ended_by<'a>(
     turn: Turn<'a>,
 ) -> impl Iterator<Item = &'a Arc<Journey>> {
     let at = event.at;
-    turn.active.playbook.journeys.on_exit_event(event.kind).filter(move |journey| {
-        turn.version >= ClusterVersion::V3
-            && !journey.is_archived
-            && !journey.entry.is_historical(at, turn.now)
-    })
+    turn.active
+        .playbook
+        .journeys
+        .on_exit_event(event.kind)
+        .filter(move |journey| !journey.is_archived && !journey.entry.is_historical(at, turn.now))
 }

@@ -21,7 +21,6 @@ use crate::state::{Deferral, JourneyInstance, UnsentMessage};
 use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::{Action, OfferStep};
 
@@ -187,9 +186,6 @@ impl JourneysMut<'_> {
         if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
             let paused = PausedWork::for_step(self.id(), &offer.purpose, turn.now);
             let check_at = self.next_pause_check(hold, paused, turn);
-            if turn.version < ClusterVersion::V3 {
-                return (NextAttempt::Delayed(check_at), Some(holds::CODE.into()));
-            }
             return defer_attempt(instance, Delay::for_paused_step(check_at), holds::CODE, turn);
         }
         if let Some(capped) = step.capped
@@ -213,7 +209,6 @@ impl JourneysMut<'_> {
         };
 
         if let Some(hold) = decided.quiet_hold
-            && turn.version >= ClusterVersion::V3
             && (code == "quiet_hours" || retry_after_ms(code).is_some())
         {
             if hold.on_hit != OnQuiet::Defer {
@@ -267,7 +262,7 @@ enum NextAttempt {
     At(Timestamp),
     /// The offer only waits, as for quiet hours or a sending pause.
     Deferred(Deferral),
-    /// The same without an expiry: before `ClusterVersion::V3`, and if the offer is also withheld for another reason.
+    /// The same without an expiry, if the offer is also withheld for another reason.
     Delayed(Timestamp),
     /// Caps are exhausted, so the journey takes its `capped` branch.
     Capped {

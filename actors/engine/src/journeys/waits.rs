@@ -10,7 +10,6 @@ use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::{Customer, JourneyInstance};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::replies::{REPLY_EVENT, ReplyIntent};
 use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue, Value};
@@ -206,7 +205,7 @@ fn is_unexpected_opt_out(
     inputs: &JourneyInputs<'_>,
     turn: Turn<'_>,
 ) -> bool {
-    if event.kind != REPLY_EVENT || turn.version < ClusterVersion::V3 {
+    if event.kind != REPLY_EVENT {
         return false;
     }
     let next = wait.then.and_then(|ix| journey.steps.get(ix));

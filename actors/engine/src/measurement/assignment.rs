@@ -20,7 +20,6 @@ use crate::state::{Customer, Fact, FactFields, JourneyInstance, ReportOutcome, R
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::version::ClusterVersion;
 use playbook::experiments::{Experiment, Holdout};
 use playbook::holdout_phases::{HoldoutPhase, HoldoutPhases};
 use playbook::journeys::Action;
@@ -236,7 +235,7 @@ impl MeasurementMut<'_> {
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         // A journey's own goals are results even in a playbook without outcomes.
-        let has_own_goal = turn.version >= ClusterVersion::V3 && journey.goals().next().is_some();
+        let has_own_goal = journey.goals().next().is_some();
         if playbook.results.outcomes.is_empty() && !has_own_goal {
             return Vec::new();
         }

@@ -8,7 +8,6 @@ use crate::sending::attempts::Retried;
 use crate::state::{Order, OrderState, UnsentMessage};
 use playbook::Name;
 use playbook::base::origin::Origin;
-use playbook::base::version::ClusterVersion;
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
@@ -37,7 +36,7 @@ impl OrdersMut<'_> {
             attempts: order.attempts,
             doubtful: true,
             payload: None,
-            origin: (turn.version >= ClusterVersion::V3).then_some(origin),
+            origin: Some(origin),
         };
         self.as_sending().list_doubtful(unsent, effects);
     }

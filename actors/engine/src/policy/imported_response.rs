@@ -11,7 +11,6 @@ use crate::state::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::command_error::CommandError;
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// Since `ClusterVersion::V2`.
@@ -54,7 +53,7 @@ impl PolicyMut<'_> {
             self.invalidate_recommendations();
         }
 
-        if turn.version >= ClusterVersion::V3 && is_training_example(response) {
+        if is_training_example(response) {
             let accepted = response.kind == ResponseKind::Accepted;
             applied |= self.past_responses_mut().record(&offer.id, response.at.utc_day(), accepted);
         }

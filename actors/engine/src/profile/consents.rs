@@ -11,7 +11,6 @@ use crate::state::{Customer, Fact};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp, Vocabulary};
 
 /// The fields of the reply to a call with consents.
@@ -95,8 +94,7 @@ impl ProfileMut<'_> {
 
         let is_recent = now.since_ms(record.at) <= FUTURE_MAX_MS;
         let since = if !is_dated || is_recent && self.consents.is_new(&record) {
-            // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
-            if turn.version >= ClusterVersion::V3 { now.max(record.at) } else { record.at }
+            now.max(record.at)
         } else {
             now.plus_ms(FUTURE_MAX_MS)
         };

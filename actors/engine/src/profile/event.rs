@@ -13,7 +13,6 @@ use crate::state::profile::derived_tags::{TagInput, value_hash};
 use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
@@ -45,20 +44,14 @@ impl ProfileMut<'_> {
         self.check_values(event_type, &applied_event)?;
 
         for update in &event_type.updates {
-            self.on_update(update, &applied_event, source, turn.version);
+            self.on_update(update, &applied_event, source);
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         Ok(applied_event)
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
-    fn on_update(
-        &mut self,
-        update: &Update,
-        event: &AppliedEvent<'_>,
-        source: &Name,
-        version: ClusterVersion,
-    ) {
+    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
         if update
             .change
             .target_tag()
@@ -141,10 +134,10 @@ impl ProfileMut<'_> {
                 };
                 if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
                     self.forget_future_ownership(&product, event.local_now.now);
-                    self.record_ownership(&product, owned, at, version);
+                    self.record_ownership(&product, owned, at);
                 }
                 if owned {
-                    self.record_purchase(&product, event.at, version);
+                    self.record_purchase(&product, event.at);
                 }
             }
         }

@@ -8,15 +8,11 @@ use crate::inputs::{EventOutcome, Turn};
 use crate::profile::ProfileMut;
 use crate::state::Section;
 use crate::state::profile::ownership_times::{ChangeTime, Precedence, REMOVALS_MAX};
-use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// The maximum length of a product name.
 pub const PRODUCT_BYTES_MAX: usize = 256;
-/// Why an import is refused during an upgrade.
-pub const NOT_FINALIZED: &str = "importing purchases needs cluster version 3; finish the upgrade with `rapport cluster finalize`, then repeat it";
 
 /// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -45,14 +41,10 @@ impl ProfileMut<'_> {
         purchases: &[ImportedPurchase],
         turn: Turn<'_>,
         effects: &mut Effects,
-    ) -> Result<Vec<EventOutcome>, CommandError> {
-        if turn.version < ClusterVersion::V3 {
-            return Err(CommandError::new("not_finalized", NOT_FINALIZED));
-        }
-
+    ) -> Vec<EventOutcome> {
         let outcomes = Vec::from_iter(purchases.iter().map(|purchase| self.import_purchase(purchase, turn)));
         effects.changed |= outcomes.contains(&EventOutcome::Accepted);
-        Ok(outcomes)
+        outcomes
     }
 
     fn import_purchase(&mut self, purchase: &ImportedPurchase, turn: Turn<'_>) -> EventOutcome {
@@ -69,23 +61,13 @@ impl ProfileMut<'_> {
             self.set_owned(product, owned);
         }
 
-        let is_new_day = self.record_purchase(product, purchase.at, turn.version);
+        let is_new_day = self.record_purchase(product, purchase.at);
         if is_latest || is_new_day { EventOutcome::Accepted } else { EventOutcome::Duplicate }
     }
 
     /// Applies an event's `own` or `disown`. The latest timestamp wins, regardless of arrival order.
-    pub(super) fn record_ownership(
-        &mut self,
-        product: &Name,
-        owned: bool,
-        at: Timestamp,
-        version: ClusterVersion,
-    ) {
-        let is_latest = if version >= ClusterVersion::V3 {
-            self.record_change_time(product, ChangeTime::from_event(at))
-        } else {
-            self.derivations_mut().tombstones.record_product(product, at)
-        };
+    pub(super) fn record_ownership(&mut self, product: &Name, owned: bool, at: Timestamp) {
+        let is_latest = self.record_change_time(product, ChangeTime::from_event(at));
         if is_latest && self.set_owned(product, owned) {
             self.pending_changes_mut().products = true;
         }
@@ -102,8 +84,8 @@ impl ProfileMut<'_> {
     }
 
     /// Adds a product to the latest purchases. Returns whether they changed.
-    pub(crate) fn record_purchase(&mut self, product: &Name, at: Timestamp, version: ClusterVersion) -> bool {
-        let changed = version >= ClusterVersion::V3 && self.purchases_mut().record(product, at.utc_day());
+    pub(crate) fn record_purchase(&mut self, product: &Name, at: Timestamp) -> bool {
+        let changed = self.purchases_mut().record(product, at.utc_day());
         if changed {
             self.invalidate_recommendations();
         }

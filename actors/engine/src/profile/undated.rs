@@ -1,10 +1,7 @@
 //! Opt-outs without a time, on their way to the customer's turn, which dates them after every grant that they end.
 //!
 //! An entry point gives them the time [`ConsentRecord::undated`]. The router replaces that with a *marker*: a time in the first
-//! millennium whose value identifies the request. That needs no new field, and has two effects:
-//!
-//! * The turn recognises the router's retry.
-//! * An owner of release 0.3 dates it like any time before 1900. It would store `ConsentRecord::undated` itself, which every grant overrides.
+//! millennium whose value identifies the request. By it, the turn recognises the router's retry.
 
 use crate::state::IdHash;
 use playbook::Timestamp;

@@ -22,7 +22,6 @@ use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::origin::Origin;
-use playbook::base::version::ClusterVersion;
 use playbook::base::zones::active_tzdb_version;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
@@ -201,8 +200,7 @@ impl SendingMut<'_> {
 
     /// Keeps the prediction of an outbound contact for the turn that counts it as an impression.
     fn keep_prediction(&mut self, contact: &Contact, logged: &LoggedDecision, turn: Turn<'_>) {
-        if turn.version < ClusterVersion::V3
-            || contact.direction != Direction::Outbound
+        if contact.direction != Direction::Outbound
             || !is_learning_channel(&turn.active.playbook, &contact.channel)
         {
             return;

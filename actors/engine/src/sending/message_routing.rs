@@ -23,7 +23,6 @@ use crate::state::{
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::{Name, Timestamp};
 
@@ -60,7 +59,7 @@ impl SendingMut<'_> {
         }
 
         let channels = self.message_channels(message, turn);
-        let route = self.route_outside_step(message, &channels, turn)?;
+        let route = self.route_or_switch(message, &channels, turn)?;
         self.queue_message(message, step, route, None, turn)
     }
 
@@ -82,7 +81,7 @@ impl SendingMut<'_> {
             origin: request.explicit_origin.as_deref().cloned(),
         };
         let channels = Vec::from_iter(message.channel.iter().chain(&deferred.fallback_channels).cloned());
-        let route = self.route_outside_step(&message, &channels, turn);
+        let route = self.route_or_switch(&message, &channels, turn);
 
         let result = route.and_then(|route| {
             let Some(check_at) = route.pause_check_at else {
@@ -96,7 +95,7 @@ impl SendingMut<'_> {
                 return Ok(());
             };
 
-            let delay = if deferred.step.is_some() || turn.version < ClusterVersion::V3 {
+            let delay = if deferred.step.is_some() {
                 Delay::for_paused_step(check_at)
             } else {
                 Delay::Pause { check_at, wait_ms_max: 0 }
@@ -112,19 +111,6 @@ impl SendingMut<'_> {
         if let Err(objection) = result {
             self.abandon_request(request, objection.code, &objection.detail, turn, effects);
         }
-    }
-
-    /// Before `ClusterVersion::V3`, a message switches its channel only when its step creates it.
-    fn route_outside_step(
-        &mut self,
-        message: &MessageToSend,
-        channels: &[Name],
-        turn: Turn<'_>,
-    ) -> Result<MessageRoute, Objection> {
-        if turn.version < ClusterVersion::V3 {
-            return self.route_message(message, channels, turn);
-        }
-        self.route_or_switch(message, channels, turn)
     }
 
     /// Like [`Self::route_message`], and tries the customer's other channels in quiet hours with `switch_channel`.

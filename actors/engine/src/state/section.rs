@@ -15,14 +15,13 @@ use std::sync::{Arc, OnceLock};
 /// The encoding of a section. Types with `Serialize`, `Deserialize`, `Default` and `PartialEq` get MessagePack; frequently read
 /// sections have a custom encoding.
 pub trait SectionFormat: Default + PartialEq {
+    /// Whether the section is written as records (`crate::state::encoding::records`), and had another encoding before.
+    const HAS_RECORDS: bool = false;
+
     /// Appends the encoded section to `out`.
     fn encode_section(&self, out: &mut Vec<u8>);
 
-    /// Appends the section as records (`crate::state::encoding::records`), or nothing if it is empty or has no such encoding.
-    /// Since `ClusterVersion::V3`.
-    fn encode_records(&self, _out: &mut Vec<u8>) {}
-
-    /// Decodes the complete output of either encoding. The result may keep references into the shared snapshot.
+    /// Decodes a complete section, in this or an earlier encoding. The result may keep references into the shared snapshot.
     ///
     /// # Errors
     /// [`Unreadable`] if the section is corrupt or from a newer version. Never panics, and allocations are bounded by the input size.
@@ -168,22 +167,14 @@ impl<T: SectionFormat> Section<T> {
         this.stored.as_ref().map_or(0, |stored| stored.len())
     }
 
-    /// Appends the section as records if it was changed, or was read from an earlier encoding. Returns whether it did.
-    pub(crate) fn write_records(this: &Self, out: &mut Vec<u8>) -> bool {
-        let start = out.len();
-        if let Some(value) = this.value.get()
-            && !Self::stored(this).is_some_and(|stored| stored.starts_with(&[records::MARKER]))
-        {
-            value.encode_records(out);
-        }
-        out.len() > start
-    }
-
-    /// Appends the section to `out`. A default value takes no bytes.
+    /// Appends the section to `out`. A default value takes no bytes. An earlier encoding is converted if it has been decoded.
     pub(crate) fn write(this: &Self, out: &mut Vec<u8>) {
+        let is_current = Self::stored(this)
+            .is_some_and(|stored| !T::HAS_RECORDS || stored.starts_with(&[records::MARKER]));
+
         match (&this.stored, this.value.get()) {
+            (_, Some(value)) if !is_current && *value != T::default() => value.encode_section(out),
             (Some(stored), _) => out.extend_from_slice(stored),
-            (None, Some(value)) if *value != T::default() => value.encode_section(out),
             (None, _) => {}
         }
     }

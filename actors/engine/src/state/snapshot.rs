@@ -9,8 +9,8 @@
 //! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
 //! cluster version is active.
 //!
-//! The sections that grow with age are written as records (`crate::state::encoding::records`). Other large lists, and all of them before
-//! cluster version 3, are packed (`crate::state::encoding::packed_msgpack`).
+//! The sections that grow with age are written as records (`crate::state::encoding::records`). The orders are packed
+//! (`crate::state::encoding::packed_msgpack`), as all of these sections were before cluster version 3.
 //!
 //! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
 //! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
@@ -28,7 +28,6 @@ use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
-use playbook::base::version::ClusterVersion;
 use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -62,18 +61,12 @@ macro_rules! sections {
         }
 
         /// Writes all sections and returns their numbers and lengths.
-        fn write_sections(
-            customer: &Customer,
-            version: ClusterVersion,
-            out: &mut Vec<u8>,
-        ) -> [(u8, usize); NUMBERS.len()] {
+        fn write_sections(customer: &Customer, out: &mut Vec<u8>) -> [(u8, usize); NUMBERS.len()] {
             [$({
                 let start = out.len();
-                if version < ClusterVersion::V3 || !Section::write_records(&customer.$field, out) {
-                    Section::write(&customer.$field, out);
-                    if PACKED.contains(&$number) && !Section::is_untouched(&customer.$field) {
-                        pack_if_large(out, start);
-                    }
+                Section::write(&customer.$field, out);
+                if $number == PACKED && !Section::is_untouched(&customer.$field) {
+                    pack_if_large(out, start);
                 }
                 ($number, out.len() - start)
             }),+]
@@ -120,8 +113,8 @@ sections! {
     50 => future_contacts,
 }
 
-/// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.
-const PACKED: [u8; 4] = [5, 17, 25, 26];
+/// The only MessagePack section that grows with a customer's age: the orders.
+const PACKED: u8 = 25;
 
 const FORMAT_NAME: &str = "customer snapshot";
 const CHECKSUM_BYTES: usize = 8;
@@ -224,19 +217,14 @@ impl Customer {
         with_sections(id, &SectionRanges::default())
     }
 
-    /// Encodes the customer. Changed sections get the encodings that every supported cluster version reads.
+    /// Encodes the customer.
     pub fn encode(&self) -> Vec<u8> {
-        assemble(|bytes| write_sections(self, ClusterVersion::V2, bytes), <[u8]>::to_vec)
+        assemble(|bytes| write_sections(self, bytes), <[u8]>::to_vec)
     }
 
     /// Like [`Customer::encode`], as a shareable snapshot.
     pub fn snapshot(&self) -> Snapshot {
-        self.snapshot_under(ClusterVersion::V2)
-    }
-
-    /// Encodes the customer as a turn of this cluster version saves it.
-    pub fn snapshot_under(&self, version: ClusterVersion) -> Snapshot {
-        Snapshot(assemble(|bytes| write_sections(self, version, bytes), |bytes| bytes.into()))
+        Snapshot(assemble(|bytes| write_sections(self, bytes), |bytes| bytes.into()))
     }
 
     /// Decodes and validates all sections of a snapshot of any supported version.

@@ -17,7 +17,6 @@ use crate::turn::journal::{ErasureRequestChange, JournalRecord};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::identity::IdentityStep;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// An operation on one customer.
@@ -98,14 +97,9 @@ pub enum Command {
 impl Command {
     /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
     /// timestamps or its place in a protocol.
-    pub fn is_idempotent(&self, version: ClusterVersion) -> bool {
+    pub fn is_idempotent(&self) -> bool {
         match self {
-            Command::Events(_) | Command::Identity(_) => true,
-            // An owner of release 0.3 would record an undated opt-out again.
-            Command::PutConsents(records) => {
-                version >= ClusterVersion::V3
-                    || records.iter().all(|record| undated::retry_id(record).is_none())
-            }
+            Command::Events(_) | Command::Identity(_) | Command::PutConsents(_) => true,
             Command::Decide(request) => request.request_id.is_some(),
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),

@@ -148,7 +148,7 @@ fn apply_to_customer(
                 customer.end_log_chain();
             }
             outcome.frames = customer.log_decisions(&outcome.effects.decisions);
-            let snapshot = customer.snapshot_under(turn.version);
+            let snapshot = customer.snapshot();
             (outcome, EntryUpdate::Save(snapshot))
         }
         Some(outcome) => (outcome, EntryUpdate::Unchanged),

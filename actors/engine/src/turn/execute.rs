@@ -35,7 +35,7 @@ impl Customer {
                 Reply::Tags(patched)
             }
             Command::ImportPurchases(purchases) => {
-                Reply::Events(self.as_profile().on_imported_purchases(purchases, turn, effects)?)
+                Reply::Events(self.as_profile().on_imported_purchases(purchases, turn, effects))
             }
             Command::SetMembership(membership) => {
                 let changed = self.as_profile().on_membership(membership, turn, effects)?;

@@ -6,7 +6,6 @@ use crate::state::{Customer, Revision, contact_retention_ms};
 use crate::turn::command::Command;
 use playbook::Playbook;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 
 impl Customer {
     /// Advances all time-dependent state to `now`. Idempotent.
@@ -107,7 +106,7 @@ impl Customer {
     pub(super) fn refresh_for(&mut self, command: &Command, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let revision = Revision::for_version(turn.version);
-        if turn.version >= ClusterVersion::V3 && self.swept_on != i64::from(turn.now.utc_day()) {
+        if self.swept_on != i64::from(turn.now.utc_day()) {
             self.as_profile().keep_product_tombstones();
         }
 

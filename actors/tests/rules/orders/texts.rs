@@ -9,7 +9,6 @@ use learning::active::PlaybookState;
 use playbook::Dictionary;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 
 const TEXTS: &str = r#"
     on_done: {channel: sms, content: {text: "Done {{ order.days }}"}}
@@ -100,22 +99,19 @@ fn an_apology_that_still_waits_is_dropped_once_the_order_is_done() {
 
 #[test]
 fn an_order_in_doubt_sends_nothing_and_is_listed_until_its_result() {
-    for (version, fact_count) in [(ClusterVersion::V2, 0), (ClusterVersion::V3, 1)] {
-        let mut ann = customer(&source(if fact_count == 0 { "" } else { TEXTS }));
-        ann.version = Some(version);
-        let accepted = accept(&mut ann);
+    let mut ann = customer(&source(TEXTS));
+    let accepted = accept(&mut ann);
 
-        let timed_out = time_out(&mut ann, &accepted);
-        assert!(timed_out.effects.dispatches.is_empty());
-        let facts = timed_out.effects.facts.iter().filter(|fact| fact.kind.as_str() == "delivery");
-        assert_eq!(facts.count(), fact_count);
-        let listed = ann.customer().outbox.unsent().to_vec();
-        assert!(listed.len() == 1 && listed[0].doubtful && listed[0].needs_attention(), "{listed:?}");
-        assert_eq!(listed[0].origin.is_some(), version >= ClusterVersion::V3, "0.3 can't read that origin");
+    let timed_out = time_out(&mut ann, &accepted);
+    assert!(timed_out.effects.dispatches.is_empty());
+    let facts = timed_out.effects.facts.iter().filter(|fact| fact.kind.as_str() == "delivery");
+    assert_eq!(facts.count(), 1);
+    let listed = ann.customer().outbox.unsent().to_vec();
+    assert!(listed.len() == 1 && listed[0].doubtful && listed[0].needs_attention(), "{listed:?}");
+    assert!(listed[0].origin.is_some());
 
-        assert_eq!(finish(&mut ann, true).len(), fact_count);
-        assert_eq!(ann.customer().outbox.unsent(), []);
-    }
+    assert_eq!(finish(&mut ann, true).len(), 1);
+    assert_eq!(ann.customer().outbox.unsent(), []);
 }
 
 #[test]

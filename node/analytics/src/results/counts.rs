@@ -12,7 +12,6 @@ use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;
-use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -758,7 +757,7 @@ impl Activity {
     fn add_refused(&mut self, body: &CountedBody) -> bool {
         let (Some(offer), Some(code)) = (&body.offer, &body.code) else { return false };
         let is_refused = body.response.as_deref() == Some("accepted") && **code != *REPEATED;
-        if !is_refused || !ClusterVersion::V3.is_active() {
+        if !is_refused {
             return false;
         }
 
@@ -773,9 +772,6 @@ impl Activity {
             _ => return false,
         };
         let Some(journey) = &body.journey else { return false };
-        if !ClusterVersion::V3.is_active() {
-            return false;
-        }
 
         *self.entries.entry(journey.to_string()).or_default().entry(key.to_owned()).or_default() += 1;
         true

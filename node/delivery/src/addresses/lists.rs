@@ -10,7 +10,6 @@ use node_web::dependents::{Dependent, Dependents};
 use node_web::error::Problem;
 use parking_lot::Mutex;
 use playbook::addresses::Blocklist;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -47,9 +46,7 @@ pub struct ListState {
 impl ListState {
     /// Records a single change with this version.
     pub fn record_change(&mut self, version: i64, now: Timestamp) {
-        if ClusterVersion::V3.is_active() {
-            self.latest_change = Some(version.max(self.latest_version()));
-        }
+        self.latest_change = Some(version.max(self.latest_version()));
         self.updated_at_ms = Some(now.ms());
     }
 

@@ -22,7 +22,10 @@ const KINDS: &[(&str, Remedies)] = &[
 ];
 
 pub fn tables() -> Tables {
-    let codes = codes();
+    let mut codes = codes();
+    // A released code, which the sources have only while a feature waits for a cluster version.
+    codes.entry("not_finalized".to_owned()).or_default().extend([200, 409]);
+
     let calls = calls();
     compare_with_sources(&codes, &calls);
     let refused = KINDS.iter().map(|(name, remedies)| (*name, refused_requests(remedies, &codes)));

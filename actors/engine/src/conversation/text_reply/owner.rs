@@ -12,7 +12,6 @@ use crate::sending::deferral::questions::is_accepted_by_yes;
 use crate::state::{Contact, Customer, IdHash};
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
-use playbook::base::version::ClusterVersion;
 use playbook::journeys::StepTarget;
 use playbook::replies::ReplyIntent;
 use playbook::replies::question::{Answer, ParsedReply, Question};
@@ -142,7 +141,7 @@ impl Customer {
     ) -> Option<OwnerKind> {
         if !contact.decision_id.is_empty() {
             let understands = match reply.intent {
-                ReplyIntent::Yes => is_accepted_by_yes(contact, turn) || turn.version < ClusterVersion::V3,
+                ReplyIntent::Yes => is_accepted_by_yes(contact, turn),
                 intent => intent == ReplyIntent::No,
             };
             return understands.then_some(OwnerKind::Offer);

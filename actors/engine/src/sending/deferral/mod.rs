@@ -12,7 +12,6 @@ use crate::policy::quiet_hours::QuietHold;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::{Contact, Customer, Deferral};
 use playbook::Timestamp;
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 
 /// The code of a message that has waited, or would wait, for longer than it may.
@@ -49,11 +48,7 @@ impl Delay {
         match self {
             Delay::Quiet(hold) => {
                 let limit = turn.now.plus_ms(hold.expire_ms);
-                let give_up_at = match earlier_limit {
-                    Some(earlier_limit) if turn.version < ClusterVersion::V3 => earlier_limit,
-                    Some(earlier_limit) => earlier_limit.min(limit),
-                    None => limit,
-                };
+                let give_up_at = limit.min(earlier_limit.unwrap_or(limit));
 
                 if hold.until >= give_up_at {
                     return Err(expired("quiet hours last longer than it may wait"));

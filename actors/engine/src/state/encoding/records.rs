@@ -123,14 +123,10 @@ pub(crate) use {as_msgpack, record, variants};
 pub struct Records<T>(pub T);
 
 impl<T: Field + SectionFormat> SectionFormat for Records<T> {
-    fn encode_section(&self, out: &mut Vec<u8>) {
-        self.0.encode_section(out);
-    }
+    const HAS_RECORDS: bool = true;
 
-    fn encode_records(&self, out: &mut Vec<u8>) {
-        if self.0 != T::default() {
-            self.0.write(&mut Writer::new(out));
-        }
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.0.write(&mut Writer::new(out));
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {

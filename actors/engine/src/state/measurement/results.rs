@@ -23,7 +23,6 @@ use crate::state::fact::FactFields;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
 use playbook::base::day::TimeZone;
-use playbook::base::msgpack;
 use playbook::base::origin::RunRound;
 use playbook::base::unreadable::Unreadable;
 pub use playbook::groups::{FOLLOW_UP, LISTED, OPTIMISED, RUN_CONTROL, TEST, UNCOMPARED};
@@ -402,18 +401,10 @@ impl DerefMut for ExperimentsWithResults {
 }
 
 impl SectionFormat for ExperimentsWithResults {
-    fn encode_section(&self, out: &mut Vec<u8>) {
-        self.experiments.encode_section(out);
-        if !self.results.is_empty() {
-            // Named fields, so that later releases can add some.
-            msgpack::write_named(out, &self.results);
-        }
-    }
+    const HAS_RECORDS: bool = true;
 
-    fn encode_records(&self, out: &mut Vec<u8>) {
-        if !self.experiments.is_empty() || !self.results.is_empty() {
-            self.write(&mut Writer::new(out));
-        }
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.write(&mut Writer::new(out));
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
@@ -475,7 +466,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_two_releases_read_each_others_experiment_outcomes() {
+    fn experiment_outcomes_are_read_in_both_encodings() {
         let read = |bytes: &[u8]| {
             let snapshot: Arc<[u8]> = bytes.into();
             ExperimentsWithResults::decode_section(&SectionBytes::new(&snapshot, 0..bytes.len()))
@@ -484,19 +475,17 @@ mod tests {
         let mut encoded = Vec::new();
         ExperimentTallies::default().encode_section(&mut legacy_bytes);
         let mut section = ExperimentsWithResults::default();
-        section.encode_section(&mut encoded);
-        assert_eq!(encoded, legacy_bytes, "without results, the encoding is unchanged");
+        assert_eq!(read(&legacy_bytes).as_ref(), Ok(&section));
+
         expose(&mut section.results, "xl", day(0));
         let metric = "outcome:purchase".into();
         section.results.memberships[0]
             .credit(ReportOutcome { amount: Some(5.0), ..ReportOutcome::new(&metric) });
-        encoded.clear();
+        playbook::base::msgpack::write_named(&mut legacy_bytes, &section.results);
+        assert_eq!(read(&legacy_bytes).as_ref(), Ok(&section));
+
         section.encode_section(&mut encoded);
         assert_eq!(read(&encoded), Ok(section));
-        assert_eq!(
-            rmp_serde::from_slice::<ExperimentTallies>(&encoded).ok(),
-            Some(ExperimentTallies::default())
-        );
         assert!(encoded.len() < 160, "{}", encoded.len());
     }
 }

@@ -14,19 +14,14 @@ use node_web::access::token::new_id;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 
 /// `POST /v1/learning/history`: starts a run and returns immediately.
 ///
 /// # Errors
-/// 409 `not_finalized`, `learning_disabled` or `history_running`, 422 `unknown_tag`, and request and store errors.
+/// 409 `learning_disabled` or `history_running`, 422 `unknown_tag`, and request and store errors.
 pub async fn start(core: web::Data<Core>, body: Body<HistoryRunRequest>) -> ApiResult<HistoryRunAnswer> {
     let request = body.read(&core).await?;
-    if !ClusterVersion::V3.is_active() {
-        let detail = "learning from history needs cluster version 3; finish the upgrade with `rapport cluster finalize`";
-        return Err(Problem::conflict("not_finalized", detail));
-    }
     let active = core.node.require_playbook()?;
     if active.playbook.learning.strength().is_none() {
         let detail = "the active playbook disables learning; remove `enabled: false` from its `learning`";

@@ -20,7 +20,6 @@ use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
-use playbook::base::version::ClusterVersion;
 use serde_json::Value as Json;
 
 /// The sections that have fields, in the order of the form.
@@ -86,13 +85,6 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
         let notice =
             html! { "Your playbook already has this recipe. " a href=(item_path(recipe)) { "Open it" } };
         return Ok(notice_page(context, recipe, &ui::notice(Tone::Info, notice)));
-    }
-    if !ClusterVersion::V3.is_active() {
-        let notice = html! {
-            strong { "This recipe can't be added yet. " } "It needs cluster version 3. Finish the upgrade with "
-            code { "rapport cluster finalize" } "."
-        };
-        return Ok(notice_page(context, recipe, &ui::notice(Tone::Warn, notice)));
     }
     let files = change::files(context, &form).await?;
     let pool = &context.core.blocking_pool;

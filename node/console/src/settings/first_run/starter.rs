@@ -55,14 +55,11 @@ pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Resu
     Ok(page(&context, &general, &form))
 }
 
-/// The starter playbook, in the newest edition and with the keys that the cluster accepts.
+/// The starter playbook, in the newest edition that the cluster accepts.
 fn files() -> PlaybookFiles {
     let line = |Edition(number)| format!("edition: {number}");
     let accepted = Edition::newest_in(ClusterVersion::active()).min(Edition::LATEST);
-    let mut text = STARTER.replace(&line(Edition::LATEST), &line(accepted));
-    if !ClusterVersion::V3.is_active() {
-        text = text.replace(", personalises: true", "");
-    }
+    let text = STARTER.replace(&line(Edition::LATEST), &line(accepted));
     vec![("playbook.yaml".to_owned(), text)]
 }
 

@@ -6,11 +6,9 @@
 use super::{LIMITS, SignOn, endpoint, read_json};
 use crate::access::token::{SecretHash, hash_secret};
 use crate::access::token_registry::TokenError;
-use crate::page_session::COOKIE_BYTES_MAX;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node_api::url::encode;
 use node_outbound::http_client::{HttpResponse, Request};
-use playbook::base::version::ClusterVersion;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -145,9 +143,6 @@ impl SignOn {
             let reason = match self.authenticate(token).await {
                 Ok(verified) if verified.role.is_none() => {
                     format!("its claim {} (oidc_role_claim) names no role of this node", self.role_claim)
-                }
-                Ok(_) if token.len() >= COOKIE_BYTES_MAX && !ClusterVersion::V3.is_active() => {
-                    "it is too long for a cookie; omit claims, or finalise the cluster's upgrade".to_owned()
                 }
                 Ok(_) => {
                     return Ok(Session { token: token.to_owned(), refresh_token: refresh_token.to_owned() });

@@ -23,7 +23,7 @@ fn parse<T: Serialize + DeserializeOwned>(sample: &Value) -> T {
 #[track_caller]
 fn check<T: SectionFormat + Debug>(section: &T, expected: &[&str]) {
     let mut written = Vec::new();
-    section.encode_records(&mut written);
+    section.encode_section(&mut written);
     assert_eq!(hex::encode(&written), expected.concat());
 
     let read = T::decode_section(&SectionBytes::copied_from(&written)).expect("readable");

@@ -6,7 +6,7 @@
 use super::Contact;
 use super::packed_contacts::{ContactEntry, PackedContacts};
 use super::summary::ContactSummary;
-use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
+use crate::state::encoding::packed_msgpack::unpack_if_packed;
 use crate::state::encoding::records;
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::decision_request::Direction;
@@ -219,17 +219,6 @@ impl ContactHistory {
         }
         packed
     }
-
-    fn write(&self, out: &mut Vec<u8>) {
-        if self.older.is_empty() {
-            let start = out.len();
-            write_plain(out, &PlainContacts { contacts: &self.newer });
-            pack_if_large(out, start);
-        } else {
-            out.push(DELTAS_MARKER);
-            self.older.write_deltas(&self.newer, out);
-        }
-    }
 }
 
 /// Ignores which contacts are packed.
@@ -245,7 +234,7 @@ impl fmt::Debug for ContactHistory {
     }
 }
 
-/// The stored form of a history without packed contacts.
+/// The stored form of a history without packed contacts, before cluster version 3.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PlainContacts<T> {
     contacts: T,
@@ -267,19 +256,16 @@ const DELTAS_MARKER: u8 = 3;
 pub(super) const FORMAT_NAME: &str = "contacts";
 
 impl SectionFormat for ContactHistory {
+    const HAS_RECORDS: bool = true;
+
     fn encode_section(&self, out: &mut Vec<u8>) {
         if let Some(summary) = &self.summary {
             out.push(SUMMARY_MARKER);
-            return write_plain(out, summary);
+            return msgpack::write(out, summary);
         }
-        self.packed().write(out);
-    }
 
-    fn encode_records(&self, out: &mut Vec<u8>) {
-        if self.summary.is_none() && !self.is_empty() {
-            let packed = self.packed();
-            packed.older.write_records(&packed.newer, out);
-        }
+        let packed = self.packed();
+        packed.older.write_records(&packed.newer, out);
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
@@ -313,10 +299,6 @@ impl SectionFormat for ContactHistory {
     fn validate_section(&self) -> Result<(), Unreadable> {
         self.older.check()
     }
-}
-
-fn write_plain(out: &mut Vec<u8>, contacts: &impl Serialize) {
-    msgpack::write(out, contacts);
 }
 
 #[cfg(test)]

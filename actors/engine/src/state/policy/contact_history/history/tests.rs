@@ -40,12 +40,6 @@ fn contact(number: usize, offer: usize, direction: Direction) -> Contact {
     Contact::reserve(reservation, subject)
 }
 
-type Encode = fn(&ContactHistory, &mut Vec<u8>);
-
-fn any_encoding() -> impl Strategy<Value = Encode> {
-    proptest::sample::select(vec![ContactHistory::encode_section as Encode, ContactHistory::encode_records])
-}
-
 #[derive(Clone, Debug)]
 enum Step {
     Add(usize, Direction),
@@ -54,7 +48,7 @@ enum Step {
     Receive(usize, ResponseKind),
     ForgetBefore(usize),
     Pack(usize),
-    SaveAndLoad(Encode),
+    SaveAndLoad,
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
@@ -67,16 +61,13 @@ fn any_step() -> impl Strategy<Value = Step> {
             .prop_map(|(number, kind)| Step::Receive(number, kind)),
         1 => (0..40usize).prop_map(Step::ForgetBefore),
         2 => (0..4usize).prop_map(Step::Pack),
-        2 => any_encoding().prop_map(Step::SaveAndLoad),
+        2 => Just(Step::SaveAndLoad),
     ]
 }
 
-fn loaded(history: &ContactHistory, encode: Encode) -> Result<ContactHistory, Unreadable> {
+fn loaded(history: &ContactHistory) -> Result<ContactHistory, Unreadable> {
     let mut bytes = Vec::new();
-    encode(history, &mut bytes);
-    if bytes.is_empty() {
-        return Ok(ContactHistory::default());
-    }
+    history.encode_section(&mut bytes);
     let length = bytes.len();
     let snapshot = Arc::from(bytes);
     ContactHistory::decode_section(&SectionBytes::new(&snapshot, 0..length))
@@ -149,7 +140,7 @@ proptest! {
                     plain.remove_expired(ago as i64 * 5 * HOUR_MS, now);
                 }
                 Step::Pack(newest) => packed.pack(newest),
-                Step::SaveAndLoad(encode) => packed = loaded(&packed, encode).expect("readable"),
+                Step::SaveAndLoad => packed = loaded(&packed).expect("readable"),
             }
             prop_assert_eq!(observe(&packed, &ids), observe(&plain, &ids));
         }
@@ -157,13 +148,13 @@ proptest! {
 
     #[test]
     fn damaged_contacts_are_refused_or_can_be_used(
-        count in 1..12usize, place in any::<usize>(), value in any::<u8>(), encode in any_encoding()
+        count in 1..12usize, place in any::<usize>(), value in any::<u8>()
     ) {
         let mut history = ContactHistory::default();
         (0..count).for_each(|number| history.add(contact(number, number % 3, Direction::Outbound)));
         history.pack(2);
         let mut bytes = Vec::new();
-        encode(&history, &mut bytes);
+        history.encode_section(&mut bytes);
         let place = place % bytes.len();
         bytes[place] = value;
         for length in [bytes.len(), place] {
@@ -172,7 +163,7 @@ proptest! {
             if read.validate_section().is_err() {
                 continue;
             }
-            let again = loaded(&read, encode).expect("what we write we read");
+            let again = loaded(&read).expect("what we write we read");
             prop_assert_eq!(format!("{again:?}"), format!("{read:?}"));
             let ids: Vec<String> = read.iter().map(|contact| contact.id.clone()).collect();
             for id in &ids {
@@ -193,7 +184,7 @@ fn a_long_id_is_found_in_stored_records_or_ruled_out_without_them() {
     }
     history.pack(0);
 
-    let stored = loaded(&history, ContactHistory::encode_records).expect("readable");
+    let stored = loaded(&history).expect("readable");
     assert_eq!([0, 1, 2, 3].map(|number| stored.get(&long_id(number)).is_some()), [true, true, true, false]);
     assert!(!stored.older.may_have_id(&long_id(3)));
 }

@@ -12,7 +12,7 @@ use super::{
     SENT_AFTER_MS, digits, kind, read_uint, write_uint,
 };
 use crate::state::encoding::compact::{Input, put_count, put_signed};
-use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
+use crate::state::encoding::packed_msgpack::unpack_if_packed;
 use crate::state::encoding::records::{Field, Keyed, Reader, Writer, corrupt_error};
 use crate::state::policy::contact_history::Contact;
 use crate::state::policy::contact_history::history::FORMAT_NAME;
@@ -69,15 +69,7 @@ impl PackedContacts {
             || self.kinds.iter().any(|kind| kind.template.id == id)
     }
 
-    pub fn write_deltas(&self, newer: &[Contact], out: &mut Vec<u8>) {
-        Section::write(&self.records, out);
-        let start = out.len();
-        let contacts = self.kinds.iter().map(|kind| &kind.template).chain(newer);
-        msgpack::write(out, &(self.kinds.len(), Vec::from_iter(contacts)));
-        pack_if_large(out, start);
-    }
-
-    /// Reads the output of [`PackedContacts::write_deltas`].
+    /// Reads the encoding of cluster version 2: the records, then the number of kinds, and one list of the kinds and the unpacked contacts.
     pub fn read_deltas(bytes: &[u8]) -> Result<(Self, Vec<Contact>), Unreadable> {
         let mut input = Input::new(bytes, FORMAT_NAME);
         let records = RecordList::read(&mut input)?;
