@@ -20,9 +20,7 @@ impl Rng {
             Ok(text) => text.parse().expect("RAPPORT_TEST_SEED is a whole number"),
             Err(_) => RandomState::new().build_hasher().finish(),
         };
-        println!(
-            "{test_name}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {test_name}"
-        );
+        println!("{test_name}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run {test_name}");
         Rng(SplitMix64::new(seed))
     }
 

@@ -3,18 +3,16 @@
 //! That is the wall clock, which drives caps, schedules, timers and expiry. Nodes that share it agree on the time however it jumps. Leases,
 //! deadlines and pauses use real time, and clients reach each node over HTTP on loopback.
 //!
-//! The demo runs such a cluster on the [`embedded`] store. What only tests need is in `faults`, `site` and `reply`.
+//! The demo runs such a cluster on the [`embedded`] store. What only tests need is in `faults` and `site`.
 
 pub mod embedded;
 #[cfg(feature = "test-util")]
 mod faults;
 #[cfg(feature = "test-util")]
-mod reply;
-#[cfg(feature = "test-util")]
 mod site;
 
 #[cfg(feature = "test-util")]
-pub use {faults::start_node, reply::Reply, site::Site};
+pub use {faults::start_node, site::Site};
 
 use crate::{BackgroundNode, Environment, NodeError, NodeOptions};
 use node_runtime::peer::in_process::InProcessNetwork;

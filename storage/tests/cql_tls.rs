@@ -6,7 +6,6 @@ use storage::scylla::migrate;
 use storage::{CustomerStore, Scylla, ScyllaOptions, ScyllaTls};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RAPPORT_TEST_TLS_CQL"]
 async fn a_store_is_reached_by_tls_only_where_both_sides_trust_each_other() {
     let variable = |name: &str| std::env::var(name).expect("set by tests/tls");
     let file = |name: &str| PathBuf::from(variable("RAPPORT_TEST_TLS")).join(name);

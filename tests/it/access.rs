@@ -121,8 +121,8 @@ fn enabling_authentication_on_an_existing_store_locks_nobody_out() {
 
 /// With a shared CQL server, a change at one node applies at the other.
 #[test]
-#[ignore = "needs cql"]
 fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("admin-token");
@@ -179,8 +179,8 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
 fn callers_speak_tls_with_a_certificate_that_is_renewed_while_the_node_runs() {
+    tests::needs!("openssl");
     let home = Home::new();
     let certificates = |name: &str| {
         let dir = home.path().join(name);

@@ -15,26 +15,30 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-#[ignore = "needs npm, --long"]
+#[ignore = "long"]
 fn a_client_in_typescript_completes_the_scenario() {
+    tests::needs!("npm");
     run_scenario("typescript");
 }
 
 #[test]
-#[ignore = "needs python3, --long"]
+#[ignore = "long"]
 fn a_client_in_python_completes_the_scenario() {
+    tests::needs!("python3");
     run_scenario("python");
 }
 
 #[test]
-#[ignore = "needs mvn, --long"]
+#[ignore = "long"]
 fn a_client_in_java_completes_the_scenario() {
+    tests::needs!("mvn");
     run_scenario("java");
 }
 
 #[test]
-#[ignore = "needs go, --long"]
+#[ignore = "long"]
 fn a_client_in_go_completes_the_scenario() {
+    tests::needs!("go");
     run_scenario("go");
 }
 
@@ -59,14 +63,14 @@ fn the_guide_shows_the_code_of_the_tested_clients() {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn the_openapi_description_passes_redocly_lint() {
+    tests::needs!("npm");
     run_scenario("redocly");
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn the_api_reference_asks_for_a_token_and_shows_the_routes() {
+    tests::needs!("browser");
     let node = home_for_segment(&[]).start();
     let browser = Browser::start(node.server());
     browser.open("/docs");
@@ -89,14 +93,15 @@ offers: [{id: more, title: More, value: {clv: 1}}]
 const ADMIN: &str = "the-admins-own-secret-of-this-test";
 
 #[test]
-#[ignore = "needs npm"]
 fn calls_of_segments_sdk_for_node_arrive() {
+    tests::needs!("npm");
     send_with_sdk("segment-node");
 }
 
 #[test]
-#[ignore = "needs python3, --long"]
+#[ignore = "long"]
 fn calls_of_segments_sdk_for_python_arrive() {
+    tests::needs!("python3");
     send_with_sdk("segment-python");
 }
 
@@ -113,8 +118,8 @@ await analytics.page("Thank you");
 </script>"#;
 
 #[test]
-#[ignore = "needs browser"]
 fn calls_of_segments_sdk_for_web_pages_arrive() {
+    tests::needs!("browser");
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let work = tests.join("../target/clients/segment-web");
     let fetched =

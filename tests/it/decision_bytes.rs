@@ -20,7 +20,7 @@ fn logged_decisions_and_their_facts_are_small_and_exact() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn decisions_among_thousands_of_offers_stay_within_their_bytes() {
     // A debug build takes minutes to load all 20,000 on a busy machine.
     check(3_000, 6);

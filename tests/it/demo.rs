@@ -81,7 +81,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_whole_demo_measures_the_true_effect() {
     for seed in ["7", "8", "9"] {
         check_whole_demo(seed);

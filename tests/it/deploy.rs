@@ -153,8 +153,8 @@ fn the_service_has_copies_of_certificates_that_only_root_can_read() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
 fn no_container_of_a_node_sees_the_key_of_the_authority() {
+    tests::needs!("openssl");
     let mounts = arguments_in_file("compose.yaml", "volumes");
     let with_authority: Vec<_> =
         mounts.iter().filter(|mounts| mounts.iter().any(|mount| mount.starts_with("authority:"))).collect();
@@ -184,8 +184,8 @@ fn no_container_of_a_node_sees_the_key_of_the_authority() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
 fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
+    tests::needs!("openssl");
     let dir = tempfile::tempdir().unwrap();
     let authority = dir.path().join("authority.pem");
     let key = dir.path().join("authority.key");
@@ -200,8 +200,8 @@ fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
 fn a_new_cluster_gets_a_journal_key_and_a_renewal_neither_changes_nor_adds_one() {
+    tests::needs!("openssl");
     let dir = tempfile::tempdir().unwrap();
     let make = || {
         run_tool("bash", &["make-cluster", dir.path().to_str().unwrap(), "127.0.0.1:9042", "n1", "n2"]);
@@ -238,8 +238,8 @@ fn the_image_is_built_from_sources_alone_and_can_reach_webhooks() {
 /// Two nodes over one CQL server that know each other by certificates, while one authority takes the place of another, and one
 /// whose certificate a third authority signed.
 #[test]
-#[ignore = "needs cql"]
 fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let dir = tempfile::tempdir().unwrap();
     let [old, new, strangers] = ["old", "new", "strangers"].map(|authority| {

@@ -69,8 +69,8 @@ fn an_erased_customer_leaves_nothing_in_the_data_directory() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn an_erased_customer_leaves_nothing_in_any_table_of_the_keyspace() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let settings = crate::scylla::on_keyspace(&server, &keyspace);
     let (home, node, mut faults) = use_and_erase(Home::with(&settings));

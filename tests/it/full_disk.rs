@@ -12,8 +12,8 @@ fn limit_files(node: &Node, bytes: &str) -> bool {
 }
 
 #[test]
-#[ignore = "needs prlimit"]
 fn node_with_a_full_disk_applies_nothing_and_recovers() {
+    tests::needs!("prlimit");
     let home = Home::new();
     let node = home.start();
     let client = node.client();

@@ -379,6 +379,7 @@ fn a_webhook_has_a_standard_signature_for_each_key_in_rotation() {
 
 #[test]
 fn attempts_in_flight_occupy_no_threads() {
+    tests::needs!("/proc");
     let gate = Arc::new(RwLock::new(()));
     let _closed = gate.write().unwrap();
     let shared = Arc::clone(&gate);
@@ -395,8 +396,8 @@ fn attempts_in_flight_occupy_no_threads() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_message_with_its_receipt_takes_four_requests_to_the_customer_and_timer_tables() {
+    tests::needs!("cql");
     let system = System::start(|_| response_with(200, ""));
     let (server, keyspace) = crate::scylla::keyspace();
     let store = crate::scylla::on_keyspace(&server, &keyspace);

@@ -167,7 +167,7 @@ fn peak_mib(pid: u32) -> u64 {
 
 /// More than the node may keep comes in: 50 MB of customers, of which 16 MiB may stay in memory.
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn import_memory_does_not_grow_with_the_row_count() {
     let home = Home::with(&[("RAPPORT_RESIDENT_BYTES_MAX", "16777216")]);
     let dir = home.path().join("texts");

@@ -1,6 +1,6 @@
 //! `rapport init`: the commands that it prints lead from an ordinary export to a first decision.
 
-use crate::docs::commands::{serve, shell_with};
+use crate::harness::manual::{serve, shell_with};
 use crate::harness::node::free_port;
 use crate::harness::{Client, Home, binary, rapport};
 use serde_json::{Value as Json, json};

@@ -21,8 +21,8 @@ use std::path::{Path, PathBuf};
 const NARROW: [&str; 2] = ["--config", "max.message.bytes=100"];
 
 #[test]
-#[ignore = "needs kafka"]
 fn a_kafka_channel_writes_each_contact_under_its_customer() {
+    tests::needs!("kafka");
     let broker = Broker::start();
     broker.make_topic("texts", &["--partitions", "3"]);
     let home = Home::with(&[("RAPPORT_CHANNEL_SECRET_SMS", "s3cret")]);
@@ -37,8 +37,9 @@ fn a_kafka_channel_writes_each_contact_under_its_customer() {
 }
 
 #[test]
-#[ignore = "needs kafka, --long"]
+#[ignore = "long"]
 fn every_contact_is_keyed_by_customer_despite_a_broker_crash() {
+    tests::needs!("kafka");
     let broker = Broker::start();
     broker.make_topic("texts", &["--partitions", "3"]);
     broker.make_topic("letters", &NARROW);

@@ -119,7 +119,7 @@ fn node_learns_preferences_and_continues_after_a_restart() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_once() {
     let tags = "{id: noise, type: int}, {id: unset, type: int}, {id: sex, type: bool, learn: false}, \
         {id: ill, type: bool, private: true}, {id: plan";

@@ -208,8 +208,8 @@ fn links_that_a_release_sent_keep_working() {
 
 /// A newsletter that a journey sends, on a node that asks everybody else for a token.
 #[test]
-#[ignore = "needs browser"]
 fn the_preference_page_works_in_a_browser_on_a_node_with_tokens() {
+    tests::needs!("browser");
     let gateway = Gateway::new();
     let home = Home::new();
     let dir = home.path().join("playbook");

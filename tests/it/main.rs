@@ -5,20 +5,15 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
-mod harness;
-mod end_to_end;
 mod durability;
 mod full_disk;
 mod scylla;
 mod released_store;
-mod formats;
 mod cluster;
 mod deploy;
-mod idempotence;
 mod identities;
 mod erasure;
 mod visibility;
-mod ndjson;
 mod imports;
 mod files;
 mod tmf;
@@ -45,10 +40,8 @@ mod decision_bytes;
 mod holds;
 mod jobs;
 mod traces;
-mod journeys;
 mod kafka;
 mod overrides;
-mod orders;
 mod vouchers;
 mod phone_numbers;
 mod plans;
@@ -59,7 +52,6 @@ mod scenarios;
 mod cli;
 mod demo;
 mod init;
-mod lints;
 mod links;
 mod recovery;
 mod environments;
@@ -67,3 +59,5 @@ mod blocklists;
 mod learning;
 mod docs;
 mod year;
+
+use tests::harness;

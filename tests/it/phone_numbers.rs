@@ -18,7 +18,7 @@ fn numbers_work_in_regions_with_overlapping_readings() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn numbers_work_in_every_region() {
     check_regions(|_| true);
 }

@@ -54,8 +54,8 @@ struct Pilot {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn a_pilot_runs_from_a_playbook_on_one_node() {
+    tests::needs!("npm");
     let home = Home::new();
     let pilot = Pilot::new(home.path());
     let node = home.with_settings(&[("RAPPORT_ALLOWED_PATHS", pilot.folder.to_str().unwrap())]).start();
@@ -65,8 +65,9 @@ fn a_pilot_runs_from_a_playbook_on_one_node() {
 }
 
 #[test]
-#[ignore = "needs cql, npm, --long"]
+#[ignore = "long"]
 fn a_pilot_on_three_nodes_outlives_the_owner_of_the_bind() {
+    tests::needs!("cql", "npm");
     let shared = tempfile::tempdir().unwrap();
     let pilot = Pilot::new(shared.path());
     let mut fleet =

@@ -332,8 +332,8 @@ fn use_case_cannot_skip_a_rollout_stage() {
 }
 
 #[test]
-#[ignore = "needs git"]
 fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() {
+    tests::needs!("git");
     let home = Home::new();
     let node = home.start();
     let say = |words: &[&str]| rapport(&[&["playbook"], words, &["--server", node.server()]].concat());

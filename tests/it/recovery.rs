@@ -40,8 +40,9 @@ fn a_restored_embedded_node_contacts_nobody_who_left_and_repeats_messages_under_
 
 /// The copy of a keyspace stands for the servers' snapshots, which a client can't take.
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_restored_keyspace_contacts_nobody_who_left_and_repeats_messages_under_their_keys() {
+    tests::needs!("cql");
     let (server, first) = keyspace();
     let copy = |verb: &str, keyspace: &str, dir: &str| {
         rapport(&["store", verb, "--scylla", &server, "--keyspace", keyspace, "--data-dir", dir])

@@ -53,8 +53,8 @@ fn embedded_store_of_every_release_still_works() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn keyspace_of_every_release_still_works() {
+    tests::needs!("cql");
     for version in versions() {
         let answers = responses::parse(&fs::read_to_string(version.join("cql.ndjson")).unwrap());
         let (server, keyspace) = loaded(&version);
@@ -67,15 +67,17 @@ fn keyspace_of_every_release_still_works() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_cluster_that_is_founded_on_a_keyspace_without_a_version_starts_finalised() {
+    tests::needs!("cql");
     let (server, keyspace) = loaded(&released().join("0.1.0"));
     assert_cluster_starts_at(ClusterVersion::LATEST, &server, &keyspace);
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn offline_commands_copy_the_version_to_a_keyspace_and_raise_only_an_outdated_one() {
+    tests::needs!("cql");
     for (release, expected) in [("0.4.0", ClusterVersion::V3), ("0.3.0", ClusterVersion::LATEST)] {
         let home = demo::embedded(&released().join(format!("open-work-{release}")));
         let data_dir = home.path().join("data");
@@ -235,8 +237,8 @@ fn over_cql(server: &str, keyspace: &str) -> Home {
 }
 
 #[test]
-#[ignore = "needs cql, RAPPORT_RELEASE"]
 fn make_the_store_of_this_version() {
+    tests::needs!("cql", "RAPPORT_RELEASE");
     let dir = released().join(std::env::var("RAPPORT_RELEASE").expect("the name of the release"));
     fs::create_dir_all(&dir).unwrap();
     let now = node_runtime::clock::wall();

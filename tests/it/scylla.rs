@@ -26,10 +26,9 @@ use std::hash::{BuildHasher, RandomState};
 
 /// Where the server is, and the name of a keyspace that nobody has made yet.
 ///
-/// A test that calls this is marked `#[ignore = "needs cql"]`.
+/// A test that calls this begins with `needs!("cql")`.
 pub fn no_keyspace_yet() -> (String, String) {
-    let server = std::env::var("RAPPORT_TEST_CQL")
-        .expect("RAPPORT_TEST_CQL names a CQL server; ./tests/run starts one");
+    let server = tests::prerequisites::cql_server();
     // Random, because a long run reuses process ids.
     (server, format!("it{:x}", RandomState::new().hash_one(())))
 }
@@ -71,8 +70,8 @@ fn home_behind(proxy: &CqlProxy, keyspace: &str) -> Home {
 
 /// Leaves the name where `./tests/run` finds it: tests that passed with Cassandra say nothing of ScyllaDB.
 #[test]
-#[ignore = "needs cql"]
 fn the_server_reports_its_name_and_version() {
+    tests::needs!("cql");
     let (server, _) = no_keyspace_yet();
     let product = Cql::connect(&server).product();
     println!("the CQL server at {server} is {product}");
@@ -81,8 +80,9 @@ fn the_server_reports_its_name_and_version() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_result_of_a_console_form_is_stored_in_the_keyspace_and_survives_a_restart() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let home = home(&server, &keyspace);
     let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
@@ -104,15 +104,16 @@ fn the_result_of_a_console_form_is_stored_in_the_keyspace_and_survives_a_restart
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn kills_lose_nothing_that_was_acknowledged_in_scylla() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     kills_lose_nothing(&home(&server, &keyspace));
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_stopped() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let first = home(&server, &keyspace);
     let second = home(&server, &keyspace);
@@ -141,8 +142,8 @@ fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_sto
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_node_without_its_server_or_tables_says_what_to_do() {
+    tests::needs!("cql");
     let (server, _) = keyspace();
     let said_of = |server: &str, keyspace: &str| {
         let dir = tempfile::tempdir().unwrap();
@@ -166,8 +167,8 @@ fn a_node_without_its_server_or_tables_says_what_to_do() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let wire = CqlProxy::start(&server);
     wire.cut();
@@ -197,8 +198,8 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
 
 /// Between the node and its server stands a wire that can be cut.
 #[test]
-#[ignore = "needs cql"]
 fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let wire = CqlProxy::start(&server);
     let home = home_behind(&wire, &keyspace);
@@ -223,8 +224,9 @@ fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_starting_node_waits_out_requests_that_time_out() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let killed = home(&server, &keyspace);
     let node = killed.start();
@@ -250,8 +252,9 @@ fn a_starting_node_waits_out_requests_that_time_out() {
 
 /// A pilot on the embedded store moves to a cluster, and back: everybody is the same in both, and goes on.
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let pilot = Home::new();
     let node = pilot.start();

@@ -69,8 +69,8 @@ fn detail(reply: &Reply) -> String {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn people_sign_in_at_a_provider_whose_keys_may_change() {
+    tests::needs!("npm");
     let port = free_port();
     let provider = Provider::start(port);
     let issuer = provider.client.server().to_owned();
@@ -117,8 +117,8 @@ fn people_sign_in_at_a_provider_whose_keys_may_change() {
 }
 
 #[test]
-#[ignore = "needs npm, browser"]
 fn people_sign_in_to_the_console_at_their_provider() {
+    tests::needs!("npm", "browser");
     let port = free_port();
     let http = format!("127.0.0.1:{}", free_port());
     let provider = Provider::start_for(port, &http);
@@ -171,8 +171,9 @@ impl CookieJar {
 }
 
 #[test]
-#[ignore = "needs java, mvn, --long"]
+#[ignore = "long"]
 fn the_steps_for_keycloak_work_with_a_real_one() {
+    tests::needs!("java", "mvn");
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let port = free_port();
     let mut serve = Command::new(tests.join("servers/keycloak/serve"));

@@ -74,8 +74,8 @@ fn start(smsc: &Smsc, keys: &str, settings: &[(&'static str, &str)]) -> (Home, N
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
+    tests::needs!("npm");
     let dir = tempfile::tempdir().unwrap();
     let authority = tools::certificates(dir.path());
     let smsc = Smsc::start_with_tls(&json!({"password": "s3cret", "binds": 2}), Some(dir.path()));
@@ -149,8 +149,8 @@ fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn a_long_text_is_delivered_only_when_all_its_parts_are() {
+    tests::needs!("npm");
     let good = "DELIVRD";
     let bad = "UNDELIV";
     let of_all = vec![
@@ -179,8 +179,8 @@ fn a_long_text_is_delivered_only_when_all_its_parts_are() {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn an_acknowledged_stop_outlasts_a_kill_and_replies_may_come_in_parts() {
+    tests::needs!("npm");
     let smsc = Smsc::start(&json!({}));
     let (home, node) = start(&smsc, "", &[]);
     for place in 0..3 {
@@ -206,8 +206,8 @@ fn an_acknowledged_stop_outlasts_a_kill_and_replies_may_come_in_parts() {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn the_window_and_the_rate_of_parts_hold_and_throttling_loses_nothing() {
+    tests::needs!("npm");
     let smsc = Smsc::start(&json!({"delay_ms": 60}));
     let (_home, node) = start(&smsc, "in_flight: 3, rate: 30, timeout: 30s", &[]);
     let send_all = |places: Range<usize>| {
@@ -227,8 +227,8 @@ fn the_window_and_the_rate_of_parts_hold_and_throttling_loses_nothing() {
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn an_smsc_that_refuses_hangs_or_talks_nonsense_causes_clear_errors_and_no_second_submission() {
+    tests::needs!("npm");
     let status = json!({number(1): 0x0B, number(2): 0x14, number(3): "silent"});
     let smsc = Smsc::start(&json!({"password": "other", "status": status}));
     let keys = "timeout: 1s, retry_first: 2s, retry_most: 2s, keep_alive: 1s";
@@ -259,8 +259,8 @@ fn an_smsc_that_refuses_hangs_or_talks_nonsense_causes_clear_errors_and_no_secon
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender() {
+    tests::needs!("npm");
     let primary = Smsc::start(&json!({"binds": 0, "kinds": []}));
     let smsc = Smsc::start(&json!({"kinds": ["bind_transmitter"], "receipts": "after"}));
     let account = format!(
@@ -295,8 +295,8 @@ fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender
 }
 
 #[test]
-#[ignore = "needs npm"]
 fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
+    tests::needs!("npm");
     let barred = |place| (number(place), json!(if place == 0 { 0x410 } else { 0x411 }));
     let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));
     let keys = "permanent_statuses: ['0x410'], concatenation: message_payload, retry_first: 10m";
@@ -315,8 +315,9 @@ fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
 }
 
 #[test]
-#[ignore = "needs cql, npm, --long"]
+#[ignore = "long"]
 fn a_cluster_keeps_to_one_bind_while_the_holder_stops_and_the_next_dies() {
+    tests::needs!("cql", "npm");
     let smsc = Smsc::start(&json!({"receipts": "after", "delay_ms": 20}));
     let mut fleet = crate::cluster::Fleet::new(&["n1", "n2", "n3"]);
     let dir = playbook(

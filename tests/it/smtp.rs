@@ -52,8 +52,8 @@ impl Setup {
 }
 
 #[test]
-#[ignore = "needs pip3"]
 fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
+    tests::needs!("pip3");
     let setup = Setup::start("starttls", "starttls", "s3cret");
     let line = format!("Grüße 🙂 = {}line", "long ".repeat(30));
     setup.send("ann@example.org", &line, STATE, "sent");
@@ -93,8 +93,8 @@ fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
 }
 
 #[test]
-#[ignore = "needs pip3"]
 fn delivery_reports_bounce_only_the_mail_that_they_quote() {
+    tests::needs!("pip3");
     let setup = Setup::start("implicit", "implicit", "s3cret");
     let cases = [
         ("delivery-status", "Action: failed\r\nStatus: 5.1.1", "failed", true),
@@ -130,8 +130,8 @@ fn delivery_reports_bounce_only_the_mail_that_they_quote() {
 }
 
 #[test]
-#[ignore = "needs pip3"]
 fn no_mail_leaves_without_the_encryption_or_the_password_that_is_asked_for() {
+    tests::needs!("pip3");
     let cases = [
         ("none", "starttls", "it does not offer STARTTLS"),
         ("starttls", "starttls", "check user and the channel's secret"),

@@ -64,8 +64,9 @@ fn decide(node: &Node, customer: &str, trace: &str, flags: &str, body: &Json) ->
 }
 
 #[test]
-#[ignore = "needs cql, pip3, --long"]
+#[ignore = "long"]
 fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_data() {
+    tests::needs!("cql", "pip3");
     let receiver = Receiver::start();
     let gateway = Gateway::scripted(|_| 400);
     let fleet = Fleet::with(&["n1", "n2"], &[(ENDPOINT, &receiver.url), ("OTEL_BSP_SCHEDULE_DELAY", "100")]);
@@ -129,8 +130,9 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
 }
 
 #[test]
-#[ignore = "needs pip3, --long"]
+#[ignore = "long"]
 fn only_sampled_traces_are_exported_and_a_stop_flushes_them() {
+    tests::needs!("pip3");
     let receiver = Receiver::start();
     let sampler = ("OTEL_TRACES_SAMPLER", "parentbased_always_off");
     let node =

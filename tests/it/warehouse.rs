@@ -171,8 +171,8 @@ fn copy_store(from: &Path, to: &Path) {
 }
 
 #[test]
-#[ignore = "needs duckdb"]
 fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_writes() {
+    tests::needs!("duckdb");
     let home = home(&[], "");
     let saved = tempfile::tempdir().unwrap();
     let dir = &home.path().join("data");
@@ -221,8 +221,8 @@ fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_wri
 }
 
 #[test]
-#[ignore = "needs duckdb"]
 fn the_warehouse_forgets_an_erased_customer_and_keeps_its_counts() {
+    tests::needs!("duckdb");
     let home = home(&[], ", parallel: true, types: [decision, contact, response, outcome]");
     let dir = &home.path().join("data");
     let node = home.start();

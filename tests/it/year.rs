@@ -126,33 +126,37 @@ impl Setup {
 }
 
 #[test]
-#[ignore = "needs npm, pip3"]
 fn sixty_days_agree_with_the_books() {
+    tests::needs!("npm", "pip3");
     play(&Setup::from_env(60));
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn two_years_on_one_node_agree_with_the_books() {
+    tests::needs!("npm", "pip3");
     let setup = Setup::from_env(365);
     (1..=2).for_each(|offset| play(&Setup { seed: setup.seed + offset, ..setup }));
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn a_year_on_sqlite_agrees_with_the_books() {
+    tests::needs!("npm", "pip3");
     play(&Setup { seed: setting("SEED", 4), is_on_sqlite: true, ..Setup::from_env(365) });
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn an_accumulating_learner_agrees_with_the_books() {
+    tests::needs!("npm", "pip3");
     play(&Setup { seed: setting("SEED", 5), unused_tags: 4_000, ..Setup::from_env(120) });
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn a_year_on_three_nodes_agrees_with_the_books() {
+    tests::needs!("npm", "pip3");
     play(&Setup { nodes: 3, ..Setup::from_env(365) });
 }
 

@@ -158,7 +158,7 @@ fn nothing_acknowledged_is_lost_with_zones_and_rejoins() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn nothing_acknowledged_is_lost_in_many_runs_with_zones_and_rejoins() {
     check_rejoining(6..200);
 }
@@ -169,7 +169,7 @@ fn nothing_acknowledged_is_lost_when_sick_nodes_are_evicted() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn nothing_acknowledged_is_lost_in_many_runs_with_sick_nodes() {
     check_sick_nodes(2..12);
 }
@@ -190,8 +190,8 @@ fn requested_seeds() -> Option<std::ops::Range<u64>> {
 }
 
 #[test]
-#[ignore = "needs RAPPORT_SIM_SEEDS"]
 fn many_seeds() {
+    tests::needs!("RAPPORT_SIM_SEEDS");
     let seeds = requested_seeds().expect("RAPPORT_SIM_SEEDS is set");
     let failed: Vec<String> = seeds
         .filter_map(|seed| {
@@ -204,8 +204,8 @@ fn many_seeds() {
 }
 
 #[test]
-#[ignore = "needs RAPPORT_SIM_SEED"]
 fn one_seed() {
+    tests::needs!("RAPPORT_SIM_SEED");
     let seed = std::env::var("RAPPORT_SIM_SEED").expect("RAPPORT_SIM_SEED is set");
     let seed = seed.parse().expect("RAPPORT_SIM_SEED is a whole number");
     let scenario = requested_scenario(seed);
@@ -221,7 +221,7 @@ fn a_seed_repeats_to_the_last_message() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn fifty_nodes_join_share_lose_some_and_serve() {
     let report = run(&Scenario::fifty(), Defects::default())
         .unwrap_or_else(|violation| panic!("fifty nodes: {violation}"));
@@ -251,7 +251,7 @@ fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handov
 
 /// Sixteen thousand shards, as many as a cluster has by default: the shards go in batches, each of which is agreed on a few times.
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_node_of_many_shards_is_drained_in_seconds_and_few_steps() {
     let drained = drain(&Scenario::many_shards()).unwrap_or_else(|error| panic!("{error}"));
     println!("{drained:?}");
@@ -297,7 +297,7 @@ fn a_superseded_span_that_hides_committed_rows_is_detected() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_effects_of_a_former_owners_turn_are_detected() {
     let defects = Defects { no_lease_check_of_messages: true, ..Defects::default() };
     for symptom in ["never fires", "more units"] {
@@ -306,7 +306,7 @@ fn the_effects_of_a_former_owners_turn_are_detected() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn reply_without_a_lease_check_is_detected() {
     assert_detected(
         Defects { no_lease_check: true, ..Defects::default() },
@@ -316,14 +316,14 @@ fn reply_without_a_lease_check_is_detected() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn dispatch_without_a_lease_check_is_detected() {
     let breaks = Defects { no_lease_check_of_messages: true, ..Defects::default() };
     assert_detected(breaks, 0..NOTICED_WITHIN, Scenario::from_seed);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_leader_that_does_not_wait_for_leases_is_noticed() {
     let mut breaks = Defects::default();
     breaks.flaws.no_wait_for_leases = true;
@@ -331,7 +331,7 @@ fn a_leader_that_does_not_wait_for_leases_is_noticed() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_new_leader_that_does_not_wait_is_noticed() {
     let mut breaks = Defects::default();
     breaks.flaws.no_wait_after_election = true;
@@ -339,7 +339,7 @@ fn a_new_leader_that_does_not_wait_is_noticed() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn leases_granted_without_asking_a_majority_are_noticed() {
     let mut breaks = Defects::default();
     breaks.flaws.grants_without_majority = true;
@@ -355,7 +355,7 @@ fn a_first_touch_without_a_write_back_is_noticed() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn wall_clock_write_timestamps_are_detected() {
     assert_detected(
         Defects { marks_by_clock: true, ..Defects::default() },

@@ -89,7 +89,7 @@ fn no_stock_is_oversold_whatever_fails() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn fifty_nodes_oversell_no_stock_through_kills_partitions_and_a_slow_store() {
     let scenario = Scenario {
         faults: Faults::All,

@@ -429,7 +429,7 @@ proptest! {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn check_detects_a_lost_response() {
     let forgetful = [
         "suppress:\n  - {on: accepted, scope: offer, then: 1d}\n  - {on: rejected, scope: offer, then: forever}",

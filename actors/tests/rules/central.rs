@@ -72,7 +72,7 @@ fn trained(probabilities: [f64; 2]) -> PlaybookState {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn fatigued_customer_is_contacted_less_and_buys_more() {
     let chances = [0.6, 0.03];
     let greedy = world("auto", "marketing", 0.0);
@@ -99,7 +99,7 @@ fn fatigued_customer_is_contacted_less_and_buys_more() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn policy_does_not_decide_without_fatigue() {
     let priors = trained([0.2, 0.2]).priors;
     assert!(priors.central().is_none());

@@ -334,5 +334,5 @@ impl ExplainExactly for LoggedDecision {
 
 /// A multiplier for the case counts of the most expensive tests: 3 in `./tests/run --long`.
 pub fn effort() -> usize {
-    if std::env::var("NEXTEST_PROFILE").is_ok_and(|profile| profile == "long") { 3 } else { 1 }
+    if std::env::var_os("RAPPORT_TEST_LONG").is_some() { 3 } else { 1 }
 }

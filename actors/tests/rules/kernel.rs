@@ -397,7 +397,7 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
 
 /// The random cases reach every stage: otherwise the two tests above would say little.
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn random_cases_meet_every_reason() {
     let mut met = BTreeSet::new();
     let mut items = 0;
@@ -478,7 +478,7 @@ fn random_cases_meet_every_reason() {
 /// An index that was made of slightly other offers is what a broken kernel looks like. Affinities stand nowhere but in the
 /// index, and both ways read them there: its own test says that they are those that were written.
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn check_detects_a_broken_kernel() {
     let check = |from: &str, to: &str| {
         let seen = (0..120u64).any(|seed| {

@@ -2,7 +2,7 @@
 //!
 //! The golden file of version 1 is frozen. Releases add sections to version 2, and `tests/data/released` has what each of them wrote.
 //! To add a section, populate it in `golden_sample.rs`, check it in `check_newer_sections`, and regenerate the file:
-//! `cargo test -p actors --test rules -- --ignored write_the_golden`.
+//! `RAPPORT_WRITE_FORMATS=1 ./tests/run --long write_the_golden`.
 
 use crate::fixture::{Subject, at, id, map};
 use crate::golden_sample::{golden_playbook, with_history};
@@ -120,7 +120,7 @@ fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
         missing.is_empty(),
         "{description} has nothing in {missing:?}. Let the customer of `with_history` in actors/tests/rules/golden_sample.rs do \
          something that fills it, check in `check_newer_sections` that it is read, then write the file of the version anew: \
-         cargo test -p actors --test rules -- --ignored write_the_golden"
+         RAPPORT_WRITE_FORMATS=1 ./tests/run --long write_the_golden"
     );
 }
 
@@ -270,8 +270,9 @@ fn sealed(mut snapshot: Vec<u8>) -> Vec<u8> {
 
 /// How to use it: see the top of this file.
 #[test]
-#[ignore = "writes the golden file of a version that is not released yet"]
+#[ignore = "long"]
 fn write_the_golden_file_of_this_version() {
+    tests::needs!("RAPPORT_WRITE_FORMATS");
     let file = golden(VERSION);
     assert!(VERSION == EXTENSIBLE || !file.exists(), "{} stays as it is", file.display());
     std::fs::write(file, with_history().snapshot).expect("written");

@@ -32,7 +32,6 @@ const LOGIN_FAILED: &str = "the TLS handshake or the login failed";
 const TOKEN_LIFETIME_S: i64 = 10;
 
 #[test]
-#[ignore = "needs RAPPORT_TEST_TLS_KAFKA"]
 fn a_record_leaves_by_tls_only_to_a_trusted_broker_and_with_the_right_password() {
     let user = BrokerUser { name: "rapport".into(), mechanism: Mechanism::Plain };
     let brokers = brokers("RAPPORT_TEST_TLS_KAFKA", Some(BrokerLogin::Password(user)));
@@ -48,7 +47,6 @@ fn a_record_leaves_by_tls_only_to_a_trusted_broker_and_with_the_right_password()
 }
 
 #[test]
-#[ignore = "needs RAPPORT_TEST_TLS_KAFKA"]
 fn a_client_certificate_of_the_brokers_authority_logs_in() {
     let brokers = brokers("RAPPORT_TEST_MUTUAL_TLS_KAFKA", None);
     let with_certificate = settings("authority.pem", Some("client"));
@@ -63,7 +61,6 @@ fn a_client_certificate_of_the_brokers_authority_logs_in() {
 
 /// The broker closes a connection whose token has expired.
 #[test]
-#[ignore = "needs RAPPORT_TEST_TLS_KAFKA"]
 fn producers_and_consumers_log_in_by_oauth_and_renew_their_tokens() {
     let brokers = TokenServer::start(&[]).brokers();
     let settings = settings("authority.pem", None);
@@ -81,7 +78,6 @@ fn producers_and_consumers_log_in_by_oauth_and_renew_their_tokens() {
 }
 
 #[test]
-#[ignore = "needs RAPPORT_TEST_TLS_KAFKA"]
 fn a_failed_login_by_oauth_is_explained_and_recovers() {
     let brokers = TokenServer::start(&["not-a-token"]).brokers();
     let kafka = Kafka::new(settings("authority.pem", None));
@@ -95,7 +91,6 @@ fn a_failed_login_by_oauth_is_explained_and_recovers() {
 
 /// A source reconnects after this error, and reads its secret again.
 #[test]
-#[ignore = "needs RAPPORT_TEST_TLS_KAFKA"]
 fn a_consumer_without_a_token_gets_an_authentication_error() {
     let brokers = TokenServer::start(&[]).brokers();
     let consumer = consumer(&brokers, &settings("authority.pem", None), Some("wrong"), "refused");

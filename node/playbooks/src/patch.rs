@@ -65,8 +65,8 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "needs git"]
     fn git_applies_patches_with_unusual_file_names_and_endings() {
+        ::tests::needs!("git");
         let before = files(&[
             ("offers/data m.yaml", "a: 1\r\nb: 2\r\n"),
             ("say \"hi\".yaml", "c: 3"),

@@ -522,7 +522,7 @@ fn a_run_contacts_and_counts_everybody_once_when_nodes_are_killed_added_and_drai
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn twenty_runs_stay_exact_when_nodes_come_and_go() {
     (0..20).for_each(run_while_nodes_come_and_go);
 }

@@ -3,7 +3,7 @@
 
 mod description;
 
-pub use node::harness::Reply;
+pub use tests::harness::Reply;
 
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

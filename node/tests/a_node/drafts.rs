@@ -340,7 +340,7 @@ fn only_the_current_version_of_a_draft_is_listed_and_it_can_be_activated_by_its_
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_playbook_with_megabytes_of_files_is_editable() {
     // Hashes, so that more than 4 MB remain after compression.
     let hash = |n: u32| playbook::base::customer_id::CustomerId::hash_of(&n.to_string());

@@ -22,7 +22,7 @@ experiments: [{id: words, salt: w, arms: [{id: a, share: 0.5}, {id: b, share: 0.
 "#;
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
     let site = FormSession::start();
     let first = ["/console/home", "/console/customers/ann"];

@@ -131,7 +131,7 @@ fn late_acceptances_replace_their_non_responses_and_survive_an_edit_of_the_prior
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn missing_acceptances_trip_the_calibration_check_until_they_arrive() {
     let tenant = Tenant::start("prior: {default: 0.5}, answer_within: 1h");
     tenant.respond(&tenant.decide(0..BATCH, "app"), ACCEPTING, "accepted", 0);
@@ -159,7 +159,7 @@ fn missing_acceptances_trip_the_calibration_check_until_they_arrive() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_message_matures_with_the_window_that_it_was_sent_with() {
     let tenant = Tenant::start("prior: {default: 0.5}, answer_within: 6h");
     let decisions = tenant.decide(0..BATCH, "sms");

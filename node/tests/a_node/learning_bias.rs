@@ -191,14 +191,14 @@ fn an_outage_of_ten_days_costs_no_learning() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn shorter_outages_cost_no_learning() {
     check_outage(Outage::OnlyNode, 1);
     check_outage(Outage::OnlyNode, 3);
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_outage_of_one_node_of_three_costs_no_learning() {
     check_outage(Outage::OneNodeOfThree, 1);
     check_outage(Outage::OneNodeOfThree, 10);
@@ -246,7 +246,7 @@ fn no_tier_predicts_coin_tosses() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn no_tier_predicts_twenty_thousand_coin_tosses() {
     check_coin_tosses(20_000, 0.03);
 }

@@ -238,7 +238,7 @@ fn a_count_is_shared_by_all_nodes_and_stays_exact_when_they_are_killed_added_and
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn twenty_counts_stay_exact_when_nodes_come_and_go() {
     (0..20).for_each(count_while_nodes_come_and_go);
 }

@@ -26,8 +26,8 @@ async fn bodies(store: &Scylla) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn the_decision_of_a_turn_that_was_not_saved_is_never_read() {
+    tests::needs!("cql");
     let options = ScyllaOptions { write_bytes_max: 100_000, ..keyspace(&server()).await };
     let store = connect(&options).await;
     let key = customer(1);
@@ -44,8 +44,8 @@ async fn the_decision_of_a_turn_that_was_not_saved_is_never_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_chain_expires_as_a_whole_and_is_read_and_erased_with_older_rows() {
+    tests::needs!("cql");
     let options = keyspace(&server()).await;
     let store = connect(&options).await;
     let key = customer(1);
@@ -77,8 +77,8 @@ async fn a_chain_expires_as_a_whole_and_is_read_and_erased_with_older_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn inputs_have_their_own_ttl_and_are_erased_with_their_decision() {
+    tests::needs!("cql");
     let options = keyspace(&server()).await;
     let key = customer(1);
     let cql = session(&options).await;

@@ -34,8 +34,8 @@ async fn counts(store: &Scylla) -> (usize, usize, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_none() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     connect(&options).await.save(turn(1)).await.unwrap();
@@ -64,8 +64,8 @@ async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_non
 
 /// Cassandra refuses a write whose row would end in 2038 or later, and the customer with it.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_row_with_an_excessive_ttl_is_stored_with_a_shorter_one() {
+    tests::needs!("cql");
     let server = server();
     let twenty_years_s = 630_720_000;
     let options = ScyllaOptions { plan_row_ttl_s: twenty_years_s, ..keyspace(&server).await };
@@ -79,8 +79,8 @@ async fn a_row_with_an_excessive_ttl_is_stored_with_a_shorter_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn only_expired_rows_are_removed() {
+    tests::needs!("cql");
     let server = server();
     let patient = keyspace(&server).await;
     let of_a_second = |options: &ScyllaOptions, kind: u8| match kind {
@@ -109,8 +109,8 @@ async fn only_expired_rows_are_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn the_servers_remove_an_expired_record() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let store = connect(&options).await;
@@ -129,8 +129,8 @@ async fn the_servers_remove_an_expired_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_total_expires_two_weeks_after_its_window() {
+    tests::needs!("cql");
     use storage::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore};
     let options = keyspace(&server()).await;
     let store = connect(&options).await;

@@ -62,8 +62,8 @@ fn log(store: &Scylla) -> SharedLog<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn an_interrupted_turn_is_published_if_it_committed() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
@@ -112,8 +112,8 @@ async fn an_interrupted_turn_is_published_if_it_committed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
@@ -145,8 +145,8 @@ async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn logs_of_the_first_releases_are_read_recovered_erased_and_written_on() {
+    tests::needs!("cql");
     const HOUR_US: i64 = 3_600_000_000;
     let options = keyspace(&server()).await;
     let cql = session(&options).await;

@@ -48,8 +48,8 @@ async fn load_after_recovery(store: &Scylla) -> Option<StoredCustomer> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
+    tests::needs!("cql");
     let server = server();
     let (proxy, _, store) = behind_proxy(&server).await;
     let mut before = None;
@@ -75,8 +75,8 @@ async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
 /// Turns of one customer, as an owner takes them, while the wire fails in every way it can. Afterwards what was
 /// acknowledged is there, in order, and no row belongs to a turn that is not.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn acknowledged_writes_survive_network_failures() {
+    tests::needs!("cql");
     let server = server();
     let (proxy, direct, store) = behind_proxy(&server).await;
     let mut author = 0;
@@ -147,8 +147,8 @@ async fn acknowledged_writes_survive_network_failures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later() {
+    tests::needs!("cql");
     let server = server();
     let (proxy, direct, store) = behind_proxy(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
@@ -173,8 +173,8 @@ async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
+    tests::needs!("cql");
     let server = server();
     let (proxy, _, store) = behind_proxy(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
@@ -191,8 +191,8 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn an_oversized_turn_is_refused_before_it_is_sent_and_says_what_to_do() {
+    tests::needs!("cql");
     let server = server();
     let options = ScyllaOptions { write_bytes_max: 10_000, ..keyspace(&server).await };
     let store = connect(&options).await;
@@ -205,8 +205,8 @@ async fn an_oversized_turn_is_refused_before_it_is_sent_and_says_what_to_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn excess_callers_get_busy_and_the_others_are_served() {
+    tests::needs!("cql");
     let server = server();
     let options = ScyllaOptions { in_flight_max: 2, waiting_max: 4, ..keyspace(&server).await };
     let store = Arc::new(connect(&options).await);

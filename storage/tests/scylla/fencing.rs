@@ -67,8 +67,8 @@ fn named(author: &str, revisions: std::ops::RangeInclusive<u64>) -> impl Iterato
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
+    tests::needs!("cql");
     let server = server();
     // The former owner's late writes are a change, the last before a snapshot, and a whole snapshot.
     for last in [3, 14, 15] {
@@ -94,8 +94,8 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn read_only_activation_also_fences_the_former_owner() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let former = connect(&options).await;
@@ -111,8 +111,8 @@ async fn read_only_activation_also_fences_the_former_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_former_owners_erasure_and_creation_come_too_late() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let former = connect(&options).await;
@@ -130,8 +130,8 @@ async fn a_former_owners_erasure_and_creation_come_too_late() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let former = connect(&options).await;
@@ -152,8 +152,9 @@ async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
 /// This must not happen: two processes under one epoch. Even then nobody ever reads half of one and half of the other: a whole
 /// snapshot is the one or the other, and a change of one on a snapshot of the other is refused.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
+    tests::needs!("cql");
     let server = server();
     for last in [1, 2, 15, 16, 17] {
         let options = keyspace(&server).await;

@@ -1,4 +1,4 @@
-//! The store over CQL, against a real server: RAPPORT_TEST_CQL says where one runs, as host:port.
+//! The store over CQL, against a real server.
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 mod server;

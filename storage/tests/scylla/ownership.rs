@@ -19,8 +19,8 @@ fn claimant(node: &str, lease_ms: u64) -> Claimant {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
+    tests::needs!("cql");
     let server = server();
     let store = connect(&keyspace(&server).await).await;
     for epoch in 1..=3 {
@@ -38,8 +38,8 @@ async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn live_holder_keeps_the_shards_and_a_silent_one_loses_them() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
@@ -70,8 +70,8 @@ async fn live_holder_keeps_the_shards_and_a_silent_one_loses_them() {
 
 /// Otherwise a claimant sees the holder stand still, though it goes by the lease that it has just renewed.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn heartbeat_succeeds_after_an_unacknowledged_one() {
+    tests::needs!("cql");
     let server = server();
     let direct = keyspace(&server).await;
     let proxy = Proxy::start(&server).await;
@@ -104,8 +104,8 @@ async fn heartbeat_succeeds_after_an_unacknowledged_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn released_shards_can_be_claimed_immediately() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
@@ -116,8 +116,8 @@ async fn released_shards_can_be_claimed_immediately() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn concurrent_claimants_never_share_an_epoch() {
+    tests::needs!("cql");
     let server = server();
     let store = std::sync::Arc::new(connect(&keyspace(&server).await).await);
     let mut claims = tokio::task::JoinSet::new();
@@ -135,8 +135,8 @@ async fn concurrent_claimants_never_share_an_epoch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn single_node_cannot_claim_a_clusters_keyspace() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let store = connect(&options).await;

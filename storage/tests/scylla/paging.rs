@@ -8,8 +8,8 @@ use storage::shared_log::{LogStore, Segment};
 use storage::{CustomerStore, KeyValueStore, RecordWrite, Row, RowRange, RowStore, ScyllaOptions};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn reads_go_on_after_an_empty_page_and_after_a_full_one() {
+    tests::needs!("cql");
     let server = server();
     let direct = keyspace(&server).await;
     let proxy = Proxy::start(&server).await;

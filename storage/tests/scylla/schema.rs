@@ -19,8 +19,8 @@ async fn refusal(options: &ScyllaOptions) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_migration_can_be_repeated_and_cut_short() {
+    tests::needs!("cql");
     let server = server();
     let options = options(&server);
     let first = migrate(&options, 1).await.unwrap();
@@ -39,8 +39,8 @@ async fn a_migration_can_be_repeated_and_cut_short() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn missing_or_empty_keyspace_is_reported_with_a_remedy() {
+    tests::needs!("cql");
     let server = server();
     let missing = options(&server);
     let text = refusal(&missing).await;
@@ -48,8 +48,8 @@ async fn missing_or_empty_keyspace_is_reported_with_a_remedy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn a_newer_schema_is_used_until_it_drops_something() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     let next = ScyllaOptions { has_test_schema: true, ..options.clone() };
@@ -72,8 +72,8 @@ async fn a_newer_schema_is_used_until_it_drops_something() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
+    tests::needs!("cql");
     let server = server();
     let options = keyspace(&server).await;
     connect(&options).await;
@@ -91,8 +91,8 @@ async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn unreachable_server_is_named() {
+    tests::needs!("cql");
     let server = server();
     let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let gone = ScyllaOptions { hosts: vec![nobody.clone()], connect_timeout_ms: 1000, ..options(&server) };
@@ -116,8 +116,8 @@ async fn released(server: &str, version: u32) -> ScyllaOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql"]
 async fn migration_turns_legacy_holds_and_notes_into_records() {
+    tests::needs!("cql");
     let server = server();
     for (version, note_count) in [(7, 0), (8, 70)] {
         let options = released(&server, version).await;
@@ -156,8 +156,9 @@ async fn migration_turns_legacy_holds_and_notes_into_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 async fn records_are_not_migrated_while_a_node_runs() {
+    tests::needs!("cql");
     let server = server();
     let options = released(&server, 8).await;
     execute_cql(&options, "INSERT INTO ks.ownership (one, epoch, beat, holder) VALUES ('all', 1, 0, 'n1')")

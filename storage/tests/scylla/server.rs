@@ -5,14 +5,10 @@ use scylla::client::session_builder::SessionBuilder;
 use std::hash::{BuildHasher, RandomState};
 use storage::scylla::migrate;
 use storage::{Scylla, ScyllaOptions};
+pub use tests::prerequisites::cql_server as server;
 
 /// Servers under test share two cores with the tests.
 const PATIENCE_MS: u64 = 20_000;
-
-/// The server's address. A test that calls this is marked `#[ignore = "needs cql"]`.
-pub fn server() -> String {
-    std::env::var("RAPPORT_TEST_CQL").expect("RAPPORT_TEST_CQL names a CQL server; ./tests/run starts one")
-}
 
 /// Options with a keyspace of its own, not made yet.
 pub fn options(server: &str) -> ScyllaOptions {

@@ -197,8 +197,9 @@ async fn assert_usable(store: &dyn Store, before: &[String]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 async fn repeatedly_interrupted_export_loses_nothing() {
+    tests::needs!("cql");
     let server = server();
     let dir = tempfile::tempdir().unwrap();
     let from = open(dir.path());
@@ -225,8 +226,9 @@ async fn repeatedly_interrupted_export_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 async fn repeatedly_interrupted_import_loses_nothing() {
+    tests::needs!("cql");
     let server = server();
     let (proxy, direct, wired) = behind_proxy(&server).await;
     let owner = connect(&direct).await;

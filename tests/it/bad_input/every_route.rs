@@ -93,8 +93,8 @@ fn check(node: &Node, before: usize, targets: &[(&str, String)], bodies: &[Body]
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn every_route_refuses_large_deep_and_compressed_bodies_in_little_memory() {
+    tests::needs!("/proc");
     let home = Home::new();
     let node = home.start();
     until("the start to end", || node.log().contains("acquired shards").then_some(()));

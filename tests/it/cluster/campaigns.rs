@@ -16,8 +16,9 @@ const CUSTOMERS: usize = 200;
 const RATE: u64 = 25;
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("campaign");

@@ -62,8 +62,8 @@ fn assert_all_arrive(gateway: &Gateway, node: &Node) {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_over() {
+    tests::needs!("cql");
     let mut gateway = Gateway::new();
     let mut fleet = with_parallel_feed(&webhook(&gateway));
     (0..120).for_each(|number| fleet.node(0).client().grant(&format!("c{number}")));
@@ -92,8 +92,9 @@ fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_ove
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
+    tests::needs!("cql");
     let gateway = Gateway::new();
     let mut rng = Rng::for_test("after_twenty_kills");
     let mut fleet = with_parallel_feed(&webhook(&gateway));
@@ -119,8 +120,9 @@ fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
 
 /// Compares the last quarter of the run with the second, by their medians: caches fill in the first.
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn memory_and_lag_stay_flat_for_an_hour() {
+    tests::needs!("cql");
     const SAMPLES: u32 = 120;
     let length = Duration::from_secs(setting("RAPPORT_TEST_SOAK_SECONDS", 3_600));
     let fleet = with_parallel_feed("kind: file, path: facts.ndjson");

@@ -13,8 +13,8 @@ use storage::{RowRange, RowStore, Scylla, ScyllaOptions};
 const SETTINGS: [(&str, &str); 1] = [("RAPPORT_JOURNAL_KEY", "the key of this test's journal")];
 
 #[test]
-#[ignore = "needs cql"]
 fn one_erasure_reaches_the_files_of_running_and_stopped_members() {
+    tests::needs!("cql");
     let mut fleet = Fleet::with(&["n1", "n2", "n3"], &SETTINGS);
     (0..2).for_each(|index| mount_volume(&fleet, index));
     add_journal(&fleet);

@@ -9,8 +9,9 @@ use crate::scylla::proxy::CqlProxy;
 use std::time::Duration;
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_node_without_the_store_gives_up_its_shards_and_gets_them_back() {
+    tests::needs!("cql");
     let mut fleet = Fleet::with(&["n1", "n2", "n3"], &[("RAPPORT_SHARD_COUNT", "16384")]);
     let proxy = CqlProxy::start(fleet.store().0);
     assert!(fleet.take(2).terminate().success());
@@ -31,8 +32,9 @@ fn a_node_without_the_store_gives_up_its_shards_and_gets_them_back() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn of_two_followers_without_a_link_one_gives_way() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2", "n3"]);
     let leader = fleet.leader();
     let followers = Vec::from_iter((0..3).filter(|ix| *ix != leader));
@@ -52,8 +54,9 @@ fn of_two_followers_without_a_link_one_gives_way() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2", "n3"]);
     let leader = fleet.leader();
     let follower = (leader + 1) % 3;
@@ -76,8 +79,9 @@ fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
 }
 
 #[test]
-#[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn a_leader_from_the_previous_release_evicts_a_sick_node() {
+    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
     let mut fleet = start_mixed_cluster("+0", "+0");
     let proxy = CqlProxy::start(fleet.store().0);
     let program = binary::path().display().to_string();

@@ -6,8 +6,9 @@ use crate::harness::{Gateway, GatewayResponse, Node, rapport, until};
 use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playbook, simulate_customer};
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = playbook(fleet.home(0).path(), &webhook(&gateway));
@@ -44,8 +45,9 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
 }
 
 #[test]
-#[ignore = "needs cql, duckdb, --long"]
+#[ignore = "long"]
 fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
+    tests::needs!("cql", "duckdb");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let dir = lake_playbook(fleet.home(0).path(), ", parallel: true");
     rapport(&[

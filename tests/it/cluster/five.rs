@@ -9,8 +9,9 @@ use crate::harness::{Node, event, rapport};
 use std::collections::BTreeMap;
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn acknowledged_writes_survive_growth_leader_loss_and_partition() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let owners = Owners::watch(&fleet);
     let crowd = Traffic::begin(fleet.running());

@@ -22,8 +22,9 @@ fn check_exits_with_1_for_a_problem_while_status_and_bundle_succeed() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_frozen_member_is_named_and_holds_up_neither_command() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2", "n3"]);
     until_check(fleet.node(0), 0, &["no problems"]);
 
@@ -42,8 +43,9 @@ fn a_frozen_member_is_named_and_holds_up_neither_command() {
 }
 
 #[test]
-#[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn a_member_from_the_previous_release_checks_and_is_checked() {
+    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
     let fleet = start_mixed_cluster("+0", "+0");
 
     until_check(fleet.node(1), 0, &["the upgrade is not finalised", "no problems"]);

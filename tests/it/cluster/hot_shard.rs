@@ -8,8 +8,9 @@ use serde_json::{Value as Json, json};
 const HOT: &str = "customer-in-a-loop";
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_hot_shard_is_found_and_moved_and_its_slow_calls_are_logged() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2", "n3"]);
     let server = fleet.node(0).server();
     let run = |words: &[&str]| rapport(&[words, &["--server", server]].concat());

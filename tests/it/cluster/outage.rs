@@ -19,8 +19,9 @@ fn until_status_contains(fleet: &Fleet, ix: usize, expected: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     until_status_contains(&fleet, 0, &["3 of 3 voters answer, a majority"]);
     assert!(!status(&fleet, 0).contains("down"), "{}", status(&fleet, 0));
@@ -64,8 +65,8 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2"]);
     let newcomer = fleet.node(1);
     let taken = || newcomer.log().matches("acquired shards").count();
@@ -85,8 +86,8 @@ fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn channel_gets_a_fallback_while_the_owner_is_down_without_failover() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&["n1", "n2"]);
     let leader = fleet.leader();
     let client = fleet.node(1 - leader).client();

@@ -10,8 +10,8 @@ use serde_json::{Value as Json, json};
 use std::path::Path;
 
 #[test]
-#[ignore = "needs cql"]
 fn rejected_playbook_never_becomes_active() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let first = active(fleet.node(0).client());
     let other = |name: &str, clv: &str| {

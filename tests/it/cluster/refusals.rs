@@ -56,8 +56,9 @@ fn a_newer_node() -> String {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_refused_join_reports_the_reason_and_remedy() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1"]);
     let mut other = Fleet::new(&["m1"]);
     let server = fleet.node(0).server().to_owned();

@@ -17,8 +17,9 @@ fn prepare(fleet: &Fleet, flags: &[&str]) -> CommandOutput {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
+    tests::needs!("cql");
     let mut fleet = three_nodes();
     let removed = |fleet: &Fleet, replicas| {
         prepare(fleet, &["--replicas", replicas]).assert_success().json()["removed"].take()
@@ -63,8 +64,9 @@ fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_rollout_is_refused_until_a_lost_member_has_been_replaced() {
+    tests::needs!("cql");
     let mut fleet = three_nodes();
     let crowd = Traffic::begin(fleet.running());
     crowd.leave_node(1);

@@ -6,8 +6,8 @@ use crate::harness::{Node, rapport, until};
 const STAGING: [(&str, &str); 1] = [("RAPPORT_STAGING", "true")];
 
 #[test]
-#[ignore = "needs cql"]
 fn a_keyspace_is_marked_as_staging_only_when_no_member_is_production() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2"]);
     let restart = |fleet: &mut Fleet, index: usize, settings: &[(&'static str, &str)]| {
         assert!(fleet.take(index).terminate().success());

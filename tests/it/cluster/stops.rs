@@ -15,16 +15,17 @@ use std::net::TcpStream;
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
-#[ignore = "needs cql"]
 fn any_node_answers_for_any_customer() {
+    tests::needs!("cql");
     let fleet = Fleet::new(&THREE);
     forwarded_answers_are_the_owners(&fleet);
     lines_go_to_all_owners_and_count_once(&fleet);
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_planned_stop_fails_no_call() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&THREE);
     let crowd = Traffic::begin(fleet.running());
     crowd.wait_for_responses(200);
@@ -50,8 +51,9 @@ fn a_planned_stop_fails_no_call() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn killed_or_frozen_node_loses_only_its_shards() {
+    tests::needs!("cql");
     let mut fleet = Fleet::new(&THREE);
     let owners = Owners::watch(&fleet);
     let crowd = Traffic::begin(fleet.running());

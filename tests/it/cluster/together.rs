@@ -49,8 +49,8 @@ fn until_all_own_shards(nodes: &[Node]) {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
+    tests::needs!("cql");
     let homes = homes(&["n1", "n2", "n3"]);
     let founder = homes[0].settings().find(|(name, _)| *name == "RAPPORT_PEER").unwrap().1.to_owned();
     // The one that founds the cluster is the last to come.

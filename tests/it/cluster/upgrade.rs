@@ -36,8 +36,8 @@ const RATE: u64 = 4;
 const IMPORT_BATCH: usize = 6;
 
 #[test]
-#[ignore = "needs cql"]
 fn a_rolling_upgrade_fails_no_call() {
+    tests::needs!("cql");
     let mut drill = Drill::begin(None);
     drill.upgrade();
     drill.finalize();
@@ -46,20 +46,23 @@ fn a_rolling_upgrade_fails_no_call() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn an_upgrade_survives_a_rollback_and_a_kill() {
+    tests::needs!("cql");
     roll_back_and_upgrade(Drill::begin(None));
 }
 
 #[test]
-#[ignore = "needs cql, --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn a_cluster_upgrades_from_the_previous_release() {
+    tests::needs!("cql", "RAPPORT_TEST_OLDER_BIN");
     roll_back_and_upgrade(Drill::begin(Some(Build::previous())));
 }
 
 #[test]
-#[ignore = "needs --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn a_standalone_node_upgrades_from_the_previous_release() {
+    tests::needs!("RAPPORT_TEST_OLDER_BIN");
     let new = Home::new();
     let old = new.with_settings(&Build::previous().settings());
     let node = old.start();
@@ -123,8 +126,9 @@ fn roll_back_and_upgrade(mut drill: Drill) {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
+    tests::needs!("cql");
     let (server, keyspace) = drill_keyspace();
     let old = Build::this();
     let new = Build::next(&keyspace);

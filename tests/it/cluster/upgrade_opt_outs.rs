@@ -16,8 +16,9 @@ const OLD: usize = 0;
 const NEW: usize = 1;
 
 #[test]
-#[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn an_undated_opt_out_takes_effect_at_an_owner_from_the_previous_release() {
+    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
     let fleet = start_mixed_cluster(EXACT, SLOW);
     let exact = fleet.node(OLD).client();
     let slow = fleet.node(NEW).client();
@@ -31,8 +32,9 @@ fn an_undated_opt_out_takes_effect_at_an_owner_from_the_previous_release() {
 }
 
 #[test]
-#[ignore = "needs cql, faketime, --long, RAPPORT_TEST_OLDER_BIN"]
+#[ignore = "long"]
 fn an_undated_opt_out_takes_effect_through_a_node_from_the_previous_release() {
+    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
     let fleet = start_mixed_cluster(SLOW, EXACT);
     check_opt_outs(fleet.node(NEW).client(), fleet.node(OLD).client());
 }

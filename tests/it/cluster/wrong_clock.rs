@@ -21,8 +21,9 @@ const WRONG: usize = 2;
 const REASON: &str = "ahead of the majority's";
 
 #[test]
-#[ignore = "needs cql, faketime, --long"]
+#[ignore = "long"]
 fn a_process_that_is_two_days_ahead_exceeds_no_cap() {
+    tests::needs!("cql", "faketime");
     let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("capped");

@@ -23,8 +23,8 @@ explore: {start: 0, steady: 0, ramp: 1d}
 const CUSTOMERS: u32 = 150;
 
 #[test]
-#[ignore = "needs browser"]
 fn a_marketer_adjusts_a_running_control_group_and_reads_the_final_result() {
+    tests::needs!("browser");
     let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
     let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
     let cluster = site.start(1);

@@ -46,8 +46,8 @@ fn offers_of(list: &Json) -> Vec<&str> {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() {
+    tests::needs!("browser");
     let (_node, client, gateway) = start(PLAYBOOK);
     client.grant("ann");
     let name = "Ann <script>alert(1)</script>";

@@ -41,8 +41,9 @@ fn members(client: &Client, audience: &str) -> Vec<u32> {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
+    tests::needs!("browser");
     let (_node, client, gateway) = customers();
     let decision = client.decide("c-3", &json!({"channel": "sms", "direction": "inbound"})).ok();
     client
@@ -161,8 +162,9 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = customers();
     let dir = tempfile::tempdir().unwrap();
     let browser = Browser::start(client.server());

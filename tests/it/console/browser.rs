@@ -62,7 +62,7 @@ impl Drop for Browser {
 }
 
 impl Browser {
-    /// Starts one that reads the pages of a node. A test that calls this is marked `#[ignore = "needs browser"]`.
+    /// Starts one that reads the pages of a node. A test that calls this begins with `needs!("browser")`.
     pub fn start(server: &str) -> Browser {
         let port = free_port();
         let driver = Command::new("chromedriver")

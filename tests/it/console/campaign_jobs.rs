@@ -48,8 +48,9 @@ fn ended(client: &Client, run: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approves_it() {
+    tests::needs!("browser");
     const NAME: &str = "<i>Spring</i>";
     let (_node, client, gateway, browser) = site();
     browser.go("Settings");
@@ -123,8 +124,9 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_message_is_written_in_the_wizard_and_launched_once_its_fault_is_fixed() {
+    tests::needs!("browser");
     let (_node, _client, gateway, browser) = site();
     browser.press("New campaign");
     browser.fill("Name", "<i>News</i>");
@@ -149,8 +151,9 @@ fn a_message_is_written_in_the_wizard_and_launched_once_its_fault_is_fixed() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_publisher_moves_a_campaign_and_raises_a_running_and_a_spent_budget() {
+    tests::needs!("browser");
     let (_node, client, gateway, browser) = site();
     let later = json!({"run": "later", "start": "2100-01-01T10:00", "every": "3d", "budget": 70, "control_share": 0.025});
     begin(&client, later);
@@ -190,8 +193,9 @@ fn a_publisher_moves_a_campaign_and_raises_a_running_and_a_spent_budget() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
+    tests::needs!("browser");
     let (_node, client, gateway, browser) = site();
     begin(&client, json!({"run": "young", "title": "<b>Young</b>", "segment": "t.age <= 25"}));
     until("the messages arrive", || (gateway.received().len() == 5).then_some(()));
@@ -236,8 +240,8 @@ fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn the_page_of_a_campaign_explains_why_a_customer_did_not_get_its_message() {
+    tests::needs!("browser");
     let (_node, client, _gateway, browser) = site();
     client.json("PUT", "/v1/customers/c-30/aliases/%2B491705550123", &json!({})).ok();
     let stop = json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn"}]);

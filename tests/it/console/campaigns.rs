@@ -21,8 +21,8 @@ channels:
 "#;
 
 #[test]
-#[ignore = "needs browser"]
 fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed() {
+    tests::needs!("browser");
     let (_node, client, gateway) = start(PLAYBOOK);
     for age in 21..=50 {
         client.grant(&format!("c-{age}"));

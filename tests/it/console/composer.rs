@@ -52,8 +52,9 @@ fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
+#[ignore = "long"]
 fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
+    tests::needs!("browser", "pip3");
     let (site, browser) = MailFixture::start();
     let client = site.node.client();
     let image = format!("{}/console/assets/demo-tv.svg", site.node.server());
@@ -136,8 +137,9 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
+#[ignore = "long"]
 fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
+    tests::needs!("browser", "pip3");
     let (site, browser) = MailFixture::start();
     let remote = TcpListener::bind("127.0.0.1:0").unwrap();
     remote.set_nonblocking(true).unwrap();
@@ -179,8 +181,9 @@ fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
+#[ignore = "long"]
 fn a_journeys_message_is_translated_and_its_translation_gets_a_variant() {
+    tests::needs!("browser", "pip3");
     let (site, browser) = MailFixture::start();
     let message = || item(site.node.client(), "journeys/welcome")["steps"][0]["message"].take();
     browser.open("/console/journeys/id/welcome/edit");

@@ -10,8 +10,9 @@ fn item(sample: &Sample, path: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
+    tests::needs!("browser");
     let sample = Sample::start();
     for n in 0..125 {
         sample.client.json("PUT", &format!("/v1/customers/old-{n}/consents"), &grants()).ok();
@@ -71,8 +72,9 @@ fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/audiences/new");

@@ -35,8 +35,9 @@ impl Person {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
+#[ignore = "long"]
 fn an_empty_node_sends_sms_and_mail_in_each_language_to_the_right_address() {
+    tests::needs!("browser", "pip3");
     let home = Home::new().without_playbook();
     let node = home.spawn().until_listening();
     let smsc = Smsc::start(&json!({}));

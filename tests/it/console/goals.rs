@@ -11,8 +11,8 @@ use std::time::Duration;
 const CUSTOMERS: usize = 80;
 
 #[test]
-#[ignore = "needs browser"]
 fn abandoned_cart_shows_its_buyers_against_the_control_group_in_the_list_and_on_its_page() {
+    tests::needs!("browser");
     let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
     let site = Site::new(Timestamp::parse("2031-02-10T10:00:00Z").unwrap(), options);
     let cluster = site.start(1);

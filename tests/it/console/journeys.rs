@@ -44,8 +44,9 @@ fn daytime_zone(sample: &Sample) -> String {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/journeys");
@@ -127,8 +128,9 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     let active = sample.client.get("/v1/playbooks/active").ok();
@@ -150,8 +152,9 @@ fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_new_journey_gets_a_branch_and_loses_a_step_without_script() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.block_scripts();
@@ -183,7 +186,7 @@ fn a_new_journey_gets_a_branch_and_loses_a_step_without_script() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_dry_run_follows_a_customer_and_changes_nothing() {
     let sample = Sample::start();
     let run = |body: Json| sample.client.json("POST", "/v1/journey-previews", &body);
@@ -222,8 +225,9 @@ fn a_dry_run_follows_a_customer_and_changes_nothing() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_adds_an_exit_and_an_agent_ends_a_journey() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/journeys/id/first-4g/edit");

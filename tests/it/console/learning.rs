@@ -41,8 +41,9 @@ fn import_history(client: &Client) {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_model_is_trained_from_history_and_a_micro_segment_is_saved() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/console/reports/learning");

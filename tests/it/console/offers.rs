@@ -9,8 +9,8 @@ fn item(sample: &Sample, path: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/offers");
@@ -76,8 +76,9 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn mistyped_price_is_flagged_and_a_submitted_change_is_reviewed() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     let before = item(&sample, "offers/data-m");
@@ -121,8 +122,9 @@ fn mistyped_price_is_flagged_and_a_submitted_change_is_reviewed() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_cap_is_changed_in_the_contact_policy() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/settings/contact-policy");
@@ -136,8 +138,8 @@ fn a_cap_is_changed_in_the_contact_policy() {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn a_channels_footer_is_edited_in_its_form_and_counts_in_marketing_texts() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/settings/edit/channels/sms");

@@ -5,8 +5,8 @@ use super::sample::Sample;
 use serde_json::json;
 
 #[test]
-#[ignore = "needs browser"]
 fn an_operator_finds_rejected_events_and_pauses_sending() {
+    tests::needs!("browser");
     let Sample { node, client, gateway: _gateway } = Sample::start();
     let browser = Browser::start(node.server());
     let wrong = json!({"specversion": "1.0", "id": "=w-1", "source": "/shop", "type": "shop.unheard.of", "subject": "c-1"});

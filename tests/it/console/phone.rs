@@ -7,8 +7,8 @@ const MENU: &str =
     "Home Campaigns Offers Journeys Audiences Experiments Reports Customers Drafts Settings Operations";
 
 #[test]
-#[ignore = "needs browser"]
 fn the_console_works_on_a_phone() {
+    tests::needs!("browser");
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.resize(390, 844);

@@ -80,8 +80,9 @@ fn a_recipes_page_shows_which_events_arrive_and_applies_the_users_amounts() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_adjusts_and_publishes_a_recipe_that_then_sends() {
+    tests::needs!("browser");
     let node = start();
     let client = node.client();
     let browser = Browser::start(client.server());

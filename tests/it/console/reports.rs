@@ -130,8 +130,8 @@ fn assert_near(found: f64, expected: impl Into<Option<f64>>) {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
+    tests::needs!("browser");
     let site = ReportFixture::start();
     let browser = Browser::start(site.client.server());
     browser.open("/console");
@@ -184,8 +184,9 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
+    tests::needs!("browser");
     let site = ReportFixture::start();
     let browser = Browser::start(site.client.server());
     browser.open("/console/experiments");

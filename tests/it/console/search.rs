@@ -9,8 +9,8 @@ use serde_json::json;
 const ENTER: char = '\u{e007}';
 
 #[test]
-#[ignore = "needs browser"]
 fn one_box_finds_an_offer_a_campaign_and_a_customer() {
+    tests::needs!("browser");
     let offers = Vec::from_iter((1..=25).map(|n| {
         json!({"id": format!("o-{n}"), "title": format!("<b>Roaming {n} GB"), "value": {"clv": 1}, "content": {"default": {"text": "Hi"}}})
     }));
@@ -49,8 +49,8 @@ fn one_box_finds_an_offer_a_campaign_and_a_customer() {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn a_large_catalogue_suggests_offers_and_fills_in_the_impact_of_a_draft() {
+    tests::needs!("browser");
     let offer =
         |n: u32| json!({"id": format!("o-{n}"), "title": format!("<b>Roaming {n} GB"), "value": {"clv": 1}});
     let offers = json!(Vec::from_iter((1..=2_001).map(offer)));

@@ -54,8 +54,8 @@ fn connect_relay(browser: &Browser, relay: &Relay) {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn a_partner_is_added_and_gets_a_token() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/console/settings/partners");
@@ -86,8 +86,9 @@ fn a_partner_is_added_and_gets_a_token() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn cap_quiet_hours_and_suppression_can_be_set() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/");
@@ -140,8 +141,9 @@ fn cap_quiet_hours_and_suppression_can_be_set() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_context_weight_can_come_first() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/");
@@ -159,8 +161,9 @@ fn a_context_weight_can_come_first() {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
+#[ignore = "long"]
 fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
+    tests::needs!("browser", "pip3");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let dir = tempfile::tempdir().unwrap();
     let smsc = Smsc::start(&json!({"binds": 1, "password": "s3cret"}));
@@ -195,8 +198,9 @@ fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn the_other_pages_of_settings_are_accessible_and_fit_a_phone() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     let pages = "attributes events outcomes partners channels tokens tokens/new edit/tags/age new/events new/outcomes new/holdouts \
@@ -229,8 +233,9 @@ fn a_review_names_variants_and_steps_as_their_forms_do() {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn an_event_changes_an_attribute_that_pauses_sales() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/");
@@ -270,8 +275,8 @@ fn an_event_changes_an_attribute_that_pauses_sales() {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn general_settings_and_reply_keywords_are_changed_in_forms() {
+    tests::needs!("browser");
     let playbook =
         format!("{PLAYBOOK}aliases: [{{kind: phone, country: DE}}]\nreplies: {{id: {{yes: [YA]}}}}\n");
     let (_node, client, _gateway) = start(&playbook);
@@ -320,8 +325,8 @@ fn general_settings_and_reply_keywords_are_changed_in_forms() {
 }
 
 #[test]
-#[ignore = "needs browser"]
 fn an_order_gets_its_cost_limit_and_budget_in_a_form() {
+    tests::needs!("browser");
     let home = Home::new();
     let dir = home.path().join("playbook");
     std::fs::create_dir_all(&dir).unwrap();

@@ -73,8 +73,9 @@ fn item(client: &Client, path: &str) -> Json {
 }
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() {
+    tests::needs!("browser");
     let (client, _cluster, _dir) = start(360);
     let browser = Browser::start(client.server());
     browser.open("/console/settings");

@@ -11,8 +11,9 @@ channels: {desk: {kind: inbound}}
 ";
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
+    tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);
     let dir = tempfile::tempdir().unwrap();
     let browser = Browser::start(client.server());

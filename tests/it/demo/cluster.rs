@@ -62,7 +62,7 @@ fn demo_nodes_lose_no_acknowledged_event_when_one_is_drained_and_another_killed(
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn three_demo_nodes_count_and_learn_a_history() {
     let home = tempfile::tempdir().unwrap();
     let flags = [&SMALL[..], &["--nodes", "3", "--days", "14", "--still"]].concat();
@@ -76,7 +76,7 @@ fn three_demo_nodes_count_and_learn_a_history() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_data_of_a_standalone_demo_can_be_served_by_a_cluster() {
     let home = tempfile::tempdir().unwrap();
     let deadline = Deadline::after_s(1_800);

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 const CUSTOMER: &str = "c-000023";
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn with_shuffled_tastes_the_gain_and_the_segment_disappear() {
     let home = tempfile::tempdir().unwrap();
     let demo = Demo::start(home.path(), &["--still", "--shuffle-tastes"], Deadline::after_s(3_600));

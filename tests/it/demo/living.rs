@@ -41,7 +41,7 @@ pub fn check_resumption(home: &Path) {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_visitor_does_not_disturb_the_history_of_the_demo() {
     let home = tempfile::tempdir().unwrap();
     let deadline = Deadline::after_s(1_200);
@@ -77,7 +77,7 @@ fn a_visitor_does_not_disturb_the_history_of_the_demo() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_restarted_demo_says_why_its_customers_cannot_live() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();

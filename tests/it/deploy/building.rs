@@ -47,8 +47,9 @@ fn is_empty(dir: &Path) -> bool {
 }
 
 #[test]
-#[ignore = "needs llvm-tools, --long"]
+#[ignore = "long"]
 fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
+    tests::needs!("llvm-tools");
     let (dir, built) = build_small(r#""$1" > trained"#);
     assert!(
         built.status.success() && output_text(&built).contains("-Cprofile-use="),
@@ -63,8 +64,9 @@ fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
 }
 
 #[test]
-#[ignore = "needs llvm-tools, --long"]
+#[ignore = "long"]
 fn a_training_that_fails_or_runs_nothing_leaves_no_program() {
+    tests::needs!("llvm-tools");
     for training in [r#""$1"; exit 3"#, "true"] {
         let (dir, built) = build_small(training);
         assert!(!built.status.success(), "{training}");
@@ -73,7 +75,7 @@ fn a_training_that_fails_or_runs_nothing_leaves_no_program() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn the_training_stays_away_from_the_builders_own_store_and_leaves_nothing() {
     let temporary = tempfile::tempdir().unwrap();
     let trained = Command::new(deploy("train"))

@@ -61,8 +61,8 @@ fn chart_and_image_have_the_version_of_the_program() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
+    tests::needs!("helm");
     let objects = template(&[]);
     let lines = arguments_in_text(&objects, "args");
     assert_eq!(check_flags(&lines), 4, "{lines:?}");
@@ -78,8 +78,8 @@ fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn values_reach_the_nodes_and_lint_finds_nothing() {
+    tests::needs!("helm");
     let check = |values: &[&str], there: &[&str], gone: &[&str]| {
         let objects = template(values);
         check_variables(&objects);
@@ -152,8 +152,8 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
+    tests::needs!("helm");
     // `--authority` reads its file even before `--help`.
     let objects = template(&[ALL_VALUES, "--set=secrets.httpAuthority="]);
     assert_eq!(check_flags(&arguments_in_text(&objects, "args")), 4);
@@ -180,8 +180,8 @@ fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn pod_settings_reach_all_pods_and_the_maintenance_job_has_the_secrets_of_the_nodes() {
+    tests::needs!("helm");
     let stopped =
         objects(&template(&[ALL_VALUES, "--set=replicas=0,maintenance.command=store  recover --yes"]));
     let running = objects(&template(&[ALL_VALUES]));
@@ -231,8 +231,8 @@ fn pod_settings_reach_all_pods_and_the_maintenance_job_has_the_secrets_of_the_no
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn no_secret_appears_in_the_rendered_chart() {
+    tests::needs!("helm");
     let sample = NodeOptions::sample();
     let with_file = sample.lines().filter_map(|line| Some(line.strip_prefix('#')?.split_once("_file:")?.0));
     let secrets = Vec::from_iter(with_file.filter(|name| sample.contains(&format!("#{name}:"))));
@@ -254,8 +254,8 @@ fn no_secret_appears_in_the_rendered_chart() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn only_a_rollback_or_the_override_skips_the_quorum_check() {
+    tests::needs!("helm");
     for (force, expected) in [("rollout.force=false", [false, true]), ("rollout.force=true", [true, true])] {
         let hooks = template(&["--set", force, "--set=replicas=4", "--show-only=templates/rollout.yaml"]);
         assert_eq!(arguments_in_text(&hooks, "helm.sh/hook"), [["pre-upgrade"], ["pre-rollback"]]);
@@ -266,8 +266,8 @@ fn only_a_rollback_or_the_override_skips_the_quorum_check() {
 }
 
 #[test]
-#[ignore = "needs helm"]
 fn wrong_values_are_refused_by_name() {
+    tests::needs!("helm");
     for (value, expected) in [
         ("replica=5", "replica"),
         ("options.stagin=true", "stagin"),
@@ -288,7 +288,8 @@ fn wrong_values_are_refused_by_name() {
 }
 
 #[test]
-#[ignore = "needs helm, kube-apiserver, kubectl, etcd, ip, jq, root, --long"]
+#[ignore = "long"]
 fn an_api_server_accepts_every_option_under_restricted_pod_security() {
+    tests::needs!("helm", "kube-apiserver", "kubectl", "etcd", "ip", "jq", "root");
     println!("{}", run_tool("bash", &["../tests/servers/kubernetes/run"]));
 }

@@ -30,8 +30,9 @@ ssh root@n1 test -f /etc/rapport/rapport.yaml -a -d /var/lib/rapport/cluster -a 
 "#;
 
 #[test]
-#[ignore = "needs cql, root, --long"]
+#[ignore = "long"]
 fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_upgraded() {
+    tests::needs!("cql", "root");
     let readme = text("README.md");
     let (_, rest) = readme.split_once("## Install a cluster in ten commands").expect("the heading");
     let commands = rest.split("```").nth(1).expect("the commands").trim_start_matches("sh\n");

@@ -1,7 +1,7 @@
 //! Alert rules and the dashboard reference existing metrics and runbook pages. promtool checks that the alerts fire.
 
 use super::{arguments_in_file, deploy, run_tool, text};
-use crate::docs::link_resolves;
+use crate::harness::manual::link_resolves;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -49,8 +49,8 @@ fn every_alert_has_a_test() {
 }
 
 #[test]
-#[ignore = "needs promtool"]
 fn alerts_fire_as_expected_and_dashboard_queries_are_valid() {
+    tests::needs!("promtool");
     run_tool("promtool", &["check", "rules", ALERTS]);
     run_tool(
         "promtool",

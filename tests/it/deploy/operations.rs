@@ -40,8 +40,9 @@ fn wait_until_down(release: &Release, name: &str) {
 }
 
 #[test]
-#[ignore = "needs cql, helm, --long"]
+#[ignore = "long"]
 fn one_procedure_recovers_a_release_with_or_without_its_volumes() {
+    tests::needs!("cql", "helm");
     let mut release = install(&ALL, THREE);
     release.call("POST", "/v1/events", &event("first", "ann", 1));
     assert_refused(&maintain(&release, "cluster recover --yes"), "is running");
@@ -89,8 +90,9 @@ fn one_procedure_recovers_a_release_with_or_without_its_volumes() {
 }
 
 #[test]
-#[ignore = "needs cql, helm, --long"]
+#[ignore = "long"]
 fn an_upgrade_corrects_a_bad_rollout_but_never_stops_a_second_voter() {
+    tests::needs!("cql", "helm");
     let mut release = install(&ALL, THREE);
     let unreachable = format!("rollout.server=http://{}", release.closed_address);
     assert_refused(
@@ -119,8 +121,9 @@ fn an_upgrade_corrects_a_bad_rollout_but_never_stops_a_second_voter() {
 }
 
 #[test]
-#[ignore = "needs cql, helm, --long"]
+#[ignore = "long"]
 fn a_rollback_is_refused_only_below_the_cluster_version() {
+    tests::needs!("cql", "helm");
     let old = "replicas=1";
     let mut release = install(&[0], old);
     let switch =

@@ -1,7 +1,7 @@
 //! The guide for AI agents runs as written, through FastMCP and the official MCP client (`tests/mcp/agent.py`).
 
-use super::commands::shell;
 use super::root;
+use crate::harness::manual::shell;
 use crate::harness::{Home, tools};
 use serde_json::json;
 use std::fs;
@@ -14,8 +14,9 @@ fn stdout_of(command: &mut Command) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "needs pip3, --long"]
+#[ignore = "long"]
 fn an_mcp_client_reads_and_drafts_but_cannot_publish_send_or_pause() {
+    tests::needs!("pip3");
     let tool = tools::pip_install("mcp");
     let home = Home::new();
     let node = home.start();

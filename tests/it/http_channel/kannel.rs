@@ -18,8 +18,8 @@ impl Program {
 }
 
 #[test]
-#[ignore = "needs bearerbox, smsbox, fakesmsc"]
 fn kannel_sends_texts_and_brings_back_receipts_and_a_stop() {
+    tests::needs!("bearerbox", "smsbox", "fakesmsc");
     let [admin, boxes, smsc, sendsms, http] = [(); 5].map(|()| free_port());
     let local = |text: String| {
         let text = text.replace("kannel.example:13013", &format!("127.0.0.1:{sendsms}"));

@@ -32,8 +32,8 @@ fn a_client_secret_can_be_posted() {
 }
 
 #[test]
-#[ignore = "needs openssl"]
 fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
+    tests::needs!("openssl");
     let dir = tempfile::tempdir().unwrap();
     let openssl = |words: &str| {
         Command::new("openssl").args(words.split(' ')).current_dir(&dir).output().unwrap().stdout

@@ -186,8 +186,8 @@ fn infobip_posts_receipts_and_replies_in_lists_of_the_same_name() {
 }
 
 #[test]
-#[ignore = "needs python3"]
 fn a_ussd_session_shows_an_offer_and_reports_the_choice() {
+    tests::needs!("python3");
     let sections = "suppress: [{on: rejected, scope: offer, then: 30d}]";
     let home = home("ussd", &code_block(MANUAL, "## USSD", "yaml"), sections);
     let node = home.start();

@@ -21,7 +21,7 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Starts one. A test that calls this is marked `#[ignore = "needs kafka"]`.
+    /// Starts one. A test that calls this begins with `needs!("kafka")`.
     pub fn start() -> Broker {
         static STARTED: AtomicU32 = AtomicU32::new(0);
         let name = format!("broker-{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));

@@ -22,8 +22,8 @@ use tokio::time::Instant;
 const CUSTOMERS: usize = 2_000;
 
 #[test]
-#[ignore = "needs kafka, RAPPORT_KAFKA_COST"]
 fn cost_of_events_from_kafka_beside_http() {
+    tests::needs!("kafka", "RAPPORT_KAFKA_COST");
     let count: usize = std::env::var("RAPPORT_KAFKA_COST").unwrap().parse().expect("a number of events");
     let broker = Broker::start();
     for topic in ["events", "plain"] {
@@ -63,8 +63,8 @@ fn cost_of_events_from_kafka_beside_http() {
 }
 
 #[test]
-#[ignore = "needs kafka, RAPPORT_KAFKA_COST"]
 fn rate_of_a_feed_to_kafka_beside_a_file() {
+    tests::needs!("kafka", "RAPPORT_KAFKA_COST");
     let count: usize = std::env::var("RAPPORT_KAFKA_COST").unwrap().parse().expect("a number of facts");
     let broker = Broker::start();
     broker.make_topic("facts", &["--partitions", "3"]);

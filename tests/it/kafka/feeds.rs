@@ -15,8 +15,8 @@ use std::time::Duration;
 const CUSTOMERS: usize = 20;
 
 #[test]
-#[ignore = "needs kafka"]
 fn a_feed_batches_its_records_and_keeps_their_order_when_requests_fail() {
+    tests::needs!("kafka");
     let broker = Broker::start();
     let proxy = Proxy::start(&broker, Duration::ZERO);
     proxy.inject_faults();
@@ -31,8 +31,9 @@ fn a_feed_batches_its_records_and_keeps_their_order_when_requests_fail() {
 }
 
 #[test]
-#[ignore = "needs kafka, --long"]
+#[ignore = "long"]
 fn a_feed_loses_no_fact_when_the_broker_restarts() {
+    tests::needs!("kafka");
     let broker = Broker::start();
     let proxy = Proxy::start(&broker, Duration::from_millis(100));
     let home = with_feeds(Home::new(), &kafka_feed(&proxy.address));
@@ -51,8 +52,9 @@ fn a_feed_loses_no_fact_when_the_broker_restarts() {
 }
 
 #[test]
-#[ignore = "needs kafka, --long"]
+#[ignore = "long"]
 fn a_feed_splits_batches_for_a_narrow_topic_and_stops_at_a_rejected_record() {
+    tests::needs!("kafka");
     let broker = Broker::start();
     let home = with_feeds(Home::new(), &kafka_feed(&broker.address));
     let node = home.start();

@@ -31,8 +31,8 @@ const MAPPINGS: [(&str, &str); 2] = [
 ];
 
 #[test]
-#[ignore = "needs kafka"]
 fn csv_parquet_json_debezium_and_avro_leave_the_same_customers() {
+    tests::needs!("kafka");
     let expected = json!([
         {"city": null, "bill": 20.0, "joined": "2020-03-01T00:00:00Z", "state": "withdrawn", "at": "2025-02-01T09:00:00Z"},
         {"city": "Köln", "bill": 1.25, "joined": "2021-12-31T00:00:00Z", "state": "granted", "at": "2025-01-02T09:00:00Z"},

@@ -20,8 +20,8 @@ fn broker_with_topics() -> Broker {
 }
 
 #[test]
-#[ignore = "needs kafka"]
 fn events_of_two_topics_count_once_when_the_reader_is_killed() {
+    tests::needs!("kafka");
     let broker = broker_with_topics();
     let home = Home::with(&LOGIN);
     let dir = playbook(&broker, home.path());
@@ -38,8 +38,9 @@ fn events_of_two_topics_count_once_when_the_reader_is_killed() {
 }
 
 #[test]
-#[ignore = "needs kafka, --long"]
+#[ignore = "long"]
 fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
+    tests::needs!("kafka");
     let broker = broker_with_topics();
     let home = Home::with(&LOGIN);
     let home_of = |home: Home| {
@@ -112,8 +113,9 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
 }
 
 #[test]
-#[ignore = "needs kafka, --long"]
+#[ignore = "long"]
 fn a_paused_partition_is_read_again_when_it_returns_from_another_node() {
+    tests::needs!("kafka");
     let broker = broker_with_topics();
     let home_of = |home: Home| {
         let dir = playbook(&broker, home.path());

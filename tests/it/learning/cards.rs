@@ -5,8 +5,9 @@ use crate::console::browser::Browser;
 use crate::harness::until;
 
 #[test]
-#[ignore = "needs browser, --long"]
+#[ignore = "long"]
 fn model_cards_for_web_pages_have_plain_words_and_charts() {
+    tests::needs!("browser");
     let tags =
         "{id: ill, type: bool, private: true}, {id: unset, type: int}, {id: plan, text: '<script>plan'";
     let home = home_of(&PLAYBOOK.replace("{id: plan", tags));

@@ -33,7 +33,7 @@ fn wait_for_policy(client: &Client) {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_node_learns_when_to_say_nothing() {
     let home = home_of(PLAYBOOK);
     let node = home.start();

@@ -21,8 +21,8 @@ const MEMBER_FILES: [&str; 3] = ["holder", "cluster/member.msgpack", "cluster/ra
 const VERSION_ROW: &str = "part = 'cluster_version' AND key = 'cluster_version'";
 
 #[test]
-#[ignore = "needs cql"]
 fn a_stopped_cluster_of_0_2_0_is_brought_forward() {
+    tests::needs!("cql");
     let cluster = StoredCluster::load("0.2.0");
     cluster.assert_needs_migration();
     assert_eq!(cluster.migrate().assert_success().json()["version_raised"], true);
@@ -41,8 +41,9 @@ fn a_stopped_cluster_of_0_2_0_is_brought_forward() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_stopped_cluster_of_ea32d1e1_is_brought_forward() {
+    tests::needs!("cql");
     let cluster = StoredCluster::load("ea32d1e1");
     cluster.assert_needs_migration();
     assert_eq!(cluster.migrate().assert_success().json()["version_raised"], true);
@@ -50,8 +51,9 @@ fn a_stopped_cluster_of_ea32d1e1_is_brought_forward() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_member_that_missed_the_first_start_joins_the_migrated_cluster() {
+    tests::needs!("cql");
     let cluster = StoredCluster::load("0.2.0");
     cluster.migrate().assert_success();
     let majority = cluster.start(2);
@@ -62,8 +64,9 @@ fn a_member_that_missed_the_first_start_joins_the_migrated_cluster() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_restored_keyspace_of_0_2_0_is_migrated_before_it_is_recovered() {
+    tests::needs!("cql");
     let cluster = StoredCluster::load("0.2.0");
     let recover = || {
         rapport(&["store", "recover", "--yes", "--scylla", &cluster.server, "--keyspace", &cluster.keyspace])

@@ -31,8 +31,9 @@ fn the_demo_store_of_1affc88_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_demo_keyspace_of_1affc88_opens_whole_and_replays() {
+    tests::needs!("cql");
     check_keyspace("1affc88");
 }
 
@@ -43,8 +44,9 @@ fn the_demo_store_of_ea32d1e1_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_demo_keyspace_of_ea32d1e1_opens_whole_and_replays() {
+    tests::needs!("cql");
     check_keyspace("ea32d1e1");
 }
 
@@ -54,8 +56,9 @@ fn the_demo_store_of_0_2_0_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_demo_keyspace_of_0_2_0_opens_whole_and_replays() {
+    tests::needs!("cql");
     check_keyspace("0.2.0");
 }
 
@@ -65,8 +68,9 @@ fn the_demo_store_of_0_3_0_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_demo_keyspace_of_0_3_0_opens_whole_and_replays() {
+    tests::needs!("cql");
     check_keyspace("0.3.0");
 }
 
@@ -76,8 +80,9 @@ fn the_demo_store_of_0_4_0_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_demo_keyspace_of_0_4_0_opens_whole_and_replays() {
+    tests::needs!("cql");
     check_keyspace("0.4.0");
 }
 

@@ -27,8 +27,9 @@ fn open_work_in_the_store_of_0_2_0_continues() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn open_work_in_the_keyspace_of_0_2_0_continues() {
+    tests::needs!("cql");
     tests::isolate!();
     check_keyspace("0.2.0");
 }
@@ -40,8 +41,9 @@ fn open_work_in_the_store_of_0_3_0_continues() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn open_work_in_the_keyspace_of_0_3_0_continues() {
+    tests::needs!("cql");
     tests::isolate!();
     check_keyspace("0.3.0");
 }
@@ -53,8 +55,9 @@ fn open_work_in_the_store_of_0_4_0_continues() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn open_work_in_the_keyspace_of_0_4_0_continues() {
+    tests::needs!("cql");
     tests::isolate!();
     check_keyspace("0.4.0");
 }

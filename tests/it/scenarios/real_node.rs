@@ -28,7 +28,7 @@ fn every_kind_of_input_has_the_same_effect() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn all_other_scenarios_send_the_same() {
     let others = topics().into_iter().filter(|topic| topic != Path::new(TIMELINE_DIR));
     let differences: String = others.map(|topic| compare(&topic)).collect();

@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 use std::sync::{Arc, Mutex};
 
 #[test]
-#[ignore = "needs cql"]
 fn a_check_warns_of_unsafe_settings_and_a_migration_keeps_the_administrators() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let run = |verb: &str| {
         rapport(&["store", verb, "--scylla", &server, "--keyspace", &keyspace, "--json"])
@@ -51,8 +51,8 @@ fn a_check_warns_of_unsafe_settings_and_a_migration_keeps_the_administrators() {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn the_store_over_cql_keeps_the_contract_with_compressed_traffic() {
+    tests::needs!("cql");
     let (server, keyspace) = no_keyspace_yet();
     let words = ["store", "check", "--contract", "--scylla", &server, "--keyspace", &keyspace, "--json"];
     let output = command().args(words).env("RAPPORT_SCYLLA_COMPRESSION", "true").output().unwrap();
@@ -63,8 +63,9 @@ fn the_store_over_cql_keeps_the_contract_with_compressed_traffic() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn the_contract_truncates_only_its_own_tables() {
+    tests::needs!("cql");
     let (server, keyspace) = no_keyspace_yet();
     let proxy = CqlProxy::start(&server);
     let truncations = Arc::new(Mutex::new(Vec::<String>::new()));

@@ -12,8 +12,9 @@ use std::process::Stdio;
 const CUSTOMERS: i64 = 150;
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn no_node_starts_on_a_keyspace_while_it_is_copied() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let owner = home(&server, &keyspace);
     let node = owner.start();

@@ -29,8 +29,9 @@ const LOADERS_AT_ONCE: usize = 6;
 const STILL_REPLICATES: &str = "still replicates to the lost data centre east";
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn snapshots_in_the_worst_order_are_restored_onto_a_new_server() {
+    tests::needs!("cassandra");
     let found = restore(|table| REFERENCED.contains(&table));
     for damage in ["broken_chains", "missing_timers", "unknown_tags", "epochs_too_high"] {
         assert!(found[damage].as_u64() > Some(0), "the drill caused no {damage}: {found}");
@@ -39,15 +40,17 @@ fn snapshots_in_the_worst_order_are_restored_onto_a_new_server() {
 }
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn snapshots_in_the_opposite_order_are_restored_onto_a_new_server() {
+    tests::needs!("cassandra");
     let found = restore(|table| !REFERENCED.contains(&table));
     assert_eq!((&found["broken_chains"], &found["unknown_tags"]), (&json!(0), &json!(0)));
 }
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
+    tests::needs!("cassandra");
     let [east, west] = two_datacenters();
 
     // By plan, from west to east.
@@ -86,8 +89,9 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
 
 /// Cassandra changes no replication while a server has announced its shutdown.
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn a_standby_is_promoted_after_an_orderly_shutdown_and_warns_until_the_old_site_is_dropped() {
+    tests::needs!("cassandra");
     let [east, west] = two_datacenters();
     let operator = Operator::new();
     let fleet = operator.open(&east);

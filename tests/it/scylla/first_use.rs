@@ -20,8 +20,8 @@ fn serial_read_id(frame: &[u8]) -> Option<&[u8]> {
 }
 
 #[test]
-#[ignore = "needs cql"]
 fn a_first_start_claims_nothing_with_an_invalid_playbook_and_repeats_a_lost_transaction() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let playbook = tempfile::tempdir().unwrap();
     let sections = "edition: 3\ntenant: {zone: UTC, currency: EUR}\nkpi: {active: clv}\n\
@@ -49,8 +49,9 @@ fn a_first_start_claims_nothing_with_an_invalid_playbook_and_repeats_a_lost_tran
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_migration_reads_each_table_with_transactions_serially_and_repeats_a_lost_read() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let proxy = CqlProxy::start(&server);
     let reads = Arc::new(Mutex::new(Vec::<Vec<u8>>::new()));

@@ -92,8 +92,8 @@ struct Rig {
 }
 
 #[actix::test]
-#[ignore = "needs cql"]
 async fn no_order_of_late_writes_changes_what_was_acknowledged() {
+    tests::needs!("cql");
     let rig = Rig::start().await;
     assert_eq!(rig.cases.len(), 3 * 4 * 48);
 

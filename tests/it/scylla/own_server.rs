@@ -15,8 +15,9 @@ const OF_A_CLUSTER: &str = "guarded_together";
 const AHEAD_S: &str = "172800";
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
+    tests::needs!("cassandra");
     let settings = [
         ("RAPPORT_TEST_CQL_PASSWORDS", "1"),
         ("RAPPORT_TEST_CQL_AHEAD_S", AHEAD_S),

@@ -38,8 +38,9 @@ fn assert_contains(text: &str, expected: &[&str]) {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn outdated_or_partial_schema_is_rejected_with_a_remedy() {
+    tests::needs!("cql");
     let (server, name) = keyspace();
     let cql = Cql::connect(&server);
     let versions = format!("{name}.schema_versions");
@@ -62,8 +63,9 @@ fn outdated_or_partial_schema_is_rejected_with_a_remedy() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
+    tests::needs!("cql");
     let (server, ours) = keyspace();
     let cql = Cql::connect(&server);
     let theirs = format!("{ours}_theirs");
@@ -88,8 +90,9 @@ fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn more_replicas_than_servers_are_rejected_up_front_with_the_maximum() {
+    tests::needs!("cql");
     let (server, name) = no_keyspace_yet();
     let output = rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]);
     assert_eq!(output.exit_code, 1, "{output:?}");

@@ -17,8 +17,9 @@ const TOKENS: [&str; 3] = ["-6148914691236517206", "0", "6148914691236517206"];
 const STEADY: u32 = 20;
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn writes_succeed_with_one_of_three_replicas_down_but_not_with_two() {
+    tests::needs!("cassandra");
     let servers = three("replica", &[]);
     let hosts = migrate(&servers);
     let home = Home::with(&[

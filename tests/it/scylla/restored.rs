@@ -7,8 +7,8 @@ use serde_json::{Value as Json, json};
 use std::fs;
 
 #[test]
-#[ignore = "needs cql"]
 fn damage_is_reported_and_then_repaired() {
+    tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let store = |words: &[&str]| store_command(&server, &keyspace, words);
     let home = home(&server, &keyspace).with_settings(&[("RAPPORT_SHARD_COUNT", "4")]);

@@ -1,6 +1,6 @@
 //! CQL servers of a test's own: to be stopped, killed and started again, with passwords or a clock that is wrong.
 //!
-//! `tests/servers/cassandra/serve` starts them, and a test that does is marked `#[ignore = "needs cassandra"]`. Each costs a start of
+//! `tests/servers/cassandra/serve` starts them, and a test that does begins with `needs!("cassandra")`. Each costs a start of
 //! some ten seconds, so few tests have one. Also here: what somebody at cqlsh would type.
 
 use crate::harness::send_signal;

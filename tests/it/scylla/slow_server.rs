@@ -20,8 +20,9 @@ const WARM_UP: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(30);
 
 #[test]
-#[ignore = "needs cassandra, --long"]
+#[ignore = "long"]
 fn a_frozen_server_of_three_fails_no_event_and_healthy_ones_get_few_extra_requests() {
+    tests::needs!("cassandra");
     // No server is killed, so none has to flush.
     let servers = three("frozen", &[("RAPPORT_TEST_CQL_DURABLE", "")]);
     migrate(&servers);
@@ -62,8 +63,9 @@ fn a_frozen_server_of_three_fails_no_event_and_healthy_ones_get_few_extra_reques
 }
 
 #[test]
-#[ignore = "needs cql, --long"]
+#[ignore = "long"]
 fn readiness_survives_one_failed_heartbeat_but_not_two_in_a_row() {
+    tests::needs!("cql");
     let (server, keyspace) = super::keyspace();
     let proxy = CqlProxy::start(&server);
     let fleet = Fleet::on_keyspace((proxy.address.clone(), keyspace), &["beating"], &[]);

@@ -83,8 +83,9 @@ fn is_listed(node: &Node, address: &str) -> bool {
 }
 
 #[test]
-#[ignore = "needs postfix, root, --long"]
+#[ignore = "long"]
 fn a_refused_sender_blocks_nobody_and_its_mail_arrives_after_the_fix() {
+    tests::needs!("postfix", "root");
     let postfix = Postfix::start();
     // The first is refused at RCPT, the second after the final dot.
     for (sender, error) in [("bonces", "User unknown"), ("unverified", "not verified")] {
@@ -102,8 +103,9 @@ fn a_refused_sender_blocks_nobody_and_its_mail_arrives_after_the_fix() {
 }
 
 #[test]
-#[ignore = "needs postfix, root, --long"]
+#[ignore = "long"]
 fn only_replies_and_reports_of_an_unknown_recipient_block_until_they_are_lifted() {
+    tests::needs!("postfix", "root");
     let postfix = Postfix::start();
     let (_home, node) = postfix.start_node("bounces");
     let cases = [

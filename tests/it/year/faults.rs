@@ -49,31 +49,36 @@ fn assert_detected(fault: Fault) {
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn a_cap_of_two_that_acts_as_one_is_detected() {
+    tests::needs!("npm", "pip3");
     assert_detected(Fault::CapOfOne);
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn a_rejection_that_suppresses_service_messages_is_detected() {
+    tests::needs!("npm", "pip3");
     assert_detected(Fault::RejectionSuppressesService);
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn dropping_acceptances_after_the_first_day_is_detected() {
+    tests::needs!("npm", "pip3");
     assert_detected(Fault::LateAcceptancesDropped);
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn a_control_group_of_three_times_its_share_is_detected() {
+    tests::needs!("npm", "pip3");
     assert_detected(Fault::TripledControlGroup);
 }
 
 #[test]
-#[ignore = "needs npm, pip3, --long"]
+#[ignore = "long"]
 fn another_customers_number_is_detected() {
+    tests::needs!("npm", "pip3");
     assert_detected(Fault::AnotherCustomersNumber);
 }

@@ -18,7 +18,7 @@ fn calls_succeed_within_fifteen_seconds_of_a_cut() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn calls_succeed_within_fifteen_seconds_of_a_cut_with_the_default_number_of_shards() {
     for seed in [0, 2] {
         recover_from_a_cut(&Scenario { shard_count: 16_384, ..scenario(seed) });
@@ -99,7 +99,7 @@ fn no_shard_moves_while_a_link_fails_every_other_second() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn no_shard_moves_in_ten_minutes_of_any_of_these() {
     endure_each(&HARDSHIPS, 600);
 }

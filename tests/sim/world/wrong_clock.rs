@@ -15,7 +15,7 @@ fn a_wrong_clock_exceeds_no_cap_after_a_jump_or_a_restart_and_under_a_freeze() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_wrong_clock_exceeds_no_cap_on_a_leader_or_in_a_larger_cluster() {
     [1, 2, 4, 5, 6, 7].into_iter().for_each(check);
 }

@@ -159,7 +159,7 @@ fn rules_stored_without_pools_still_load() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
     let ever_leads = |run: &u32| {
         let mut sums = OnlineUplift::default();

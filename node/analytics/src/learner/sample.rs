@@ -638,7 +638,7 @@ mod tests {
     }
 
     #[tokio::test]
-    #[ignore = "needs --long"]
+    #[ignore = "long"]
     async fn every_hour_supplies_its_share_of_a_thousand_impressions_a_second() {
         check_hours_and_weights(1_000).await;
     }

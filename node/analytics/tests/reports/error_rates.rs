@@ -298,7 +298,7 @@ fn a_value_frozen_after_treatment_under_the_same_salt_hides_the_effect() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn error_rates_of_a_thousand_months() {
     for customers in [5_000, 100_000] {
         check_placebos(customers, 1_000, 65);

@@ -506,7 +506,7 @@ async fn a_recurring_run_has_the_variance_of_its_customers_totals() {
 }
 
 #[tokio::test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 async fn a_weekly_lift_from_5_to_9_percent_is_decided_within_twelve_weeks() {
     let mut tenant = tenant(UNIVERSAL);
     let mut groups = sides(&mut tenant, 300);

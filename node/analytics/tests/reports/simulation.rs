@@ -275,7 +275,7 @@ async fn a_placebo_shows_no_effect_and_a_planted_one_is_found() {
 }
 
 #[tokio::test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 async fn placebos_and_planted_effects_in_many_runs() {
     check(long_runs(), 0).await;
 }

@@ -58,7 +58,7 @@ async fn equal_amounts_end_as_the_same_and_different_ones_do_not() {
 }
 
 #[tokio::test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 async fn margins_in_many_runs() {
     check_margin(long_runs().into()).await;
 }

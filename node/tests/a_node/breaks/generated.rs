@@ -83,7 +83,7 @@ fn removing_or_reusing_an_item_of_any_section_is_invalid_changes_nothing_or_name
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn removing_or_renaming_any_item_is_invalid_changes_nothing_or_names_it() {
     let recipes = Recipes::new();
     for (section, ids) in &recipes.ids {

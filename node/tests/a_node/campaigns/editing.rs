@@ -38,7 +38,7 @@ fn a_raised_budget_continues_the_round_and_nobody_is_contacted_or_counted_twice(
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_raised_budget_continues_the_round_on_a_cluster_of_another_size() {
     let mut tenant = Tenant::start(2, DAY, "");
     tenant.populate((1..=300).map(f64::from));

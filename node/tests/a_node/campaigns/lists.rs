@@ -111,7 +111,7 @@ fn a_campaign_to_a_list_reads_at_most_three_customers_per_member() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn a_campaign_to_a_list_of_a_thousand_among_a_million_reads_at_most_three_thousand() {
     run_campaign_to_list(1_000, 1_000_000);
 }

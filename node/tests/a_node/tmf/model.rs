@@ -112,7 +112,7 @@ fn random_operations_agree_with_a_model() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn many_random_operations_agree_with_a_model() {
     check(1_000);
 }

@@ -117,7 +117,7 @@ fn noise_has_no_groups() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn noise_in_600_attributes_has_no_groups() {
     let empty_runs = World::new(4_000, 600, 2_000).empty_runs_on_noise();
     println!("{empty_runs} of 100 runs found nothing");
@@ -131,7 +131,7 @@ fn two_planted_segments_are_found() {
 }
 
 #[test]
-#[ignore = "needs --long"]
+#[ignore = "long"]
 fn two_planted_segments_are_found_among_600_attributes() {
     let mut world = World::new(20_000, 600, 2_000);
     let successes = (0..10).filter(|seed| world.finds_planted_segments(*seed)).count();

@@ -274,9 +274,3 @@ pub fn free_ports(count: u16) -> u16 {
     };
     ports.find(|first| (*first..first + count).all(reserve)).expect("a free port")
 }
-
-#[test]
-fn a_node_keeps_its_directory_when_its_home_is_dropped() {
-    let node = Home::new().spawn().until_ready();
-    assert!(node.log().contains("listening"), "{}", node.log());
-}

@@ -8,7 +8,7 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// A relay process, killed when dropped. Mark its tests `#[ignore = "needs pip3"]`.
+/// A relay process, killed when dropped. Its tests begin with `needs!("pip3")`.
 pub struct Relay {
     child: Child,
     mails: PathBuf,

@@ -1,67 +1,17 @@
-//! Runs the `sh` blocks of the README, the tutorials and a guide, each page in an empty folder.
+//! The manual's pages: resolves their links, and runs a page's `sh` blocks in an empty folder.
 //!
 //! A `json` block is the output of the block before it. One marked `json eventually` may take several runs of that block.
 //! A `text typed` block is typed into the terminal of the page's server.
 
-use super::root;
 use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, binary};
+use crate::root;
 use serde_json::Value as Json;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-
-/// It plays a demo on three nodes, which takes minutes in an unoptimised build.
-const CLUSTER_TUTORIAL: &str = "docs/tutorials/demo-cluster.md";
-
-#[test]
-#[ignore = "needs curl, jq"]
-fn the_readme_runs_as_written() {
-    run_page("README.md");
-}
-
-#[test]
-fn the_recipe_in_the_readme_passes_its_test() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let run = |script: &str| {
-        let output = shell(dir.path(), script).output().expect("bash runs");
-        assert!(output.status.success(), "{script}: {output:?}");
-    };
-    run("rapport init . && rapport recipe add abandoned-cart .");
-    let readme = fs::read_to_string(root().join("README.md")).expect("the README");
-    let blocks =
-        Vec::from_iter(readme.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()));
-    assert_eq!(blocks.len(), 2);
-    for (name, text) in ["abandoned-cart.yaml", "abandoned-cart.test.yaml"].into_iter().zip(blocks) {
-        fs::write(dir.path().join("recipes").join(name), text).expect("written");
-    }
-    run("rapport playbook test . abandoned-cart");
-}
-
-#[test]
-#[ignore = "needs curl, jq"]
-fn every_tutorial_runs_as_written() {
-    for page in fs::read_dir(root().join("docs/tutorials")).expect("the tutorials") {
-        let page = format!("docs/tutorials/{}", page.expect("a page").file_name().display());
-        if page != CLUSTER_TUTORIAL {
-            run_page(&page);
-        }
-    }
-}
-
-#[test]
-#[ignore = "needs jq, --long"]
-fn the_tutorial_on_the_cluster_runs_as_written() {
-    run_page(CLUSTER_TUTORIAL);
-}
-
-#[test]
-#[ignore = "needs curl, jq"]
-fn the_guide_to_modelling_customers_runs_as_written() {
-    run_page("docs/how-to/model-your-customers.md");
-}
 
 /// A command that serves until the page ends.
 pub struct Server(Child);
@@ -74,7 +24,7 @@ impl Drop for Server {
     }
 }
 
-fn run_page(page: &str) {
+pub fn run_page(page: &str) {
     let dir = tempfile::tempdir().expect("a directory");
     // The nodes of a demo take consecutive ports.
     let address = format!("127.0.0.1:{}", free_ports(4));
@@ -164,4 +114,23 @@ pub fn serve(program: &Path, dir: &Path, line: &str, address: &str) -> Server {
         assert!(server.0.try_wait().expect("our own child").is_none(), "{line} ended: {output}");
         deadline.pause(line);
     }
+}
+
+/// Whether the page or heading is there that `page` links to.
+pub fn link_resolves(page: &Path, link: &str) -> bool {
+    let (file, heading) = link.split_once('#').map_or((link, None), |(file, heading)| (file, Some(heading)));
+    let target = if file.is_empty() { page.to_owned() } else { page.parent().expect("a folder").join(file) };
+    match heading {
+        None => target.exists(),
+        Some(heading) => {
+            let text = fs::read_to_string(&target).unwrap_or_default();
+            text.lines().filter(|line| line.starts_with('#')).any(|line| anchor(line) == heading)
+        }
+    }
+}
+
+pub fn anchor(heading: &str) -> String {
+    let kept = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_');
+    let text: String = heading.trim_start_matches('#').trim().to_lowercase().chars().filter(kept).collect();
+    text.replace(' ', "-")
 }

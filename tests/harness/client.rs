@@ -1,6 +1,6 @@
 //! An HTTP client for the node under test.
 
-pub use node::harness::Reply;
+pub use super::reply::Reply;
 
 use serde_json::{Value as Json, json};
 use std::time::Duration;
