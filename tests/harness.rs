@@ -4,6 +4,7 @@
 pub mod node;
 pub mod binary;
 pub mod client;
+pub mod cql_proxy;
 pub mod gateway;
 pub mod manual;
 pub mod raw;

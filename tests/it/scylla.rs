@@ -1,6 +1,5 @@
 //! A node that keeps its customers in ScyllaDB, or Cassandra: RAPPORT_TEST_CQL says where one runs, as host:port.
 
-pub mod proxy;
 pub mod server;
 mod refusals;
 mod own_server;
@@ -16,10 +15,10 @@ mod drills;
 use crate::durability::kills_lose_nothing;
 use crate::harness::binary::{command, rapport};
 use crate::harness::client::counts;
+use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::node::{free_port, playbook_dir};
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
-use proxy::CqlProxy;
 use serde_json::json;
 use server::{Cql, workspace};
 use std::hash::{BuildHasher, RandomState};

@@ -1,6 +1,5 @@
 //! Network faults: acknowledged writes survive, unknown outcomes are reported as such, and the store reconnects.
 
-use crate::proxy::{Direction, Proxy};
 use crate::server::{connect, keyspace, server};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,15 +8,16 @@ use storage::{
     ContactRow, CustomerStore, DecisionLog, Fence, Page, Save, Scylla, ScyllaOptions, StoreError,
     StoredCustomer,
 };
+use tests::harness::cql_proxy::{CqlProxy, Direction};
 use tokio::time::{Instant, sleep, timeout};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 const TIMEOUT_MS: u64 = 1500;
 
 /// A keyspace behind a wire, and a store that loses patience soon.
-async fn behind_proxy(server: &str) -> (Proxy, ScyllaOptions, Scylla) {
+async fn behind_proxy(server: &str) -> (CqlProxy, ScyllaOptions, Scylla) {
     let direct = keyspace(server).await;
-    let proxy = Proxy::start(server).await;
+    let proxy = CqlProxy::start(server);
     let wired = ScyllaOptions {
         hosts: vec![proxy.address.clone()],
         request_timeout_ms: TIMEOUT_MS,
@@ -93,19 +93,19 @@ async fn acknowledged_writes_survive_network_failures() {
             let saved = StoredCustomer::new(next.fence, revision, next.snapshot.clone());
             match (step, round % 6) {
                 (3, 0) => proxy.drop_responses(true),
-                (3, 1) => proxy.set_down(true),
-                (3, 2) => proxy.delay(2 * TIMEOUT_MS),
+                (3, 1) => proxy.cut(),
+                (3, 2) => proxy.slow(2 * TIMEOUT_MS),
                 _ => {}
             }
             let saving = store.save(next);
             // These happen while the save is on its way.
             let outcome = match (step, round % 6) {
-                (3, 3) => async { tokio::join!(saving, async { proxy.cut() }).0 }.await,
+                (3, 3) => async { tokio::join!(saving, async { proxy.close_connections() }).0 }.await,
                 (3, 4) => {
                     async { tokio::join!(saving, async { proxy.half_close(Direction::Requests) }).0 }.await
                 }
                 (3, 5) => {
-                    async { tokio::join!(saving, async { proxy.half_close(Direction::Answers) }).0 }.await
+                    async { tokio::join!(saving, async { proxy.half_close(Direction::Responses) }).0 }.await
                 }
                 _ => saving.await,
             };
@@ -120,8 +120,8 @@ async fn acknowledged_writes_survive_network_failures() {
             }
             if step == 3 {
                 proxy.drop_responses(false);
-                proxy.set_down(false);
-                proxy.delay(0);
+                proxy.heal();
+                proxy.slow(0);
                 before = load_after_recovery(&store).await;
             }
         }
@@ -155,11 +155,11 @@ async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later(
     let before = store.load(&customer(1)).await.unwrap();
     for author in (10..30).step_by(2) {
         let revision = store.load(&customer(1)).await.unwrap().unwrap().revision + 1;
-        proxy.delay(60);
+        proxy.slow(60);
         let given_up =
             timeout(Duration::from_millis(30), store.save(turn(revision, author, before.clone()))).await;
         assert!(given_up.is_err());
-        proxy.delay(0);
+        proxy.slow(0);
         let before = load_after_recovery(&store).await;
         let revision = before.as_ref().unwrap().revision + 1;
         let next = turn(revision, author + 1, before);
@@ -178,7 +178,7 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
     let server = server();
     let (proxy, _, store) = behind_proxy(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
-    proxy.set_down(true);
+    proxy.cut();
     let until = Instant::now() + Duration::from_secs(30);
     while store.load(&customer(1)).await.is_ok() {
         assert!(Instant::now() < until, "nobody noticed");
@@ -186,7 +186,7 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
     let before = StoredCustomer::new(Fence(3), 1, turn(1, 1, None).snapshot);
     let refused = store.save(turn(2, 2, Some(before))).await;
     assert!(matches!(refused, Err(StoreError::Unavailable(_) | StoreError::MaybeApplied(_))), "{refused:?}");
-    proxy.set_down(false);
+    proxy.heal();
     assert_eq!(load_after_recovery(&store).await.map(|found| found.revision), Some(1));
 }
 

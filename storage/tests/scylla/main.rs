@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 mod server;
-mod proxy;
 mod fencing;
 mod failures;
 mod paging;

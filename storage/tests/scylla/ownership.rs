@@ -1,10 +1,10 @@
 //! One process at a time holds the shards, each under an epoch of its own.
 
-use crate::proxy::Proxy;
 use crate::server::{connect, keyspace, server, session};
 use std::time::Duration;
 use storage::scylla::Claimant;
 use storage::{ScyllaOptions, StoreError};
+use tests::harness::cql_proxy::CqlProxy;
 use tokio::time::{Instant, sleep};
 
 fn claimant(node: &str, lease_ms: u64) -> Claimant {
@@ -74,7 +74,7 @@ async fn heartbeat_succeeds_after_an_unacknowledged_one() {
     tests::needs!("cql");
     let server = server();
     let direct = keyspace(&server).await;
-    let proxy = Proxy::start(&server).await;
+    let proxy = CqlProxy::start(&server);
     let store = connect(&ScyllaOptions {
         hosts: vec![proxy.address.clone()],
         request_timeout_ms: 1500,

@@ -1,18 +1,18 @@
 //! Reads return their whole result, however the server cuts it into pages.
 
-use crate::proxy::Proxy;
 use crate::server::{connect, keyspace, server, session};
 use scylla::statement::{Consistency, Statement};
 use storage::contract::{customer, save};
 use storage::shared_log::{LogStore, Segment};
 use storage::{CustomerStore, KeyValueStore, RecordWrite, Row, RowRange, RowStore, ScyllaOptions};
+use tests::harness::cql_proxy::CqlProxy;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_go_on_after_an_empty_page_and_after_a_full_one() {
     tests::needs!("cql");
     let server = server();
     let direct = keyspace(&server).await;
-    let proxy = Proxy::start(&server).await;
+    let proxy = CqlProxy::start(&server);
     let store = connect(&ScyllaOptions { hosts: vec![proxy.address.clone()], ..direct.clone() }).await;
 
     let row = |number: usize| Row {

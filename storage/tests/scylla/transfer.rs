@@ -1,6 +1,5 @@
 //! Transfers to CQL and back lose and duplicate nothing, however often they are interrupted, and the first owner can continue.
 
-use crate::proxy::Proxy;
 use crate::server::{connect, keyspace, server};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use storage::{
     PlaybookRow, QuotaLease, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer,
     StoredDictionary, TimerRow,
 };
+use tests::harness::cql_proxy::CqlProxy;
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 const CUSTOMERS: u64 = 24;
@@ -150,7 +150,7 @@ fn waiting() -> Vec<TimerRow> {
 
 /// Copies, while the wire is cut after so many more requests.
 async fn cut_short(
-    proxy: &Proxy,
+    proxy: &CqlProxy,
     after: u64,
     from: &dyn Store,
     to: &dyn Store,
@@ -160,14 +160,14 @@ async fn cut_short(
         while proxy.requests() < until {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        proxy.set_down(true);
+        proxy.cut();
         std::future::pending::<()>().await;
     };
     let copied = tokio::select! {
         copied = copy(from, to, &Hours, 0, |_| {}) => copied,
         () = cut => unreachable!("a cut wire ends the copy"),
     };
-    proxy.set_down(false);
+    proxy.heal();
     copied
 }
 
@@ -175,9 +175,9 @@ fn open(dir: &Path) -> Embedded {
     Embedded::open(dir, EmbeddedOptions::default()).unwrap()
 }
 
-async fn behind_proxy(server: &str) -> (Proxy, ScyllaOptions, ScyllaOptions) {
+async fn behind_proxy(server: &str) -> (CqlProxy, ScyllaOptions, ScyllaOptions) {
     let direct = keyspace(server).await;
-    let proxy = Proxy::start(server).await;
+    let proxy = CqlProxy::start(server);
     let wired = ScyllaOptions { hosts: vec![proxy.address.clone()], ..direct.clone() };
     (proxy, direct, wired)
 }

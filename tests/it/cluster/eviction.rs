@@ -4,8 +4,8 @@ use super::fleet::{Fleet, cluster_state, member, wait_until_drained};
 use super::timeline::now_ms;
 use super::traffic::Traffic;
 use super::upgrade_opt_outs::start_mixed_cluster;
+use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::{Node, binary, event, rapport, until};
-use crate::scylla::proxy::CqlProxy;
 use std::time::Duration;
 
 #[test]

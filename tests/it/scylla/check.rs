@@ -1,10 +1,10 @@
 //! `rapport store check`, and with it the store contract on a real server.
 
 use super::first_use::contains;
-use super::proxy::CqlProxy;
 use super::server::Cql;
 use super::{keyspace, no_keyspace_yet};
 use crate::harness::binary::{command, rapport};
+use crate::harness::cql_proxy::CqlProxy;
 use serde_json::{Value as Json, json};
 use std::sync::{Arc, Mutex};
 

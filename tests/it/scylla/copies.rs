@@ -1,9 +1,9 @@
 //! A keyspace that is copied is nobody's to serve meanwhile.
 
-use super::proxy::CqlProxy;
 use super::server::Cql;
 use super::{home, keyspace};
 use crate::harness::binary::command;
+use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
 use std::process::Stdio;

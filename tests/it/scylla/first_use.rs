@@ -1,9 +1,9 @@
 //! The first use of a keyspace. With tablets, ScyllaDB creates a Paxos table during the first transaction on each table, which can time out.
 
-use super::proxy::CqlProxy;
 use super::server::Cql;
 use super::{home, keyspace};
 use crate::harness::binary::{command, run};
+use crate::harness::cql_proxy::CqlProxy;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 

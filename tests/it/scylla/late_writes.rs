@@ -4,7 +4,7 @@
 //! is acknowledged. Each write arrives at any point after its call, and the shard may change its owner before any call but the first.
 
 use super::keyspace;
-use super::proxy::{CqlProxy, HeldRequest};
+use crate::harness::cql_proxy::{CqlProxy, HeldRequest};
 use ::scylla::client::session_builder::SessionBuilder;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;

@@ -1,10 +1,10 @@
 //! A slow server or a single failed heartbeat costs neither events nor readiness.
 
-use super::proxy::CqlProxy;
 use super::replicas::{KEYSPACE, migrate, three};
 use super::server::OwnServer;
 use crate::cluster::Fleet;
 use crate::harness::client::{counts, grants};
+use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::wait::until;
 use crate::harness::{Client, event};
 use std::sync::Arc;
