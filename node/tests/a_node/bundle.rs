@@ -1,7 +1,7 @@
 //! The support bundle has no secrets, customer data or pseudonyms.
 
 use super::access::{ADMIN, token};
-use super::jobs::{start_with_options, wait_until};
+use super::jobs::start_with_options;
 use super::pages::sources::sources;
 use super::{Json, json};
 use futures_util::FutureExt;
@@ -10,6 +10,7 @@ use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use storage::faulty::Fault;
 use storage::{CustomerKey, Fence, Save, StoreError};
+use tests::harness::wait_until;
 
 const NUMBER: &str = "4915112345678";
 /// A part of every planted secret.

@@ -22,7 +22,7 @@ mod daily_entry;
 mod future_dated;
 mod result_pages;
 
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
 use crate::{Json, json};
 use node::harness::TestCluster;
 use playbook::Timestamp;
@@ -31,6 +31,7 @@ use std::time::Duration;
 use storage::faulty::{Fault, Operation};
 use storage::{KeyValueStore, StoreError};
 use tenant::{SHARDS, Tenant};
+use tests::harness::until;
 
 /// 13:00 in the tenant's zone.
 const DAY: &str = "2031-03-10T12:00:00Z";

@@ -1,7 +1,6 @@
 //! What holds for a channel across a cluster: its connections, test messages, and the pause after a surge of bounces.
 
-use crate::jobs::wait_until;
-use crate::opt_outs::site::{HOUR, MINUTE, ok, until};
+use crate::opt_outs::site::{HOUR, MINUTE, ok};
 use crate::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
@@ -12,6 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use storage::{Memory, Store};
+use tests::harness::{until, wait_until};
 
 /// A gateway that keeps its connections open.
 #[derive(Default)]

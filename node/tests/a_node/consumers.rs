@@ -1,8 +1,9 @@
 //! Parallel feeds and the lag of consumers, on one node under a test clock.
 
-use super::jobs::{Setup, start, wait_until};
+use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, RawClient, json};
 use std::time::Duration;
+use tests::harness::wait_until;
 
 fn activate_feed(client: &RawClient, feed: &str) {
     let files = json!([

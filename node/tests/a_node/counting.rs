@@ -1,6 +1,5 @@
 //! Reports, outcome counts and the learner's sample on whole nodes.
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster};
@@ -10,6 +9,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 use storage::faulty::Operation;
 use storage::{RowRange, RowStore};
+use tests::harness::wait_until;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}

@@ -11,6 +11,7 @@ use serde_json::{Value as Json, json};
 use std::path::Path;
 use std::sync::Arc;
 use storage::{Memory, Store};
+use tests::harness::wait_until;
 
 const HUB: &str = "/tmf-api/customerManagement/v4/hub";
 
@@ -189,9 +190,7 @@ fn hubs_are_confined_listed_removed_and_audited() {
         listed,
         [json!(["http://127.0.0.2:9/earlier", false]), json!(["http://127.0.0.1:9/allowed", true])]
     );
-    crate::jobs::wait_until("the allowed hub is served", || {
-        get("/v1/jobs").to_string().contains("tmf-hub-1")
-    });
+    wait_until("the allowed hub is served", || get("/v1/jobs").to_string().contains("tmf-hub-1"));
     assert!(!get("/v1/jobs").to_string().contains("tmf-hub-0"));
 
     let remove = || {

@@ -1,7 +1,8 @@
 //! Named drafts, and partners' proposals.
 
 use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use super::{Json, RawClient, Reply, json, poll};
+use super::{Json, RawClient, Reply, json};
+use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -197,7 +198,7 @@ fn scheduled_drafts_survive_a_restart_and_keep_later_changes() {
     let soon =
         |draft: &str| admin.call("POST", &format!("drafts/{draft}/publish?at={}", clock().plus_ms(1_500)));
     assert_eq!((code(&soon("stale")), soon("sale").status), ("draft_conflict".to_owned(), 200));
-    poll(|| (admin.call("GET", "drafts/sale").status == 404).then_some(()));
+    until("the draft is gone", || (admin.call("GET", "drafts/sale").status == 404).then_some(()));
     assert_eq!([&admin.offer("data-m")["title"], &admin.offer("data-s")["title"]], ["Sale", "Fixed"]);
     node.stop().unwrap();
 }

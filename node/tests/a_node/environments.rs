@@ -1,13 +1,14 @@
 //! What a node reports about its configuration, and while it starts.
 
 use crate::client::RawClient;
-use crate::jobs::{Setup, start, wait_until};
+use crate::jobs::{Setup, start};
 use crate::{PLAYBOOK, json};
 use node::{Environment, NodeOptions};
 use std::net::TcpListener;
 use std::sync::Arc;
 use storage::Store;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
+use tests::harness::wait_until;
 
 #[test]
 fn a_cluster_reports_a_missing_journal_and_nodes_with_other_endpoints() {

@@ -1,7 +1,7 @@
 //! What an erasure removes outside the customer: lines in other members' files, and test recipients.
 
 use crate::client::RawClient;
-use crate::jobs::{Setup, start, wait_until};
+use crate::jobs::{Setup, start};
 use crate::json;
 use node::NodeOptions;
 use node_api::url::encode;
@@ -9,6 +9,7 @@ use node_runtime::store::offline::block_on;
 use std::fs;
 use std::time::Duration;
 use storage::{Row, RowRange};
+use tests::harness::wait_until;
 
 const PLAYBOOK: &str = "
 tags: [{id: phone, type: string}]

@@ -2,12 +2,13 @@
 //!
 //! The crawler follows one link of each shape, and presses each button that it finds, also on the pages that the buttons lead to.
 
-use super::jobs::{Setup, start, wait_until};
+use super::jobs::{Setup, start};
 use super::{Reply, json};
 use node_api::url::encode;
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
+use tests::harness::wait_until;
 
 const STEPS_MAX: usize = 2_000;
 const PLAYBOOK: &str = r#"

@@ -1,6 +1,6 @@
 //! `GET /v1/cluster/health`: every node names the problems of every member.
 
-use super::jobs::{start, wait_until};
+use super::jobs::start;
 use super::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
@@ -9,6 +9,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use storage::faulty::{Fault, Gate};
 use storage::{Memory, Store, StoreError};
+use tests::harness::wait_until;
 
 #[test]
 fn a_healthy_cluster_has_no_problems_and_lists_a_shared_warning_once() {

@@ -3,7 +3,6 @@
 mod columns;
 mod folder_rows;
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
@@ -16,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use storage::faulty::{Faulty, Operation};
 use storage::{Memory, Store};
+use tests::harness::wait_until;
 
 const PLAYBOOK: &str = r#"
 tags: [{id: age, type: int}, {id: recharged, type: number}, {id: last, type: time}]

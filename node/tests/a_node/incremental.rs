@@ -1,6 +1,5 @@
 //! The incremental objective through the API: from decisions, a control group and outcomes to silence for those whom a message harms.
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
@@ -12,6 +11,7 @@ use playbook::affinity::logit;
 use playbook::{TagNumber, TagValue, Timestamp};
 use std::time::Duration;
 use storage::{RowRange, RowStore};
+use tests::harness::wait_until;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}

@@ -8,6 +8,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Memory, Store};
+use tests::harness::wait_until;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -37,17 +38,6 @@ pub fn start_with_options(count: usize, options: NodeOptions) -> Setup {
     let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
     wait_until("all nodes are ready", || clients.iter().all(|client| client.get("/readyz").status == 200));
     Setup { cluster, clients, clock, store, _dir: dir }
-}
-
-/// For what the cluster's consensus does, which is no job.
-pub fn wait_until(description: &str, holds: impl Fn() -> bool) {
-    for _ in 0..1_200 {
-        if holds() {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("timed out waiting until {description}");
 }
 
 fn job(client: &RawClient, name: &str) -> Json {

@@ -1,12 +1,12 @@
 //! Accumulating models under late responses, delayed messages and edits.
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
 use std::ops::Range;
 use std::time::Duration;
+use tests::harness::wait_until;
 
 /// With 4,000 declared tags, this many examples fill a batch.
 const BATCH: usize = 1_000;

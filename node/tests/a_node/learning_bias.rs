@@ -1,6 +1,5 @@
 //! The learner's results depend neither on when a label reaches the log, nor on outcomes that a tier could not have known.
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster};
@@ -9,6 +8,7 @@ use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::HOUR_MS;
 use std::ops::RangeInclusive;
 use std::time::Duration;
+use tests::harness::wait_until;
 
 /// With 4,000 declared tags, this many examples fill the first batch of the sums.
 const RECIPIENTS: usize = 1_000;

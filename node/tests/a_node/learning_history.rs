@@ -1,12 +1,12 @@
 //! Learning from imported purchases and responses: the run, its publication to all nodes, and the life of its table.
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
 use std::time::Duration;
 use storage::LearnedTableStore;
+use tests::harness::wait_until;
 
 const HISTORY: &str = "/v1/learning/history";
 const PLAYBOOK: &str = "

@@ -1,8 +1,9 @@
 //! The load of shards and nodes, in a cluster whose nodes share one process.
 
-use super::jobs::{Setup, start, wait_until};
+use super::jobs::{Setup, start};
 use super::{Json, RawClient, json};
 use node::harness::TestCluster;
+use tests::harness::wait_until;
 
 const NODES: [&str; 2] = ["n0", "n1"];
 

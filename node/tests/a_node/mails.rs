@@ -1,6 +1,7 @@
 //! Designed e-mails at a running node: full contents, unsubscribe links, previews, and variants of journey messages.
 
-use super::{BackgroundNode, Json, Path, RawClient, json, poll, start};
+use super::{BackgroundNode, Json, Path, RawClient, json, start};
+use tests::harness::until;
 
 const LINKS_URL: &str = "https://links.example";
 const PLAYBOOK: &str = r#"
@@ -66,7 +67,7 @@ fn add_customer(client: &RawClient, id: &str, tags: &Json, purposes: &[&str]) {
 }
 
 fn sent_to(dir: &Path, customer: &str) -> Json {
-    poll(|| {
+    until("the mail is written", || {
         let lines = std::fs::read_to_string(dir.join("data/email.ndjson")).ok()?;
         lines
             .lines()
@@ -140,7 +141,9 @@ fn without_an_address_for_links_a_campaign_waits_and_spends_nothing() {
         "/v1/customers/ann/decisions",
         &json!({"channel": "email", "direction": "outbound", "deliver": true}),
     );
-    let code = poll(|| client.get("/v1/customers/ann").json().pointer("/outbox/unsent/0/code").cloned());
+    let code = until("the mail is listed as unsent", || {
+        client.get("/v1/customers/ann").json().pointer("/outbox/unsent/0/code").cloned()
+    });
     assert_eq!(code, "no_links_url");
 
     post(
@@ -149,7 +152,9 @@ fn without_an_address_for_links_a_campaign_waits_and_spends_nothing() {
         &json!({"run": "news", "channel": "email", "offers": ["news"], "budget": 1}),
     );
     let run = || client.get("/v1/campaigns/news").json();
-    let waiting = poll(|| Some(run()).filter(|run| run["trouble"].to_string().contains("links_url")));
+    let waiting = until("the run names its problem", || {
+        Some(run()).filter(|run| run["trouble"].to_string().contains("links_url"))
+    });
     assert_eq!([&waiting["counts"]["asked"], &waiting["counts"]["parts"]], [0, 0]);
 
     let edit =

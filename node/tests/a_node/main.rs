@@ -68,6 +68,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
+use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: Europe/Berlin, currency: EUR}
@@ -571,7 +572,7 @@ fn responses_move_priors_and_decisions_taken_with_them_replay() {
             assert_eq!(client.json("POST", &path, &accepted).status, 200);
         }
     }
-    let learned = poll(|| {
+    let learned = until("the response is counted", || {
         let learned = client.get("/v1/learning?offer=data-xl").json();
         (learned["waiting"] == 0 && learned["items"][0]["accepted"] == 5).then_some(learned)
     });
@@ -588,7 +589,7 @@ fn responses_move_priors_and_decisions_taken_with_them_replay() {
     let explained = client.get(&path).json();
     assert_eq!((&explained["models"], &explained["replay_matches"]), (&models, &json!(true)));
 
-    let learned = poll(|| {
+    let learned = until("the counts are restored", || {
         let learned = client.get("/v1/learning?offer=data-xl").json();
         (learned["waiting"] == 0 && learned["items"][0]["shown"] == 6).then_some(learned)
     });
@@ -617,17 +618,6 @@ fn segment_contains_matching_customers_with_profiling_consent() {
     let refused = of("t.nobody%20%3E%201");
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("bad_segment")));
     node.stop().unwrap();
-}
-
-/// Asks until there is an answer, for about a minute.
-fn poll<T>(probe: impl Fn() -> Option<T>) -> T {
-    for _ in 0..1200 {
-        if let Some(answer) = probe() {
-            return answer;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("no answer in time");
 }
 
 /// Whatever was not shown to this customer can't be answered, and nothing happens.

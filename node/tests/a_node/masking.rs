@@ -6,6 +6,7 @@ use node::BackgroundNode;
 use node_api::url::encode;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
+use tests::harness::wait_until;
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -103,9 +104,7 @@ fn a_rounded_dry_run_has_counts_only_when_it_is_complete() {
     let begun = setup.post(&marketer, "/v1/reach/counts", &body).json();
     assert!(begun["job"]["state"] == "running" && begun["reach"].is_null(), "{begun}");
     let path = format!("/v1/reach/counts/{}", begun["job"]["id"].as_str().unwrap());
-    crate::jobs::wait_until("it is complete", || {
-        setup.get(ADMIN, &path).json()["job"]["state"] == "complete"
-    });
+    wait_until("it is complete", || setup.get(ADMIN, &path).json()["job"]["state"] == "complete");
     assert_eq!(setup.get(ADMIN, &path).json()["reach"]["customers"], 3);
     let masked = setup.get(&marketer, &path).json()["reach"].take();
     assert!(masked["customers"] == 0 && masked["rounded"] == true, "{masked}");
@@ -138,9 +137,7 @@ fn an_exact_count_is_masked_per_reader() {
     let read = |token: &str, rule: &str| {
         let id = setup.post(ADMIN, "/v1/counts", &json!({"segment": rule})).json()["job"]["id"].take();
         let path = format!("/v1/counts/{}", id.as_str().unwrap());
-        crate::jobs::wait_until("it is complete", || {
-            setup.get(ADMIN, &path).json()["job"]["state"] == "complete"
-        });
+        wait_until("it is complete", || setup.get(ADMIN, &path).json()["job"]["state"] == "complete");
         setup.get(token, &path)
     };
     assert_eq!(read(ADMIN, "t.income > 4580").json()["count"], 3);
@@ -301,7 +298,7 @@ fn a_draft_neither_prints_nor_tests_a_hidden_tag() {
             let offers = setup.get(token, path).json()["report"]["offers"].take();
             offers.as_array()?.iter().find(|offer| offer["offer"] == "plain")?["eligible"].as_u64()
         };
-        crate::jobs::wait_until("the preflight ends", || eligible(ADMIN) > Some(0));
+        wait_until("the preflight ends", || eligible(ADMIN) > Some(0));
         eligible(&marketer) == Some(0)
     };
     assert!(is_rounded("/v1/playbooks/preflight"));
@@ -322,7 +319,7 @@ fn a_what_if_is_rounded_and_only_for_its_author() {
     let changed = |token: &str, other: &str| {
         let path = format!("/v1/what-ifs/{}", begin(token, "t.age == 7").json()["what_if"].as_str().unwrap());
         assert_eq!(setup.get(other, &path).status, 404);
-        crate::jobs::wait_until("the what-if ends", || setup.get(token, &path).json()["state"] == "done");
+        wait_until("the what-if ends", || setup.get(token, &path).json()["state"] == "done");
         setup.get(token, &path).json()["sample"]["changed"].take()
     };
     assert_eq!([changed(ADMIN, &marketer), changed(&marketer, ADMIN)], [1, 0]);
@@ -338,7 +335,7 @@ fn a_preflight_shows_the_groups_of_a_private_tag_only_to_those_who_may_see_it() 
     let draft =
         PLAYBOOK.replace("private: true", "learn: false").replace("type: int}", "type: int, learn: false}");
     assert_eq!(setup.post(ADMIN, path, &json!({"files": [{"name": "p.yaml", "text": draft}]})).status, 200);
-    crate::jobs::wait_until("the preflight ends", || setup.get(ADMIN, path).json()["state"] == "done");
+    wait_until("the preflight ends", || setup.get(ADMIN, path).json()["state"] == "done");
     let bias = |token: &str| setup.get(token, path).json()["report"]["bias"].take();
     let all = bias(ADMIN);
     let masked = bias(&marketer);
@@ -368,10 +365,10 @@ fn a_run_over_a_private_tag_has_rounded_counts_cost_and_report() {
         publish(rule);
         let body = json!({"run": run, "audience": "rich", "channel": "sms", "purpose": "service"});
         text(&setup.post(ADMIN, "/v1/campaigns", &body));
-        crate::jobs::wait_until("the run has ended", || show(ADMIN, run)["state"] == "ended");
+        wait_until("the run has ended", || show(ADMIN, run)["state"] == "ended");
         assert_eq!(show(ADMIN, run)["counts"]["asked"], size);
     }
-    crate::jobs::wait_until("its messages are counted", || {
+    wait_until("its messages are counted", || {
         let exact = setup.get(ADMIN, "/v1/reports/campaign/many").json();
         show(ADMIN, "many")["messages"]["sent"] == 23 && exact["groups"][0]["cost"] == 11.5
     });

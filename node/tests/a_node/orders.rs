@@ -1,12 +1,13 @@
 //! An order's result reaches its customer and its operator. For the rules, see `tests/scenarios/order-texts`.
 
-use crate::opt_outs::site::{HOUR, ok, until};
+use crate::opt_outs::site::{HOUR, ok};
 use crate::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use std::sync::Arc;
 use storage::{Memory, Store};
+use tests::harness::until;
 
 const WITHOUT_PASS: &str = "
 edition: 3

@@ -1,7 +1,7 @@
 //! An experiment's counts, stop and budget belong to its definition.
 
 use crate::RawClient;
-use crate::jobs::{Setup, start, wait_until};
+use crate::jobs::{Setup, start};
 use node::NodeOptions;
 use node::harness::Site;
 use playbook::Timestamp;
@@ -9,6 +9,7 @@ use playbook::arms::bucket;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
 use storage::faulty::{Fault, Gate, Operation};
+use tests::harness::wait_until;
 
 const BASE: &str = r#"
 tenant: {zone: UTC, currency: EUR}

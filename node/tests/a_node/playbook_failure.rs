@@ -1,6 +1,6 @@
 //! Nodes that can't compile the active playbook.
 
-use super::jobs::{Setup, start, wait_until};
+use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, RawClient, Reply, json};
 use compiler::source::Source;
 use futures_util::FutureExt;
@@ -9,6 +9,7 @@ use playbook::Dictionary;
 use playbook::base::msgpack;
 use std::time::Duration;
 use storage::PlaybookRow;
+use tests::harness::wait_until;
 
 #[test]
 fn a_running_node_reports_the_failure_and_accepts_a_rollback() {

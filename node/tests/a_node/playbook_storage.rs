@@ -1,6 +1,5 @@
 //! The versions of a large playbook share their storage.
 
-use super::jobs::wait_until;
 use super::scans::wait;
 use super::{Json, RawClient, json};
 use node::NodeOptions;
@@ -11,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::key_value::all_keys;
 use storage::{RowRange, Store};
+use tests::harness::wait_until;
 
 fn start(offer_count: usize) -> (Site, TestCluster) {
     let offer = |number| {

@@ -1,6 +1,5 @@
 //! The reports of recipes. Their scenarios check messages and orders, but run without a node, which does the counting.
 
-use crate::opt_outs::site::until;
 use crate::{Json, RawClient, json};
 use compiler::compile::compile;
 use node::NodeOptions;
@@ -10,6 +9,7 @@ use playbook::arms::find_global_holdout;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Timestamp};
 use std::time::Duration;
+use tests::harness::until;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// `c-0` to `c-19`, of whom some are in the control group.

@@ -1,7 +1,6 @@
 //! Partitioned scans on one node and on several, and the indexes that spare a scan.
 
-use super::jobs::wait_until;
-use super::opt_outs::site::{OptOutFixture, ok, until};
+use super::opt_outs::site::{OptOutFixture, ok};
 use super::{Json, PLAYBOOK, RawClient, json};
 use actors::serving::shard::unsent_index;
 use node::harness::TestCluster;
@@ -16,6 +15,7 @@ use storage::faulty::{Fault, Faulty, Gate, Operation};
 use storage::{
     CustomerKey, CustomerStore, Fence, KeyValueStore, Memory, RowRange, RowStore, Save, StoreError,
 };
+use tests::harness::{until, wait_until};
 
 const SHARDS: u64 = 16;
 /// On three nodes that is more than one page for each part.

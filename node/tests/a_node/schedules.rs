@@ -1,18 +1,7 @@
 //! Scheduled activations.
 
 use super::{PLAYBOOK, json, start};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
-/// Waits for something that comes about by itself.
-#[allow(clippy::disallowed_methods, reason = "a test waits for a deadline")]
-fn until(description: &str, condition: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !condition() {
-        assert!(began.elapsed() < Duration::from_secs(30), "waited in vain for {description}");
-        sleep(Duration::from_millis(50));
-    }
-}
+use tests::harness::wait_until;
 
 #[test]
 fn scheduled_playbook_is_activated_unless_cancelled() {
@@ -32,8 +21,8 @@ fn scheduled_playbook_is_activated_unless_cancelled() {
     let path = format!("/v1/playbooks/{id}/activate?at={soon}");
     assert_eq!(client.json("POST", &path, &json!({})).json()["active"], false);
     assert_eq!((listed().as_array().unwrap().len(), &listed()[0]["at"]), (1, &json!(soon.to_string())));
-    until("the playbook to be in force", || client.get("/readyz").status == 200);
-    until("the list to be empty", || listed() == json!([]));
+    wait_until("the playbook to be in force", || client.get("/readyz").status == 200);
+    wait_until("the list to be empty", || listed() == json!([]));
 
     let other = PLAYBOOK.replace("age", "years");
     let second = client.json("POST", "/v1/playbooks", &upload(&other, "2999-01-01T00:00")).json();

@@ -6,6 +6,7 @@ use node::{AccessMode, BackgroundNode};
 use serde_json::{Value as Json, json};
 use std::io::Write;
 use tempfile::TempDir;
+use tests::harness::wait_until;
 
 pub const ADMIN: &str = "the-admins-own-secret-of-this-test";
 
@@ -331,15 +332,6 @@ fn a_withdrawal_on_any_call_holds_and_a_repeated_grant_does_not_undo_it() {
     assert_eq!(record_count(), 2, "repeats are not recorded");
     assert!((0..3).all(|_| !say("Shop Viewed", true)), "another device still has the old choice");
     assert!(record_count() <= 3);
-    until("a new choice to count", || say("Segment Consent Preference Updated", true));
+    wait_until("a new choice to count", || say("Segment Consent Preference Updated", true));
     site.stop();
-}
-
-/// Waits for a condition, about a minute at most.
-pub fn until(description: &str, mut holds: impl FnMut() -> bool) {
-    let holds_soon = (0..3_000).any(|_| {
-        std::thread::sleep(std::time::Duration::from_millis(20));
-        holds()
-    });
-    assert!(holds_soon, "waited in vain for {description}");
 }

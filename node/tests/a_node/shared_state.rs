@@ -1,7 +1,6 @@
 //! Stock, recent events and the audit in a cluster, with a count of its store requests.
 
 use super::access::{ADMIN, call_with_token, start_with_auth, token};
-use super::jobs::wait_until;
 use super::{Json, PLAYBOOK, RawClient, event, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
@@ -10,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use storage::faulty::{Faulty, Operation};
 use storage::{Memory, QuotaStore, RowRange, RowStore, Store};
+use tests::harness::wait_until;
 
 struct Setup {
     cluster: TestCluster,

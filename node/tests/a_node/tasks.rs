@@ -1,8 +1,9 @@
 //! The stored state of tasks and of the alias scan, across nodes and restarts.
 
-use super::jobs::{self, Setup, wait_until};
+use super::jobs::{self, Setup};
 use super::{Json, PLAYBOOK, RawClient, json, start_with, start_with_playbook};
 use std::time::Duration;
+use tests::harness::wait_until;
 
 const PREFLIGHT: &str = "/v1/playbooks/preflight";
 

@@ -3,7 +3,6 @@
 mod model;
 mod stored;
 
-use super::jobs::wait_until;
 use super::{Json, RawClient, json};
 use node::harness::{Site, TestCluster};
 use node::{NodeOptions, TestClock};
@@ -12,6 +11,7 @@ use playbook::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Faulty, Memory};
+use tests::harness::wait_until;
 
 const PRODUCTS: &str = "/tmf-api/productInventory/v4/product";
 const CUSTOMERS: &str = "/tmf-api/customerManagement/v4/customer";

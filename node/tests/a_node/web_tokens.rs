@@ -1,9 +1,10 @@
 //! What somebody can do with the key from a page's source, and what not.
 
-use crate::segment::{ADMIN, IngestNode, until, with_consent};
+use crate::segment::{ADMIN, IngestNode, with_consent};
 use node::ROUTES;
 use ring::hmac;
 use serde_json::{Value as Json, json};
+use tests::harness::wait_until;
 
 /// A `web` token and its site's secret.
 struct Page {
@@ -184,7 +185,7 @@ fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
         let request = json!({"channel": "sms", "direction": "outbound", "deliver": true});
         site.admin("POST", &format!("/v1/customers/{user}/decisions"), &request);
         let sent = || std::fs::read_to_string(site.dir.path().join("data/sms.ndjson")).unwrap_or_default();
-        until("the message", || sent().matches('\n').count() > place);
+        wait_until("the message", || sent().matches('\n').count() > place);
         let message: Json = serde_json::from_str(sent().lines().nth(place).unwrap()).unwrap();
         let words = message["content"]["text"].as_str().unwrap().split(' ');
         let words = words.map(|word| if word.starts_with("https://go.example/l/") { "LINK" } else { word });

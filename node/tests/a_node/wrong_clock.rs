@@ -1,6 +1,6 @@
 //! Clusters in which one node's wall clock is wrong.
 
-use crate::opt_outs::site::{GatewayState, HOUR, ok, start_gateway, until};
+use crate::opt_outs::site::{GatewayState, HOUR, ok, start_gateway};
 use crate::{Json, RawClient, Reply, json};
 use cluster::ShardCount;
 use node::harness::{Site, TestCluster};
@@ -10,6 +10,7 @@ use playbook::base::customer_id::CustomerId;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::Store;
+use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC}

@@ -3,10 +3,11 @@
 use super::tenant::Tenant;
 use super::{DAY, with_customers};
 use crate::json;
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
 use std::time::Duration;
 use storage::StoreError;
 use storage::faulty::{Fault, Operation};
+use tests::harness::until;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -1,8 +1,8 @@
 //! `campaign_approvals`, through the API.
 
 use super::team::Team;
-use super::until;
 use crate::{Json, json};
+use tests::harness::until;
 
 const DRAFT: &str = "/v1/campaign-drafts/d";
 const FOUR_EYES: &str = "campaign_approvals: 1\n";

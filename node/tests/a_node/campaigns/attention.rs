@@ -2,7 +2,8 @@
 
 use super::{DAY, with_customers};
 use crate::json;
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
+use tests::harness::until;
 
 #[test]
 fn a_silent_step_and_a_silent_recurring_run_need_attention() {

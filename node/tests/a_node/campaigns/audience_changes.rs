@@ -2,9 +2,10 @@
 
 use super::tenant::Tenant;
 use super::{DAY, MORNING, NIGHT};
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
 use crate::{Json, json};
 use std::time::Duration;
+use tests::harness::until;
 
 const AUDIENCES: &str = "audiences: [{id: excluded, list: true}, {id: debtors, match: 't.score > 0'}]\n";
 const NOT_EXCLUDED: &str = "!in_audience('excluded')";

@@ -1,6 +1,7 @@
 //! A channel that does not keep up slows its runs down.
 
-use super::{DAY, Duration, Tenant, json, totals, until};
+use super::{DAY, Duration, Tenant, json, totals};
+use tests::harness::until;
 
 #[test]
 fn a_run_waits_for_a_stalled_gateway_and_then_reaches_everybody_once() {

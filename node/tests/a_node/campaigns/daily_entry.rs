@@ -2,11 +2,11 @@
 
 use super::DAY;
 use super::tenant::Tenant;
-use crate::opt_outs::site::until;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use storage::StoreError;
 use storage::faulty::{Fault, Operation};
+use tests::harness::until;
 
 const JOURNEYS: &str = "journeys:
   - {id: high, entry: {when: 't.score > 8', daily: '10:00'}, steps: [{id: done, exit: done}]}

@@ -2,9 +2,10 @@
 
 use super::tenant::Tenant;
 use super::{DAY, MORNING, NIGHT, with_customers};
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
 use crate::{Json, json};
 use std::time::Duration;
+use tests::harness::until;
 
 fn get(tenant: &Tenant, path: &str) -> Json {
     ok(&tenant.client().get(path)).json()

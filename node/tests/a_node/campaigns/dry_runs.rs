@@ -1,6 +1,7 @@
 //! A dry run as a partitioned scan.
 
-use super::{DAY, Tenant, json, until};
+use super::{DAY, Tenant, json};
+use tests::harness::until;
 
 #[test]
 fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group() {

@@ -2,9 +2,9 @@
 
 use super::tenant::Tenant;
 use super::{DAY, MORNING, NIGHT, totals, with_customers};
-use crate::opt_outs::site::until;
 use crate::{Json, json};
 use std::time::Duration;
+use tests::harness::until;
 
 #[test]
 fn a_raised_budget_continues_the_round_and_nobody_is_contacted_or_counted_twice() {

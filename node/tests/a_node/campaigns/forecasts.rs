@@ -1,8 +1,9 @@
 //! A dry run's figures equal what the run then does.
 
-use super::{DAY, Json, MORNING, NIGHT, Tenant, json, ok, until};
+use super::{DAY, Json, MORNING, NIGHT, Tenant, json, ok};
 use proptest::prelude::*;
 use proptest::sample::select;
+use tests::harness::until;
 
 const MORE: &str = r#"  push: {kind: webhook, url: "GATEWAY"}
 preferred_channel: {order: [sms, push]}

@@ -3,8 +3,8 @@
 use super::tenant::Tenant;
 use super::{DAY, with_customers};
 use crate::json;
-use crate::opt_outs::site::until;
 use playbook::Timestamp;
+use tests::harness::until;
 
 const CUSTOMERS: usize = 3;
 const MONTH_AHEAD: &str = "2031-04-09T13:00:00Z";

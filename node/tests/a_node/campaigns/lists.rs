@@ -2,7 +2,7 @@
 
 use super::DAY;
 use super::tenant::Tenant;
-use crate::opt_outs::site::{ok, until};
+use crate::opt_outs::site::ok;
 use crate::scans::{copy, wait};
 use crate::{Json, RawClient, json};
 use node::NodeOptions;
@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Operation};
 use storage::{KeyValueStore, Row, RowRange, RowStore, Store, StoreError};
+use tests::harness::until;
 
 const LISTS: &str = "audiences: [{id: vip, list: true}, {id: staff, list: true}]\n";
 const VIP: &str = "in_audience('vip')";

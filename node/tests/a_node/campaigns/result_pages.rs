@@ -2,12 +2,13 @@
 
 use super::tenant::Tenant;
 use super::{DAY, MORNING, NIGHT, with_customers};
-use crate::opt_outs::site::{LINKS, ok, until};
+use crate::opt_outs::site::{LINKS, ok};
 use crate::{Json, json};
 use node_api::url::encode;
 use playbook::arms::{is_in_holdout, is_in_run_control};
 use playbook::experiments::Holdout;
 use std::time::Duration;
+use tests::harness::until;
 
 const OUTCOMES: &str = "outcomes: [{id: purchase, on: bought, worth: data.worth}]\n";
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");

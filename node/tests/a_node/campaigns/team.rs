@@ -1,11 +1,12 @@
 //! A node with authentication, on which the marketer Mia and the publishers Ann and Pat use the API and the console.
 
 use crate::access::{ADMIN, call_with_token, start_with_auth, token};
-use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
+use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway};
 use crate::{BackgroundNode, Json, RawClient, json};
 use node_api::url::encode;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use tests::harness::until;
 
 /// Nothing is sent through `smsc` and `relay`.
 const PLAYBOOK: &str = r#"

@@ -1,6 +1,6 @@
 //! Nodes with a playbook for campaigns, a test clock, and one gateway.
 
-use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
+use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway};
 use crate::{Json, RawClient, json};
 use cluster::placement::policy::Policy;
 use node::harness::TestCluster;
@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::{Faulty, Memory};
+use tests::harness::until;
 
 pub const SHARDS: u64 = 64;
 

@@ -1,9 +1,10 @@
 //! Tags by column position: tables and lists below a header do what lines with names do.
 
-use super::{Json, Setup, json, start, wait_until};
+use super::{Json, Setup, json, start};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
+use tests::harness::wait_until;
 
 const TAGS: &str = "tags: [{id: vip, type: bool}, {id: name, type: string}, {id: bill, type: number}, \
                     {id: plan, type: enum, values: [pre, post]}, ";

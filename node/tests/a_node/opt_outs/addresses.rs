@@ -1,9 +1,10 @@
 //! Addresses in messages, blocklists, bounces and complaints.
 
-use super::site::{HOUR, MINUTE, OptOutFixture, until};
+use super::site::{HOUR, MINUTE, OptOutFixture};
 use crate::{Json, json};
 use storage::faulty::{Fault, Operation};
 use storage::{RowRange, RowStore, StoreError};
+use tests::harness::until;
 
 const LIST: &str = "blocklists: [{id: dnd, kind: phone, country: DE, channels: [sms], purposes: [marketing], max_age: 7d}]\n";
 const ANN: &str = "+491701234567";

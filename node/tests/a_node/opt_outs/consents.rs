@@ -1,7 +1,8 @@
 //! Opt-outs that come with odd times, for unknown customers, or at an awkward moment.
 
-use super::site::{HOUR, MINUTE, OptOutFixture, until};
+use super::site::{HOUR, MINUTE, OptOutFixture};
 use crate::{Json, json};
+use tests::harness::until;
 
 fn consent(state: &str, at: &str) -> Json {
     json!({"purpose": "marketing", "channel": "sms", "state": state, "at": at})

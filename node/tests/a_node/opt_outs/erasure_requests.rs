@@ -1,8 +1,9 @@
 //! Erasure requests: their effect on consent, their deadline, a restore, and what they disclose.
 
-use super::site::{HOUR, MINUTE, OptOutFixture, ok, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, ok};
 use crate::access::{ADMIN, call_with_token, start_with_auth, token};
 use crate::{Json, PLAYBOOK, json};
+use tests::harness::until;
 
 fn request(site: &OptOutFixture, method: &str, customer: &str) {
     ok(&site.client.send(method, &format!("/v1/customers/{customer}/erasure-request"), &[], b""));

@@ -10,6 +10,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::{Faulty, Store};
+use tests::harness::until;
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const HOUR: Duration = Duration::from_secs(3_600);
@@ -282,16 +283,6 @@ fn wait_for_shards(cluster: &TestCluster) {
 pub fn ok(reply: &Reply) -> &Reply {
     assert!((200..400).contains(&reply.status), "{}: {}", reply.status, String::from_utf8_lossy(&reply.body));
     reply
-}
-
-pub fn until<T>(description: &str, probe: impl Fn() -> Option<T>) -> T {
-    for _ in 0..6_000 {
-        if let Some(found) = probe() {
-            return found;
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    panic!("timed out waiting until {description}");
 }
 
 /// Its threads end with the test's process.

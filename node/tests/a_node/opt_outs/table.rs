@@ -1,7 +1,8 @@
 //! Every way to opt out, against every way to send. A new entry point or sender gets a row here.
 
-use super::site::{HOUR, MINUTE, OptOutFixture, ok, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, ok};
 use crate::{Json, json};
+use tests::harness::until;
 
 const PROFILES: &str = "/tmf-api/privacyManagement/v4/partyPrivacyProfile";
 pub const RULES: &str = r#"
