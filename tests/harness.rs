@@ -19,6 +19,6 @@ pub mod wait;
 pub use binary::{CommandOutput, command, rapport};
 pub use client::{Client, Counts, Reply, event};
 pub use gateway::{Gateway, GatewayResponse, Posted};
-pub use node::{Home, Node, playbook_dir};
+pub use node::{DEADLINE_MS, FAILOVER, Home, Node, playbook_dir};
 pub use signal::send_signal;
 pub use wait::{until, wait_until};

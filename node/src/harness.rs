@@ -12,7 +12,10 @@ mod faults;
 mod site;
 
 #[cfg(feature = "test-util")]
-pub use {faults::start_node, site::Site};
+pub use {
+    faults::{start_node, test_options},
+    site::Site,
+};
 
 use crate::{BackgroundNode, Environment, NodeError, NodeOptions};
 use node_runtime::peer::in_process::InProcessNetwork;

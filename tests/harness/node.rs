@@ -16,6 +16,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use tempfile::TempDir;
 
+/// The deadline of a call, which only a hang reaches.
+pub const DEADLINE_MS: &str = "20000";
+/// The setting for the leases of production, in a test that waits for one to expire or that runs another release.
+pub const FAILOVER: (&str, &str) = (LEASE, "production");
+const LEASE: &str = "RAPPORT_TEST_LEASE";
 /// Lines of a node's log that are shown when a test fails.
 const LOG_LINES_SHOWN: usize = 40;
 
@@ -110,6 +115,7 @@ impl Home {
         let program = self.settings().filter(|(name, _)| *name == "RAPPORT_BIN").last();
         self.spawn_command(
             binary::command_for(program.map_or_else(binary::path, |(_, path)| path.into()))
+                .envs([("RAPPORT_DEADLINE_MS", DEADLINE_MS), (LEASE, "patient")])
                 .args(["node", "--node-id", self.name, "--http", &self.http, "--data-dir"])
                 .arg(self.dir.path().join("data"))
                 .args(

@@ -1,6 +1,5 @@
 //! Tokens as operators hand them out: on the command line, over several nodes, over TLS.
 
-use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::command;
 use crate::harness::{CommandOutput, Home, Node, event, until};
 use crate::playbooks::variant;
@@ -136,7 +135,6 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
                 ("RAPPORT_SHARD_COUNT", "16"),
                 ("RAPPORT_PEER", "127.0.0.1:0"),
                 ("RAPPORT_JOIN", join),
-                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_ACCESS", "tokens"),
                 ("RAPPORT_ADMIN_TOKEN_FILE", file.to_str().unwrap()),
             ],

@@ -2,7 +2,7 @@
 
 use crate::harness::{Client, rapport, until};
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::fs;
@@ -33,12 +33,7 @@ struct CallCentre {
 
 impl CallCentre {
     fn start() -> Self {
-        let options = NodeOptions {
-            shard_count: 1,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { shard_count: 1, ..test_options() };
         let site =
             Site::new(Timestamp::parse("2027-03-01T09:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
         let cluster = site.start(1);

@@ -34,4 +34,4 @@ mod campaigns;
 mod upgrade;
 mod upgrade_opt_outs;
 
-pub use fleet::{DEADLINE_MS, Fleet};
+pub use fleet::Fleet;

@@ -7,12 +7,12 @@ mod release;
 mod operations;
 mod machines;
 
-use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::{command, rapport};
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
 use crate::scylla::keyspace;
 use node::NodeOptions;
+use node::harness::test_options;
 use saphyr::{LoadableYamlNode, Yaml};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -131,7 +131,7 @@ fn first_node(lines: &[Vec<String>], address: String) -> NodeOptions {
     let node = lines.iter().find(|line| line[0] == "node").expect("a node is started").join(" ");
     let join = node.replace("--join=", "--join ");
     let join = join.split(' ').skip_while(|word| *word != "--join").nth(1).expect("it joins").to_owned();
-    NodeOptions { peer_address: Some(address), join, ..NodeOptions::default() }
+    NodeOptions { peer_address: Some(address), join, ..test_options() }
 }
 
 fn check_join(file: &str, options: &NodeOptions) {
@@ -263,7 +263,6 @@ fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() 
                 ("RAPPORT_SHARD_COUNT", "16"),
                 ("RAPPORT_PEER", "127.0.0.1:0"),
                 ("RAPPORT_JOIN", join),
-                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_PEER_TLS_AUTHORITY", &file("authority.pem")),
                 ("RAPPORT_PEER_TLS_CERTIFICATE", &file(&format!("{name}.pem"))),
                 ("RAPPORT_PEER_TLS_KEY", &file(&format!("{name}.key"))),

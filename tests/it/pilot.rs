@@ -2,7 +2,7 @@
 
 use crate::cluster::Fleet;
 use crate::harness::smsc::Smsc;
-use crate::harness::{Client, Home, Node, rapport, until};
+use crate::harness::{Client, FAILOVER, Home, Node, rapport, until};
 use crate::http_channel::system::System;
 use crate::playbooks::active;
 use serde_json::json;
@@ -70,8 +70,10 @@ fn a_pilot_on_three_nodes_outlives_the_owner_of_the_bind() {
     tests::needs!("cql", "npm");
     let shared = tempfile::tempdir().unwrap();
     let pilot = Pilot::new(shared.path());
-    let mut fleet =
-        Fleet::with(&["n1", "n2", "n3"], &[("RAPPORT_ALLOWED_PATHS", pilot.folder.to_str().unwrap())]);
+    let mut fleet = Fleet::with(
+        &["n1", "n2", "n3"],
+        &[FAILOVER, ("RAPPORT_ALLOWED_PATHS", pilot.folder.to_str().unwrap())],
+    );
     pilot.publish(fleet.node(0));
     let published = active(fleet.node(0).client());
     until("every node to have the playbook", || {

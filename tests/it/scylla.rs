@@ -54,7 +54,6 @@ pub fn on_keyspace<'a>(server: &'a str, keyspace: &'a str) -> [(&'static str, &'
         ("RAPPORT_SCYLLA", server),
         ("RAPPORT_KEYSPACE", keyspace),
         ("RAPPORT_SCYLLA_TIMEOUT_MS", "15000"),
-        ("RAPPORT_DEADLINE_MS", crate::cluster::DEADLINE_MS),
     ]
 }
 

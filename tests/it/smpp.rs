@@ -319,7 +319,7 @@ fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
 fn a_cluster_keeps_to_one_bind_while_the_holder_stops_and_the_next_dies() {
     tests::needs!("cql", "npm");
     let smsc = Smsc::start(&json!({"receipts": "after", "delay_ms": 20}));
-    let mut fleet = crate::cluster::Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = crate::cluster::Fleet::with_failover(&["n1", "n2", "n3"]);
     let dir = playbook(
         fleet.home(0).path(),
         &channel(&smsc, "rate: 20, timeout: 3s, retry_first: 6s, retry_most: 6s"),

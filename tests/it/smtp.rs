@@ -8,14 +8,14 @@ use crate::smpp::{LAST_ERROR, STATE, UNSENT, playbook, send, until_seen, withhel
 use serde_json::{Value as Json, json};
 
 /// A relay, and a node that sends through it.
-struct Setup {
+struct MailNode {
     relay: Relay,
     node: Node,
 }
 
-impl Setup {
+impl MailNode {
     /// The relay's way of TLS and the channel's, and the channel's password.
-    fn start(relay_tls: &str, tls: &str, password: &str) -> Setup {
+    fn start(relay_tls: &str, tls: &str, password: &str) -> MailNode {
         let home = Home::new();
         let authority = tools::certificates(home.path());
         let relay = Relay::start(relay_tls, home.path());
@@ -33,7 +33,7 @@ impl Setup {
                 ("RAPPORT_LINKS_URL", "https://a-long-name-so-that-the-header-would-be-folded.telco.example"),
             ])
             .with_playbook(playbook(home.path(), &channel));
-        Setup { relay, node: home.start() }
+        MailNode { relay, node: home.start() }
     }
 
     fn mails(&self) -> Vec<Json> {
@@ -54,7 +54,7 @@ impl Setup {
 #[test]
 fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
     tests::needs!("pip3");
-    let setup = Setup::start("starttls", "starttls", "s3cret");
+    let setup = MailNode::start("starttls", "starttls", "s3cret");
     let line = format!("Grüße 🙂 = {}line", "long ".repeat(30));
     setup.send("ann@example.org", &line, STATE, "sent");
     let mail = setup.mails().remove(0);
@@ -95,7 +95,7 @@ fn mail_arrives_as_written_and_only_hard_bounces_reach_the_blocklist() {
 #[test]
 fn delivery_reports_bounce_only_the_mail_that_they_quote() {
     tests::needs!("pip3");
-    let setup = Setup::start("implicit", "implicit", "s3cret");
+    let setup = MailNode::start("implicit", "implicit", "s3cret");
     let cases = [
         ("delivery-status", "Action: failed\r\nStatus: 5.1.1", "failed", true),
         ("delivery-status", "Action: failed\r\nStatus: 5.2.2", "failed", false),
@@ -137,11 +137,11 @@ fn no_mail_leaves_without_the_encryption_or_the_password_that_is_asked_for() {
         ("starttls", "starttls", "check user and the channel's secret"),
     ];
     for (relay_tls, tls, error) in cases {
-        let setup = Setup::start(relay_tls, tls, "wrong");
+        let setup = MailNode::start(relay_tls, tls, "wrong");
         setup.send("ann@example.org", "Hello", LAST_ERROR, error);
         assert!(setup.mails().is_empty());
     }
-    let setup = Setup::start("none", "none", "s3cret");
+    let setup = MailNode::start("none", "none", "s3cret");
     setup.send("ann@example.org", "Hello", STATE, "sent");
     assert!(setup.node.log().contains("password is sent unencrypted"), "{}", setup.node.log());
 }

@@ -102,7 +102,7 @@ const WIND_DOWN_DAYS: u64 = 28;
 const EXAMPLES_MAX: u64 = 3;
 
 #[derive(Clone, Copy)]
-struct Setup {
+struct Parameters {
     seed: u64,
     days: u64,
     nodes: u64,
@@ -112,9 +112,9 @@ struct Setup {
     fault: Option<Fault>,
 }
 
-impl Setup {
-    fn from_env(days: u64) -> Setup {
-        Setup {
+impl Parameters {
+    fn from_env(days: u64) -> Parameters {
+        Parameters {
             seed: setting("SEED", 1),
             days: setting("DAYS", days),
             nodes: setting("NODES", 1),
@@ -128,40 +128,40 @@ impl Setup {
 #[test]
 fn sixty_days_agree_with_the_books() {
     tests::needs!("npm", "pip3");
-    play(&Setup::from_env(60));
+    play(&Parameters::from_env(60));
 }
 
 #[test]
 #[ignore = "long"]
 fn two_years_on_one_node_agree_with_the_books() {
     tests::needs!("npm", "pip3");
-    let setup = Setup::from_env(365);
-    (1..=2).for_each(|offset| play(&Setup { seed: setup.seed + offset, ..setup }));
+    let parameters = Parameters::from_env(365);
+    (1..=2).for_each(|offset| play(&Parameters { seed: parameters.seed + offset, ..parameters }));
 }
 
 #[test]
 #[ignore = "long"]
 fn a_year_on_sqlite_agrees_with_the_books() {
     tests::needs!("npm", "pip3");
-    play(&Setup { seed: setting("SEED", 4), is_on_sqlite: true, ..Setup::from_env(365) });
+    play(&Parameters { seed: setting("SEED", 4), is_on_sqlite: true, ..Parameters::from_env(365) });
 }
 
 #[test]
 #[ignore = "long"]
 fn an_accumulating_learner_agrees_with_the_books() {
     tests::needs!("npm", "pip3");
-    play(&Setup { seed: setting("SEED", 5), unused_tags: 4_000, ..Setup::from_env(120) });
+    play(&Parameters { seed: setting("SEED", 5), unused_tags: 4_000, ..Parameters::from_env(120) });
 }
 
 #[test]
 #[ignore = "long"]
 fn a_year_on_three_nodes_agrees_with_the_books() {
     tests::needs!("npm", "pip3");
-    play(&Setup { nodes: 3, ..Setup::from_env(365) });
+    play(&Parameters { nodes: 3, ..Parameters::from_env(365) });
 }
 
-fn play(setup: &Setup) {
-    let Setup { seed, days, nodes, is_on_sqlite, unused_tags, .. } = *setup;
+fn play(parameters: &Parameters) {
+    let Parameters { seed, days, nodes, is_on_sqlite, unused_tags, .. } = *parameters;
     let settings = [
         ("SEED", seed),
         ("DAYS", days),
@@ -172,7 +172,7 @@ fn play(setup: &Setup) {
     let variables = settings.map(|(name, value)| format!("RAPPORT_YEAR_{name}={value}")).join(" ");
     let replay = format!("{variables} ./tests/run --test it year::sixty");
     println!("{replay}");
-    let found = simulate(setup);
+    let found = simulate(parameters);
     assert!(
         found.is_empty(),
         "the output lists the actions and {} discrepancies. Replay: {replay}",
@@ -181,27 +181,27 @@ fn play(setup: &Setup) {
 }
 
 /// Returns all discrepancies, or those until a planted fault is detected.
-fn simulate(setup: &Setup) -> Vec<String> {
-    let mut world = World::start(setup);
-    marketers::publish_first(&mut world, setup);
+fn simulate(parameters: &Parameters) -> Vec<String> {
+    let mut world = World::start(parameters);
+    marketers::publish_first(&mut world, parameters);
     customers::register(&mut world, CUSTOMERS);
     operations::replace_list(&mut world);
     let mut remaining = Vec::new();
     let mut audit = audit::Audit::default();
     let mut found = Vec::<String>::new();
     let mut counts_by_kind = BTreeMap::<String, u64>::new();
-    for day in 0..=setup.days {
-        if day < setup.days {
+    for day in 0..=parameters.days {
+        if day < parameters.days {
             play_day(&mut world, day, &mut remaining);
         } else {
             wind_down(&mut world, day);
         }
         predictions::close_day(&mut world);
         audit.close_day(&world);
-        if day == setup.days {
+        if day == parameters.days {
             learner::check(&world);
             purchases::check(&world);
-            audit::summarise(&world, setup.days);
+            audit::summarise(&world, parameters.days);
         }
         for discrepancy in world.discrepancies.take() {
             let label = discrepancy.split(": ").next().unwrap_or_default();
@@ -212,7 +212,7 @@ fn simulate(setup: &Setup) -> Vec<String> {
             }
             found.push(discrepancy);
         }
-        if setup
+        if parameters
             .fault
             .is_some_and(|fault| found.iter().any(|discrepancy| discrepancy.contains(fault.symptom())))
         {

@@ -6,6 +6,7 @@ use crate::peer::in_process::InProcessNetwork;
 use actors::serving::options::{Clock, Uptime};
 use cluster::Epoch;
 use cluster::clock::MemberClock;
+use cluster::options::Timings;
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -20,6 +21,8 @@ pub struct Environment {
     pub clock_jumps_ms: Arc<AtomicI64>,
     /// The monotonic clock of leases.
     pub uptime: Uptime,
+    /// The durations of leases and elections, which must be the same on all members.
+    pub timings: Timings,
     /// The store; `None`: the one that the options name. Nodes that share one and have a peer address form a cluster.
     pub store: Option<Arc<dyn Store>>,
     /// The epoch at which a new cluster on `store` starts: higher than any that has written to it.
@@ -38,6 +41,7 @@ impl Environment {
             clock,
             clock_jumps_ms,
             uptime: clock::uptime(),
+            timings: timings(),
             store: None,
             first_epoch: Epoch(1),
             network: None,
@@ -55,4 +59,19 @@ impl Environment {
         self.clock = Arc::new(move || Timestamp::from_ms(corrected.now_ms()));
         member_clock
     }
+}
+
+/// Only the binary that tests build takes another lease than that of production.
+fn timings() -> Timings {
+    #[cfg(feature = "test-util")]
+    if std::env::var("RAPPORT_TEST_LEASE").is_ok_and(|lease| lease == "patient") {
+        return patient_timings();
+    }
+    Timings::default()
+}
+
+/// Timings under which a member that is starved of CPU keeps its shards.
+#[cfg(feature = "test-util")]
+pub fn patient_timings() -> Timings {
+    Timings { lease_ms: 20_000, ..Timings::default() }
 }

@@ -1,7 +1,9 @@
 //! The fixture from which tests start a cluster. Its functions panic on failure.
 
-use super::TestCluster;
-use crate::{NodeOptions, TestClock};
+use super::{TestCluster, start_node};
+use crate::{Environment, NodeOptions, StoreKind, TestClock};
+use cluster::options::Timings;
+use node_runtime::environment::patient_timings;
 use playbook::Timestamp;
 use std::sync::Arc;
 use storage::{Faulty, Memory, Store};
@@ -13,16 +15,18 @@ pub struct Site {
     pub options: NodeOptions,
     pub clock: TestClock,
     pub store: Arc<Faulty>,
+    timings: Timings,
 }
 
 impl Site {
-    /// Creates a site with an empty in-memory store and no playbook.
+    /// Creates a site with an empty in-memory store, no playbook, and leases that outlast a busy machine's stalls.
     pub fn new(now: Timestamp, options: NodeOptions) -> Site {
         Site {
             dir: tempfile::tempdir().expect("a temporary directory"),
             options,
             clock: TestClock::at(now),
             store: Arc::new(Faulty::new(Arc::new(Memory::default()))),
+            timings: patient_timings(),
         }
     }
 
@@ -40,18 +44,65 @@ impl Site {
         self
     }
 
-    /// Starts `count` nodes, without waiting until they are ready.
-    pub fn start(&self, count: usize) -> TestCluster {
-        let store = Arc::clone(&self.store) as Arc<dyn Store>;
-        TestCluster::start(count, self.dir.path(), &self.options, &store, &self.clock)
-            .expect("the nodes start")
+    /// Gives the nodes the leases of production, for a test that waits for one to expire.
+    pub fn with_failover(self) -> Site {
+        Site { timings: Timings::default(), ..self }
     }
 
-    /// Restarts one node, on another HTTP port.
-    pub fn restart(&self, cluster: &mut TestCluster, number: usize) {
-        let store = Arc::clone(&self.store) as Arc<dyn Store>;
+    /// The store without its fault injection methods.
+    pub fn shared_store(&self) -> Arc<dyn Store> {
+        Arc::clone(&self.store) as _
+    }
+
+    /// Starts `count` nodes, without waiting until they are ready.
+    pub fn start(&self, count: usize) -> TestCluster {
+        let mut cluster = TestCluster { handles: vec![None; count], ..TestCluster::default() };
+        for number in 0..count {
+            self.insert(&mut cluster, number, &self.options, &self.clock);
+        }
         cluster
-            .restart(number, self.dir.path(), &self.options, &store, &self.clock)
-            .expect("the node restarts");
+    }
+
+    /// Starts one more node of a cluster.
+    pub fn add(&self, cluster: &mut TestCluster) {
+        cluster.handles.push(None);
+        self.insert(cluster, cluster.nodes.len(), &self.options, &self.clock);
+    }
+
+    /// Stops one node unless it was killed, and starts it again on another HTTP port.
+    pub fn restart(&self, cluster: &mut TestCluster, number: usize) {
+        self.restart_with(cluster, number, &self.options, &self.clock);
+    }
+
+    /// Like [`Site::restart`], with the node's own options and clock.
+    pub fn restart_with(
+        &self,
+        cluster: &mut TestCluster,
+        number: usize,
+        options: &NodeOptions,
+        clock: &TestClock,
+    ) {
+        cluster.nodes.remove(number).stop().expect("the node stops");
+        self.insert(cluster, number, options, clock);
+    }
+
+    fn insert(&self, cluster: &mut TestCluster, number: usize, options: &NodeOptions, clock: &TestClock) {
+        let mut options = TestCluster::node_options(number, cluster.handles.len(), self.dir.path(), options);
+        if options.peer.is_some() {
+            // The store of a cluster stands in for a keyspace.
+            options.store = StoreKind::Scylla;
+        }
+
+        let handle = Arc::new(Faulty::new(self.shared_store()));
+        cluster.handles[number] = Some(Arc::clone(&handle));
+
+        let environment = Environment {
+            clock: clock.clock(),
+            store: Some(handle),
+            timings: self.timings,
+            ..Environment::system()
+        };
+        let node = start_node(options, cluster.connect(environment)).expect("the node starts");
+        cluster.nodes.insert(number, node);
     }
 }

@@ -11,7 +11,7 @@ use cluster::command::OperatorRequest;
 use cluster::health::StoreHealth;
 use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
-use cluster::options::{DisabledSafetyRules, Timings};
+use cluster::options::DisabledSafetyRules;
 use cluster::placement::policy::Policy;
 use cluster::view::JoinState;
 use cluster::{ClusterId, Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
@@ -151,7 +151,7 @@ impl Membership {
             auto_rejoin: options.auto_rejoin,
             random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
             clock: member_clock,
-            timings: Timings::default(),
+            timings: environment.timings,
             policy: Policy::default(),
             disabled_rules: DisabledSafetyRules::default(),
         };

@@ -1,7 +1,7 @@
 //! What follows an activation: the preflight's findings, and playbooks that were scheduled before it.
 
-use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, json};
+use crate::fixture::{Setup, start};
 use std::time::Duration;
 
 /// The playbook with another value and title of its offer.
@@ -19,7 +19,7 @@ fn apply(setup: &Setup, text: &str, hour: Option<u32>) -> Json {
 }
 
 fn active_an_hour_later(setup: &Setup) -> Json {
-    setup.clock.advance(Duration::from_secs(3_600));
+    setup.site.clock.advance(Duration::from_secs(3_600));
     setup.cluster.catch_up().unwrap();
     setup.clients[0].get("/v1/playbooks/active").json()["id"].take()
 }

@@ -1,109 +1,69 @@
 //! Customers keep their journey version and the terms of a removed offer, whatever is published later.
 
+use crate::fixture::{Setup, empty_site};
 use crate::opt_outs::site::{HOUR, ok};
-use crate::{Json, RawClient, counts, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
+use crate::{Json, counts, json};
+use node::harness::test_options;
 use node_playbooks::Playbooks;
-use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
-use std::sync::Arc;
-use storage::faulty::{Fault, Faulty, Operation};
-use storage::{Activation, Memory, Store, StoreError};
+use storage::faulty::{Fault, Operation};
+use storage::{Activation, PlaybookStore, RowStore, StoreError};
 
 const TIMED: &str = "wait: {for: 1d}";
 const ON_PAYMENT: &str = "wait: {event: paid}";
 
-/// A standalone node whose playbooks have one journey: a wait, then a message.
-struct Setup {
-    cluster: TestCluster,
-    faults: Arc<Faulty>,
-    store: Arc<dyn Store>,
-    clock: TestClock,
-    options: NodeOptions,
-    dir: tempfile::TempDir,
+fn start() -> Setup {
+    Setup::start(empty_site(test_options()), 1)
 }
 
-impl Setup {
-    fn start() -> Setup {
-        let dir = tempfile::tempdir().unwrap();
-        let options = NodeOptions {
-            shard_count: 16,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
-        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-        let faults = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let store: Arc<dyn Store> = faults.clone();
-        let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).unwrap();
-        Setup { cluster, faults, store, clock, options, dir }
-    }
+/// Stores and records a playbook as release 0.2 does, without the archive. It is active after a restart.
+fn publish_unarchived(setup: &Setup, text: &str) {
+    block_on(async {
+        let playbooks = Playbooks::new(setup.site.shared_store(), setup.site.clock.clock());
+        let accepted = playbooks.accept(vec![("all.yaml".to_owned(), text.to_owned())].into()).await.unwrap();
+        let activation = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
+        let count = setup.site.store.activations().await.unwrap().len();
+        setup.site.store.activate(activation, count as u64).await.unwrap();
+    });
+}
 
-    fn client(&self) -> RawClient {
-        RawClient(self.cluster.nodes[0].address())
-    }
-
-    fn publish(&self, text: &str) {
-        let upload = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
-        ok(&self.client().json("POST", "/v1/playbooks", &upload));
-    }
-
-    /// Stores and records a playbook as release 0.2 does, without the archive. It is active after a restart.
-    fn publish_unarchived(&self, text: &str) {
-        block_on(async {
-            let playbooks = Playbooks::new(Arc::clone(&self.store), self.clock.clock());
-            let accepted =
-                playbooks.accept(vec![("all.yaml".to_owned(), text.to_owned())].into()).await.unwrap();
-            let activation = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
-            let count = self.store.activations().await.unwrap().len();
-            self.store.activate(activation, count as u64).await.unwrap();
-        });
-    }
-
-    /// Deletes the archive's definitions but not its progress, as a restore from different times can.
-    fn lose_definitions(&self) {
-        self.cluster.catch_up().unwrap();
-        for partition in block_on(self.store.scan_partitions(None, 10_000)).unwrap() {
-            if partition.starts_with("playbook-archive/") && !partition.ends_with("progress") {
-                block_on(self.store.delete_partition(&partition, i64::MAX)).unwrap();
-            }
+/// Deletes the archive's definitions but not its progress, as a restore from different times can.
+fn lose_definitions(setup: &Setup) {
+    setup.cluster.catch_up().unwrap();
+    for partition in block_on(setup.site.store.scan_partitions(None, 10_000)).unwrap() {
+        if partition.starts_with("playbook-archive/") && !partition.ends_with("progress") {
+            block_on(setup.site.store.delete_partition(&partition, i64::MAX)).unwrap();
         }
     }
+}
 
-    fn restart(&mut self) {
-        self.cluster.restart(0, self.dir.path(), &self.options, &self.store, &self.clock).unwrap();
-    }
+fn send_event(setup: &Setup, customer: &str, kind: &str) {
+    assert_eq!(counts(&setup.client().json("POST", "/v1/events", &event(customer, kind))), (1, 0, 0));
+}
 
-    fn send_event(&self, customer: &str, kind: &str) {
-        assert_eq!(counts(&self.client().json("POST", "/v1/events", &event(customer, kind))), (1, 0, 0));
-    }
+/// Lets time pass, and counts the messages of the first version so far.
+fn count_messages_after(setup: &Setup, hours: u32) -> usize {
+    setup.site.clock.advance(HOUR * hours);
+    setup.cluster.settle().unwrap();
+    let sent = std::fs::read_to_string(setup.site.dir.path().join("n0/sent.ndjson")).unwrap_or_default();
+    sent.lines().filter(|line| line.contains("Text 0.")).count()
+}
 
-    /// Lets time pass, and counts the messages of the first version so far.
-    fn count_messages_after(&self, hours: u32) -> usize {
-        self.clock.advance(HOUR * hours);
-        self.cluster.settle().unwrap();
-        let sent = std::fs::read_to_string(self.dir.path().join("n0/sent.ndjson")).unwrap_or_default();
-        sent.lines().filter(|line| line.contains("Text 0.")).count()
-    }
+/// Presents the offer `pass`, and returns the response that accepts it.
+fn present_pass(setup: &Setup, customer: &str) -> Json {
+    let consents = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
+    ok(&setup.client().json("PUT", &format!("/v1/customers/{customer}/consents"), &consents));
+    let request = json!({"channel": "app", "limit": 3});
+    let decision =
+        setup.client().json("POST", &format!("/v1/customers/{customer}/decisions"), &request).json();
+    json!({"decision_id": decision["decision_id"], "offer": "pass", "response": "accepted"})
+}
 
-    /// Presents the offer `pass`, and returns the response that accepts it.
-    fn present_pass(&self, customer: &str) -> Json {
-        let consents = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
-        ok(&self.client().json("PUT", &format!("/v1/customers/{customer}/consents"), &consents));
-        let request = json!({"channel": "app", "limit": 3});
-        let decision =
-            self.client().json("POST", &format!("/v1/customers/{customer}/decisions"), &request).json();
-        json!({"decision_id": decision["decision_id"], "offer": "pass", "response": "accepted"})
-    }
-
-    /// Returns the name of the order that the response places.
-    fn respond(&self, customer: &str, response: &Json) -> Json {
-        let reply =
-            self.client().json("POST", &format!("/v1/customers/{customer}/responses"), response).json();
-        assert_eq!(reply["applied"], true, "{reply}");
-        reply["order"]["order"].clone()
-    }
+/// Returns the name of the order that the response places.
+fn respond(setup: &Setup, customer: &str, response: &Json) -> Json {
+    let reply = setup.client().json("POST", &format!("/v1/customers/{customer}/responses"), response).json();
+    assert_eq!(reply["applied"], true, "{reply}");
+    reply["order"]["order"].clone()
 }
 
 /// Each version has a message step of its own, so that no other version can supply its text.
@@ -137,65 +97,72 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 
 #[test]
 fn ten_customers_get_their_message_after_400_publications_and_a_restart() {
-    let mut setup = Setup::start();
+    let mut setup = start();
     setup.publish(&playbook(0, TIMED));
-    (0..10).for_each(|number| setup.send_event(&format!("c{number}"), "begin"));
+    (0..10).for_each(|number| send_event(&setup, &format!("c{number}"), "begin"));
     (1..=400).for_each(|version| setup.publish(&playbook(version, TIMED)));
-    let reads_before = setup.faults.calls(Operation::Playbook);
-    setup.restart();
-    assert_eq!(setup.count_messages_after(23), 0);
-    assert_eq!(setup.count_messages_after(2), 10);
-    assert!(setup.faults.calls(Operation::Playbook) - reads_before < 20, "earlier playbooks are not read");
+    let reads_before = setup.site.store.calls(Operation::Playbook);
+    setup.restart(0);
+    assert_eq!(count_messages_after(&setup, 23), 0);
+    assert_eq!(count_messages_after(&setup, 2), 10);
+    assert!(
+        setup.site.store.calls(Operation::Playbook) - reads_before < 20,
+        "earlier playbooks are not read"
+    );
 }
 
 #[test]
 fn a_customer_waits_for_a_lost_version_until_the_backfill_restores_it() {
     tests::isolate!();
-    let mut setup = Setup::start();
+    let mut setup = start();
     setup.publish(&playbook(0, TIMED));
-    setup.send_event("ann", "begin");
+    send_event(&setup, "ann", "begin");
     (1..=3).for_each(|version| setup.publish(&playbook(version, TIMED)));
-    setup.lose_definitions();
-    setup.restart();
-    assert_eq!(setup.count_messages_after(25), 0);
+    lose_definitions(&setup);
+    setup.restart(0);
+    assert_eq!(count_messages_after(&setup, 25), 0);
     assert_eq!(setup.client().get("/v1/customers/ann").json()["journeys"][0]["step"], "rest");
     let absent = setup.client().metric(r#"actors_definition_loads_total{kind="journey",outcome="absent"}"#);
     assert!(absent >= Some(1.0));
 
-    block_on(node_playbooks::FEATURE.reconcile.unwrap()(&setup.store, &setup.clock.clock())).unwrap();
-    assert_eq!(setup.count_messages_after(2), 1);
+    block_on(node_playbooks::FEATURE.reconcile.unwrap()(
+        &setup.site.shared_store(),
+        &setup.site.clock.clock(),
+    ))
+    .unwrap();
+    assert_eq!(count_messages_after(&setup, 2), 1);
 }
 
 #[test]
 fn an_awaited_event_is_not_consumed_while_the_version_cannot_be_read() {
-    let mut setup = Setup::start();
+    let mut setup = start();
     setup.publish(&playbook(0, ON_PAYMENT));
-    setup.send_event("ann", "begin");
+    send_event(&setup, "ann", "begin");
     setup.publish(&playbook(1, ON_PAYMENT));
-    setup.restart();
-    setup.faults.set_fault_policy(|call| match call.operation {
+    setup.restart(0);
+    setup.site.store.set_fault_policy(|call| match call.operation {
         Operation::Rows => Fault::FailBefore(StoreError::Unavailable("down".into())),
         _ => Fault::Pass,
     });
     let refused = setup.client().json("POST", "/v1/events", &event("ann", "paid"));
     assert_eq!(refused.status, 503, "{}", refused.json());
-    setup.faults.heal();
-    setup.send_event("ann", "paid");
-    assert_eq!(setup.count_messages_after(0), 1);
+    setup.site.store.heal();
+    send_event(&setup, "ann", "paid");
+    assert_eq!(count_messages_after(&setup, 0), 1);
 }
 
 #[test]
 fn a_journey_that_is_larger_than_a_row_is_archived() {
-    let mut setup = Setup::start();
+    let mut setup = start();
     let noise =
         Vec::from_iter((0..6_000).map(|number| format!("{:x}", CustomerId::hash_of(&number.to_string()))));
     let large_tag = format!("{{id: age, type: int, text: x{}}}", noise.concat());
     let first = playbook(0, "wait: {until: t.age > 1, timeout: 1d}, else: send0");
     setup.publish(&first.replace("{id: age, type: int}", &large_tag));
-    setup.send_event("ann", "begin");
+    send_event(&setup, "ann", "begin");
     setup.publish(&playbook(1, TIMED));
-    setup.restart();
-    assert_eq!(setup.count_messages_after(25), 1);
+    setup.restart(0);
+    assert_eq!(count_messages_after(&setup, 25), 1);
 }
 
 #[test]
@@ -203,38 +170,38 @@ fn a_removed_offer_is_accepted_on_its_last_terms() {
     let with_pass = |version, terms: &str| {
         format!("{}  - {{id: pass, value: {{clv: 9}}, {terms}}}", playbook(version, TIMED))
     };
-    for publish in [Setup::publish, Setup::publish_unarchived] {
-        let mut setup = Setup::start();
+    for publish in [Setup::publish, publish_unarchived] {
+        let mut setup = start();
         setup.publish(&with_pass(0, "order: order0"));
-        let responses = ["ann", "bob"].map(|customer| setup.present_pass(customer));
+        let responses = ["ann", "bob"].map(|customer| present_pass(&setup, customer));
         let without_pass = playbook(1, TIMED);
         setup.publish(&without_pass);
 
         publish(&setup, &with_pass(2, "order: order2"));
         publish(&setup, &without_pass);
-        setup.restart();
-        assert_eq!(setup.respond("ann", &responses[0]), "order2");
+        setup.restart(0);
+        assert_eq!(respond(&setup, "ann", &responses[0]), "order2");
 
         publish(&setup, &with_pass(3, "kind: offer"));
         publish(&setup, &without_pass);
-        setup.restart();
-        assert_eq!(setup.respond("bob", &responses[1]), Json::Null);
+        setup.restart(0);
+        assert_eq!(respond(&setup, "bob", &responses[1]), Json::Null);
     }
 }
 
 #[test]
 fn an_offer_that_left_the_catalogue_is_ordered_after_a_restart() {
     const OFFERINGS: &str = "/tmf-api/productCatalogManagement/v4/productOffering";
-    let mut setup = Setup::start();
+    let mut setup = start();
     setup.publish(&playbook(0, TIMED));
     let order = json!({"name": "order", "productSpecCharacteristicValue": [{"value": "order0"}]});
     let offering =
         json!({"id": "pass", "name": "Pass", "lifecycleStatus": "Launched", "prodSpecCharValueUse": [order]});
     assert_eq!(setup.client().json("POST", OFFERINGS, &offering).status, 201);
     setup.cluster.catch_up().unwrap();
-    let response = setup.present_pass("ann");
+    let response = present_pass(&setup, "ann");
     ok(&setup.client().json("PATCH", &format!("{OFFERINGS}/pass"), &json!({"lifecycleStatus": "Retired"})));
     setup.cluster.catch_up().unwrap();
-    setup.restart();
-    assert_eq!(setup.respond("ann", &response), "order0");
+    setup.restart(0);
+    assert_eq!(respond(&setup, "ann", &response), "order0");
 }

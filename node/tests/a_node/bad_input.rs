@@ -10,6 +10,7 @@ use crate::client::{RawClient, Reply};
 use bodies::{Body, BodyFormat};
 use mutations::{Kind, Mutation};
 use node::ROUTES;
+use node::harness::test_options;
 use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -443,15 +444,7 @@ fn start(dir: &Path) -> (BackgroundNode, RawClient) {
     let playbook = dir.join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), bodies::PLAYBOOK).unwrap();
-    let options = NodeOptions {
-        data_dir: dir.join("data"),
-        http: "127.0.0.1:0".into(),
-        shard_count: 16,
-        log: "error".into(),
-        deadline_ms: 30_000,
-        playbook_dir: Some(playbook),
-        ..NodeOptions::default()
-    };
+    let options = NodeOptions { data_dir: dir.join("data"), playbook_dir: Some(playbook), ..test_options() };
     let node = node::harness::start_node(options, node::Environment::system())
         .unwrap_or_else(|error| panic!("{error}"));
     let client = RawClient(node.address());

@@ -4,7 +4,7 @@ mod generated;
 
 use crate::{Json, RawClient, Reply, counts, json};
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::time::Duration;
 
@@ -220,12 +220,7 @@ struct Operator {
 
 impl Operator {
     fn start() -> Operator {
-        let options = NodeOptions {
-            shard_count: 4,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { shard_count: 4, ..test_options() };
         let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options);
         let cluster = site.start(1);
         let operator = Operator { client: RawClient(cluster.nodes[0].address()), cluster, site };

@@ -1,15 +1,15 @@
 //! The support bundle has no secrets, customer data or pseudonyms.
 
 use super::access::{ADMIN, token};
-use super::jobs::start_with_options;
 use super::pages::sources::sources;
 use super::{Json, json};
+use crate::fixture::{Setup, empty_site};
 use futures_util::FutureExt;
-use node::NodeOptions;
+use node::harness::test_options;
 use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use storage::faulty::Fault;
-use storage::{CustomerKey, Fence, Save, StoreError};
+use storage::{CustomerKey, CustomerStore, Fence, Save, StoreError};
 use tests::harness::wait_until;
 
 const NUMBER: &str = "4915112345678";
@@ -37,7 +37,11 @@ fn planted_secrets_and_a_customers_number_and_pseudonym_are_not_in_the_bundle() 
         ",
         token_file.display()
     );
-    let setup = start_with_options(2, NodeOptions::default().with_yaml(&options, "options").unwrap());
+    let setup = Setup::start(
+        empty_site(test_options().with_yaml(&options, "options").unwrap())
+            .with_playbook(crate::PLAYBOOK),
+        2,
+    );
     let client = &setup.clients[0];
     let (_, operator_token) =
         token(client, &json!({"name": format!("owner of {NUMBER}"), "role": "operator"}));
@@ -52,7 +56,7 @@ fn planted_secrets_and_a_customers_number_and_pseudonym_are_not_in_the_bundle() 
 
     // An unreadable customer is logged with its pseudonym.
     let customer = CustomerId::new(NUMBER).unwrap();
-    setup.store.save(unreadable_customer(&customer)).now_or_never().unwrap().unwrap();
+    setup.site.store.save(unreadable_customer(&customer)).now_or_never().unwrap().unwrap();
     wait_until("the customer is found to be corrupt", || {
         let request = json!({"channel": "app"});
         client.json("POST", &format!("/v1/customers/{NUMBER}/decisions"), &request).json()["code"]

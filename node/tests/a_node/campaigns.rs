@@ -81,7 +81,7 @@ fn a_run_waits_for_a_hold_on_its_channel_its_offer_or_itself_and_drops_nobody() 
 fn a_run_retries_customers_whom_a_failing_store_kept_out() {
     let tenant = with_customers(DAY, 20);
     let failures = std::sync::atomic::AtomicUsize::new(0);
-    tenant.nodes[0].store.set_fault_policy(move |call| match call.operation {
+    tenant.nodes.store_of(0).set_fault_policy(move |call| match call.operation {
         Operation::Save if failures.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < 15 => {
             Fault::FailBefore(StoreError::Unavailable("a test".into()))
         }
@@ -436,7 +436,9 @@ fn legacy_run_resumes_after_its_cursor_and_contacts_nobody_twice() {
     });
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     for (key, value) in [("campaign:old", stored), ("campaigns", json!([{"run": "old", "is_over": false}]))] {
-        assert!(runtime.block_on(tenant.store.compare_and_set(key, None, &value.to_string())).unwrap());
+        assert!(
+            runtime.block_on(tenant.nodes.site.store.compare_and_set(key, None, &value.to_string())).unwrap()
+        );
     }
     // Customers have forgotten the requests by then.
     tenant.advance_to("2031-03-15T12:00:00Z");
@@ -470,7 +472,7 @@ fn three_nodes_share_the_reading_of_a_run_and_spend_exactly_its_budget() {
 
 fn run_while_nodes_come_and_go(round: usize) {
     const CUSTOMERS: usize = 150;
-    let mut tenant = Tenant::start(3, DAY, "");
+    let mut tenant = Tenant::start_on(Tenant::site(DAY).with_failover(), 3, "");
     tenant.populate((1..=CUSTOMERS).map(|number| number as f64));
     // Slow enough to outlast the changes, however long they take.
     tenant.begin("run", &json!({"rate": 2}));
@@ -480,26 +482,27 @@ fn run_while_nodes_come_and_go(round: usize) {
         match (round + step) % 3 {
             0 => {
                 // Simulate a kill: cut the node off from its peers and the store.
-                tenant.network.isolate(&TestCluster::peer_address(2));
-                tenant.nodes[2]
-                    .store
+                tenant.nodes.cluster.network.isolate(&TestCluster::peer_address(2));
+                tenant
+                    .nodes
+                    .store_of(2)
                     .set_fault_policy(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
                 let others = || {
-                    (0..tenant.nodes.len())
+                    (0..tenant.nodes.clients.len())
                         .filter(|node| *node != 2)
-                        .map(|node| tenant.owned(node))
+                        .map(|node| tenant.nodes.owned_shards(node))
                         .sum::<u64>()
                 };
                 until("the others have its shards", || (others() == SHARDS).then_some(()));
             }
             1 => {
-                tenant.add_node();
-                until("the new node has shards", || (tenant.owned(3) > 0).then_some(()));
+                tenant.nodes.add_node();
+                until("the new node has shards", || (tenant.nodes.owned_shards(3) > 0).then_some(()));
             }
             _ => {
                 let drain = || tenant.client().send("POST", "/v1/cluster/nodes/n1/drain", &[], b"").status;
                 until("the drain is accepted", || (drain() == 200).then_some(()));
-                until("the node is drained", || (tenant.owned(1) == 0).then_some(()));
+                until("the node is drained", || (tenant.nodes.owned_shards(1) == 0).then_some(()));
             }
         }
     }
@@ -507,9 +510,9 @@ fn run_while_nodes_come_and_go(round: usize) {
     let run = tenant.ended("run");
     assert_eq!(totals(&run), json!(["done", CUSTOMERS, 0, CUSTOMERS]), "round {round}: {run}");
     assert_eq!((&run["counts"]["walked"], &run["counts"]["asked"]), (&json!(CUSTOMERS), &json!(CUSTOMERS)));
-    tenant.nodes[2].store.heal();
-    tenant.network.reconnect(&TestCluster::peer_address(2));
-    until("the node is back", || (tenant.nodes[2].client.get("/readyz").status == 200).then_some(()));
+    tenant.nodes.store_of(2).heal();
+    tenant.nodes.cluster.network.reconnect(&TestCluster::peer_address(2));
+    until("the node is back", || (tenant.nodes.clients[2].get("/readyz").status == 200).then_some(()));
     // For the attempts that were lost with the node.
     tenant.clock.advance(Duration::from_secs(2_400));
     until("everybody has a message", || (tenant.received().len() == CUSTOMERS).then_some(()));

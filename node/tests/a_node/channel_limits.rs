@@ -1,17 +1,14 @@
 //! What holds for a channel across a cluster: its connections, test messages, and the pause after a surge of bounces.
 
+use crate::fixture::{Setup, site};
 use crate::opt_outs::site::{HOUR, MINUTE, ok};
-use crate::{Json, RawClient, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
-use playbook::Timestamp;
+use crate::{Json, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use storage::{Memory, Store};
-use tests::harness::{until, wait_until};
+use tests::harness::until;
 
 /// A gateway that keeps its connections open.
 #[derive(Default)]
@@ -39,18 +36,14 @@ impl Gateway {
     }
 }
 
-/// Two nodes that both own shards.
-struct Setup {
-    clients: Vec<RawClient>,
+/// Two nodes that send through one gateway.
+struct Senders {
+    nodes: Setup,
     gateway: Arc<Gateway>,
-    clock: TestClock,
-    cluster: TestCluster,
-    _dir: tempfile::TempDir,
 }
 
-impl Setup {
-    fn start(keys: &str) -> Setup {
-        let dir = tempfile::tempdir().unwrap();
+impl Senders {
+    fn start(keys: &str) -> Senders {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let text = format!(
             "tags: [{{id: age, type: int}}]\n\
@@ -58,10 +51,7 @@ impl Setup {
              channels: {{mail: {{kind: webhook, url: 'http://{}/', to: {{alias: email}}, {keys}}}}}",
             listener.local_addr().unwrap()
         );
-        let playbook = dir.path().join("playbook");
         let gateway = Arc::<Gateway>::default();
-        std::fs::create_dir(&playbook).unwrap();
-        std::fs::write(playbook.join("all.yaml"), text).unwrap();
         let shared = Arc::clone(&gateway);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten().take(1_000) {
@@ -69,52 +59,38 @@ impl Setup {
                 std::thread::spawn(move || gateway.serve(&stream));
             }
         });
-        let options = NodeOptions {
-            playbook_dir: Some(playbook),
-            shard_count: 16,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
-        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-        let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
-        let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
-        let has_share = |client: &RawClient| {
-            client.get("/readyz").status == 200 && client.get("/v1/cluster").json()["owned_shards"] == 8
-        };
-        wait_until("both nodes have their shards", || clients.iter().all(has_share));
-        Setup { clients, gateway, clock, cluster, _dir: dir }
+
+        Senders { nodes: Setup::start(site(&text), 2), gateway }
     }
 
     fn send(&self, customers: Range<usize>) {
         let request = json!({"channel": "mail", "direction": "outbound", "deliver": true});
         for number in customers.clone() {
-            let decision = self.clients[0]
+            let decision = self.nodes.clients[0]
                 .json("POST", &format!("/v1/customers/c{number}@example.org/decisions"), &request)
                 .json();
             assert_eq!(decision["items"][0]["offer"], "notice", "{decision}");
         }
         until("the messages arrive", || (self.gateway.messages.load(SeqCst) == customers.end).then_some(()));
-        self.cluster.settle().unwrap();
+        self.nodes.cluster.settle().unwrap();
     }
 
     /// Reports bounces to both nodes in turn, and returns the holds.
     fn bounce(&self, customers: Range<usize>) -> Json {
         for number in customers {
             let report = json!({"address": format!("c{number}@example.org"), "response": "bounced"});
-            ok(&self.clients[number % 2].json("POST", "/v1/responses", &report));
+            ok(&self.nodes.clients[number % 2].json("POST", "/v1/responses", &report));
         }
-        (0..4).for_each(|_| self.cluster.catch_up().unwrap());
-        self.clients[0].get("/v1/holds").json()["holds"].take()
+        (0..4).for_each(|_| self.nodes.cluster.catch_up().unwrap());
+        self.nodes.clients[0].get("/v1/holds").json()["holds"].take()
     }
 }
 
 #[test]
 fn messages_and_tests_of_all_nodes_share_the_connections() {
-    let setup = Setup::start("connections: 1");
+    let setup = Senders::start("connections: 1");
     setup.send(0..12);
-    for client in &setup.clients {
+    for client in &setup.nodes.clients {
         let test = json!({"offer": "notice", "to": "tester@example.org"});
         let answer = client.json("POST", "/v1/customers/c0@example.org/test-messages", &test).json();
         assert_eq!(answer["result"], "sent", "{answer}");
@@ -124,17 +100,17 @@ fn messages_and_tests_of_all_nodes_share_the_connections() {
 
 #[test]
 fn a_surge_of_bounces_pauses_its_channel_until_it_is_released() {
-    let setup = Setup::start("bounces_max: 0.9");
+    let setup = Senders::start("bounces_max: 0.9");
     setup.send(0..10);
-    setup.clock.advance(HOUR);
+    setup.nodes.site.clock.advance(HOUR);
     setup.send(10..70);
     assert_eq!(setup.bounce(0..64), json!([]), "late reports don't count, and 54 of 60 are within the limit");
     assert_eq!(setup.bounce(60..64), json!([]), "nor do repeated ones");
-    setup.clock.advance(MINUTE);
+    setup.nodes.site.clock.advance(MINUTE);
     let holds = setup.bounce(64..65);
     assert_eq!(holds[0]["by"], "bounces", "{holds}");
     assert_eq!(holds[0]["reason"].as_str().unwrap().get(..8), Some("55 of 60"));
-    ok(&setup.clients[1].send("DELETE", "/v1/holds/channel:mail", &[], b""));
+    ok(&setup.nodes.clients[1].send("DELETE", "/v1/holds/channel:mail", &[], b""));
     assert_eq!(setup.bounce(65..70), json!([]));
     setup.send(70..71);
 }

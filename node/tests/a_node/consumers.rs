@@ -1,7 +1,7 @@
 //! Parallel feeds and the lag of consumers, on one node under a test clock.
 
-use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, RawClient, json};
+use crate::fixture::{Setup, start};
 use std::time::Duration;
 use tests::harness::wait_until;
 
@@ -21,11 +21,11 @@ fn consent(client: &RawClient, customer: &str, state: &str) {
 
 #[test]
 fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
-    let Setup { cluster, clients, clock, _dir: dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let client = &clients[0];
     let written = |file: &str| -> Vec<(Json, Json)> {
         (0..2).for_each(|_| cluster.catch_up().unwrap());
-        let text = std::fs::read_to_string(dir.path().join("n0").join(file)).unwrap_or_default();
+        let text = std::fs::read_to_string(site.dir.path().join("n0").join(file)).unwrap_or_default();
         let facts = text.lines().map(|line| serde_json::from_str::<Json>(line).unwrap());
         facts.map(|fact| (fact["subject"].clone(), fact["revision"].clone())).collect()
     };
@@ -35,7 +35,7 @@ fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
 
     activate_feed(client, "path: facts.ndjson, types: [consent], parallel: true");
     cluster.catch_up().unwrap();
-    clock.advance(Duration::from_secs(1));
+    site.clock.advance(Duration::from_secs(1));
     consent(client, "ann", "withdrawn");
     consent(client, "bob", "granted");
     let ann = |revision: u64| (json!("ann"), json!(revision));
@@ -56,12 +56,12 @@ fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
 #[test]
 fn the_lag_of_a_consumer_is_the_age_of_its_oldest_waiting_fact() {
     tests::isolate!();
-    let Setup { cluster, clients, clock, _dir: dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let client = &clients[0];
     consent(client, "ann", "granted");
-    clock.advance(Duration::from_secs(600));
+    site.clock.advance(Duration::from_secs(600));
     // A directory takes no lines.
-    let obstacle = dir.path().join("n0/facts.ndjson");
+    let obstacle = site.dir.path().join("n0/facts.ndjson");
     std::fs::create_dir_all(&obstacle).unwrap();
     activate_feed(client, "path: facts.ndjson, retry_most: 1s");
     let lag_ms = |path: &str, list: &str, field: &str| {

@@ -1,8 +1,7 @@
 //! Reports, outcome counts and the learner's sample on whole nodes.
 
 use super::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use playbook::base::timestamp::HOUR_MS;
 use std::cell::RefCell;
@@ -22,7 +21,7 @@ channels: {app: {kind: inbound}}
 ";
 
 fn new_site(more: &str) -> Site {
-    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
+    let options = test_options();
     let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
     Site::new(now, options).with_playbook(&format!("{PLAYBOOK}{more}"))
 }
@@ -64,7 +63,7 @@ fn visit(client: &RawClient, number: usize) -> Json {
 
 #[test]
 fn counts_are_exact_on_all_nodes_through_a_failover_and_a_handover() {
-    let site = new_site("");
+    let site = new_site("").with_failover();
     let (mut cluster, clients) = start_nodes(&site, 3);
     let visit_all = |client: &RawClient, numbers: std::ops::Range<usize>| {
         numbers.for_each(|number| drop(visit(client, number)));

@@ -3,8 +3,8 @@
 use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use crate::client::{RawClient, Reply};
 use crate::{PLAYBOOK, start};
-use node::harness::TestCluster;
-use node::{AccessMode, Environment, NodeOptions, TestClock};
+use node::harness::test_options;
+use node::{AccessMode, Environment, NodeOptions};
 use node_outbound::allowlist::{Allowlist, OutboundTarget};
 use playbook::Dictionary;
 use serde_json::{Value as Json, json};
@@ -245,12 +245,9 @@ fn new_cluster_with_authentication_needs_peer_tls() {
         let dir = tempfile::tempdir().unwrap();
         let mut options = NodeOptions {
             data_dir: dir.path().to_owned(),
-            http: "127.0.0.1:0".into(),
             peer: Some("127.0.0.1:0".into()),
             peer_address: Some("n1.invalid:7080".into()),
-            shard_count: 16,
-            log: "error".into(),
-            ..NodeOptions::default()
+            ..test_options()
         };
         change(&mut options);
         let store: Arc<dyn Store> = Arc::new(Memory::default());
@@ -270,11 +267,8 @@ fn new_cluster_with_authentication_needs_peer_tls() {
     assert!(start(&|options| options.access = AccessMode::Open).is_ok());
 
     // These run already, as a cluster from an earlier release does.
-    let dir = tempfile::tempdir().unwrap();
-    let store = Arc::new(Memory::default()) as Arc<dyn Store>;
-    let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
-    let clock = TestClock::at((Environment::system().clock)());
-    let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
+    let site = crate::fixture::empty_site(test_options());
+    let cluster = site.start(2);
     let status = RawClient(cluster.nodes[0].address()).get("/v1/cluster").json();
     assert!(
         status["access_warning"].as_str().is_some_and(|warning| warning.contains("has no TLS")),

@@ -2,21 +2,15 @@
 
 use super::{Json, PLAYBOOK, RawClient, event, json};
 use node::embedding::{Banner, EMBEDDER_HEADER, NoteRow, NoteTable, PageNote, Tour, TourStop};
+use node::harness::test_options;
 use node::{BackgroundNode, Embedding, Environment, NodeOptions};
 use std::path::Path;
 
 const REASON: &str = "the history is still playing";
 
 fn start(dir: &Path, embedding: &Embedding) -> (BackgroundNode, RawClient) {
-    let options = NodeOptions {
-        data_dir: dir.to_owned(),
-        http: "127.0.0.1:0".into(),
-        shard_count: 16,
-        log: "error".into(),
-        deadline_ms: 30_000,
-        console_banner: Some("Simulated.".into()),
-        ..NodeOptions::default()
-    };
+    let options =
+        NodeOptions { data_dir: dir.to_owned(), console_banner: Some("Simulated.".into()), ..test_options() };
     let environment = Environment { embedding: embedding.clone(), ..Environment::system() };
     let node = node::harness::start_node(options, environment).unwrap();
     let client = RawClient(node.address());

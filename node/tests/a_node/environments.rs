@@ -1,8 +1,9 @@
 //! What a node reports about its configuration, and while it starts.
 
 use crate::client::RawClient;
-use crate::jobs::{Setup, start};
+use crate::fixture::{Setup, start};
 use crate::{PLAYBOOK, json};
+use node::harness::test_options;
 use node::{Environment, NodeOptions};
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use tests::harness::wait_until;
 
 #[test]
 fn a_cluster_reports_a_missing_journal_and_nodes_with_other_endpoints() {
-    let Setup { mut cluster, clients, clock, store, _dir: dir } = start(2);
+    let Setup { mut cluster, clients, site } = start(2);
     let warns = |text: &str| {
         clients[0].get("/v1/cluster").json()["configuration_warnings"].to_string().contains(text)
     };
@@ -23,7 +24,7 @@ fn a_cluster_reports_a_missing_journal_and_nodes_with_other_endpoints() {
     assert!(!warns("has no journal") && warns("journal_key_file"));
     for (more, differs) in [("endpoints: {feeds: {journal: {path: k}}}", true), ("", false)] {
         let options = options().with_yaml(more, "r.yaml").unwrap();
-        cluster.restart(1, dir.path(), &options, &store, &clock).unwrap();
+        site.restart_with(&mut cluster, 1, &options, &site.clock);
         wait_until("the nodes have compared their options", || warns("differ between n0 and n1") == differs);
     }
     cluster.stop().unwrap();
@@ -31,9 +32,9 @@ fn a_cluster_reports_a_missing_journal_and_nodes_with_other_endpoints() {
 
 #[test]
 fn a_node_that_is_loading_its_playbook_returns_503() {
-    let Setup { cluster, store, clock, _dir: dir, .. } = start(1);
+    let Setup { cluster, site, .. } = start(1);
     cluster.stop().unwrap();
-    let store = Arc::new(Faulty::new(store));
+    let store = Arc::new(Faulty::new(site.shared_store()));
     let gate = Gate::new();
     // The first read comes before the routes open.
     store.queue(Operation::Activations, Fault::Pass);
@@ -41,13 +42,13 @@ fn a_node_that_is_loading_its_playbook_returns_503() {
     let client = RawClient(TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
     let options = NodeOptions {
         node_id: "n0".into(),
-        data_dir: dir.path().join("n0"),
+        data_dir: site.dir.path().join("n0"),
         http: client.0.to_string(),
         ..options()
     };
     let environment = Environment {
         store: Some(Arc::clone(&store) as Arc<dyn Store>),
-        clock: clock.clock(),
+        clock: site.clock.clock(),
         ..Environment::system()
     };
     let starting = std::thread::spawn(move || node::harness::start_node(options, environment).unwrap());
@@ -66,5 +67,5 @@ fn a_node_that_is_loading_its_playbook_returns_503() {
 }
 
 fn options() -> NodeOptions {
-    NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() }
+    test_options()
 }

@@ -1,14 +1,14 @@
 //! What an erasure removes outside the customer: lines in other members' files, and test recipients.
 
 use crate::client::RawClient;
-use crate::jobs::{Setup, start};
+use crate::fixture::{Setup, start};
 use crate::json;
-use node::NodeOptions;
+use node::harness::test_options;
 use node_api::url::encode;
 use node_runtime::store::offline::block_on;
 use std::fs;
 use std::time::Duration;
-use storage::{Row, RowRange};
+use storage::{Row, RowRange, RowStore};
 use tests::harness::wait_until;
 
 const PLAYBOOK: &str = "
@@ -22,12 +22,12 @@ channels:
 
 #[test]
 fn a_member_whose_file_fails_stays_pending_until_it_has_erased_every_kind_of_line() {
-    let Setup { mut cluster, clients, clock, store, _dir: dir } = start(2);
+    let Setup { mut cluster, clients, site } = crate::fixture::start_with_failover(2);
     publish(&clients[0]);
     let active = |client: &RawClient| client.get("/v1/cluster").json()["playbook"].clone();
     wait_until("both have the playbook", || active(&clients[0]) == active(&clients[1]));
     let id = "=Doe, \"Ann\"";
-    let [calls, sms] = ["n1/calls.csv", "n1/sms.ndjson"].map(|name| dir.path().join(name));
+    let [calls, sms] = ["n1/calls.csv", "n1/sms.ndjson"].map(|name| site.dir.path().join(name));
     fs::write(&calls, "customer,contact_id\n\"'=Doe, \"\"Ann\"\"\",1\nbob,2\n").unwrap();
     fs::create_dir(&sms).unwrap();
     let receipt = clients[0].json("DELETE", &format!("/v1/customers/{}", encode(id)), &json!(null)).json();
@@ -39,8 +39,8 @@ fn a_member_whose_file_fails_stays_pending_until_it_has_erased_every_kind_of_lin
     cluster.kill(1);
     fs::remove_dir(&sms).unwrap();
     fs::write(&sms, format!("{{\"customer\":\"bob\"}}\n{{\"customer\":{},\"cut o", json!(id))).unwrap();
-    let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
-    cluster.restart(1, dir.path(), &options, &store, &clock).unwrap();
+    let options = test_options();
+    site.restart_with(&mut cluster, 1, &options, &site.clock);
     wait_until("the torn line is erased", || !fs::read_to_string(&sms).unwrap().contains("Doe"));
     assert!(fs::read_to_string(&sms).unwrap().contains("bob"));
     cluster.stop().unwrap();
@@ -48,7 +48,7 @@ fn a_member_whose_file_fails_stays_pending_until_it_has_erased_every_kind_of_lin
 
 #[test]
 fn the_pending_erasures_of_a_former_member_wait_an_hour_for_it_to_rejoin() {
-    let Setup { cluster, clients, clock, store, _dir } = start(2);
+    let Setup { cluster, clients, site } = start(2);
     // As in a restored store, whose new cluster has no node of this name.
     let row = |partition: &str, key: &str| Row {
         partition: partition.into(),
@@ -58,21 +58,21 @@ fn the_pending_erasures_of_a_former_member_wait_an_hour_for_it_to_rejoin() {
         expires_at_ms: None,
     };
     let rows = vec![row("pending-erasures", "gone"), row("pending-erasures/gone", "erasure")];
-    block_on(store.write_rows(rows, 0)).unwrap().unwrap();
+    block_on(site.store.write_rows(rows, 0)).unwrap().unwrap();
     for (minutes, is_pending) in [(0, true), (59, true), (2, false)] {
-        clock.advance(Duration::from_secs(minutes * 60));
+        site.clock.advance(Duration::from_secs(minutes * 60));
         cluster.catch_up().unwrap();
         let warnings = clients[0].get("/v1/cluster").json()["configuration_warnings"].to_string();
         assert_eq!(warnings.contains("the files of gone"), is_pending, "{warnings}");
     }
-    assert_eq!(block_on(store.rows(RowRange::all("pending-erasures/gone"), 0)).unwrap().unwrap(), []);
+    assert_eq!(block_on(site.store.rows(RowRange::all("pending-erasures/gone"), 0)).unwrap().unwrap(), []);
     cluster.stop().unwrap();
 }
 
 #[test]
 fn an_erasure_removes_the_test_recipients_with_an_address_of_the_customer() {
     const LIST: &str = "/v1/test-recipients";
-    let Setup { cluster, clients, _dir, .. } = start(1);
+    let Setup { cluster, clients, site: _site } = start(1);
     let client = &clients[0];
     publish(client);
     for (id, phone) in [("ann", "+49 170 5550123"), ("bob", "+49 170 5550124")] {

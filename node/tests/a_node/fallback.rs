@@ -2,7 +2,7 @@
 
 use super::{Json, RawClient, json, start};
 use node::NodeOptions;
-use node::harness::Site;
+use node::harness::{Site, test_options};
 use playbook::Timestamp;
 use rusqlite::Connection;
 use storage::faulty::{Fault, Gate, Operation};
@@ -58,8 +58,7 @@ fn a_late_decision_falls_back_to_the_last_presented_offer() {
 
 #[test]
 fn a_request_sets_its_own_deadline() {
-    let options =
-        NodeOptions { deadline_ms: 600_000, shard_count: 4, log: "error".into(), ..NodeOptions::default() };
+    let options = NodeOptions { deadline_ms: 600_000, shard_count: 4, ..test_options() };
     let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
     let cluster = site.start(1);
     let client = RawClient(cluster.nodes[0].address());

@@ -2,8 +2,8 @@
 //!
 //! The crawler follows one link of each shape, and presses each button that it finds, also on the pages that the buttons lead to.
 
-use super::jobs::{Setup, start};
 use super::{Reply, json};
+use crate::fixture::{Setup, start};
 use node_api::url::encode;
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
@@ -73,7 +73,7 @@ fn simultaneous_submissions_share_one_result_that_is_private_and_expires() {
     let page = String::from_utf8(site.open(&results[0]).1.body).unwrap();
     assert!(page.contains("Test message sent"), "{page}");
     assert_eq!(clients[0].send("GET", &results[0], &[("cookie", "rapport_form=other")], b"").status, 410);
-    site.setup.clock.advance(Duration::from_secs(13 * 3_600));
+    site.setup.site.clock.advance(Duration::from_secs(13 * 3_600));
     assert_eq!(site.open(&results[0]).1.status, 410);
     site.setup.cluster.stop().unwrap();
 }
@@ -134,7 +134,7 @@ impl FormSession {
     }
 
     fn latest_audit_entry(&self, filter: &str) -> String {
-        self.setup.clock.advance(Duration::from_millis(5));
+        self.setup.site.clock.advance(Duration::from_millis(5));
         self.send("GET", &format!("/v1/audit?limit=1{filter}"), "").json()["entries"].to_string()
     }
 

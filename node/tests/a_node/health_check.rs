@@ -1,14 +1,11 @@
 //! `GET /v1/cluster/health`: every node names the problems of every member.
 
-use super::jobs::start;
 use super::{Json, RawClient, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
-use playbook::Timestamp;
+use crate::fixture::{empty_site, start, start_with_failover};
+use node::harness::{TestCluster, test_options};
 use std::cell::RefCell;
-use std::sync::Arc;
+use storage::StoreError;
 use storage::faulty::{Fault, Gate};
-use storage::{Memory, Store, StoreError};
 use tests::harness::wait_until;
 
 #[test]
@@ -55,7 +52,7 @@ fn a_node_without_its_store_is_named_everywhere_and_can_still_ask() {
 
 #[test]
 fn both_sides_of_a_partition_name_it() {
-    let setup = start(3);
+    let setup = start_with_failover(3);
     let address = TestCluster::peer_address(2);
     setup.cluster.network.isolate(&address);
 
@@ -75,11 +72,8 @@ fn both_sides_of_a_partition_name_it() {
 
 #[test]
 fn a_member_that_is_not_ready_still_reports() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
-    let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-    let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
+    let site = empty_site(test_options());
+    let cluster = site.start(2);
 
     wait_for_problem(
         &RawClient(cluster.nodes[0].address()),

@@ -4,17 +4,15 @@ mod columns;
 mod folder_rows;
 
 use super::{Json, RawClient, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
+use crate::fixture::{Setup, empty_site};
+use node::harness::test_options;
 use node_runtime::store::kv::Document;
 use playbook::Timestamp;
 use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
-use storage::faulty::{Faulty, Operation};
-use storage::{Memory, Store};
+use storage::faulty::Operation;
 use tests::harness::wait_until;
 
 const PLAYBOOK: &str = r#"
@@ -32,51 +30,27 @@ sources:
     mapping: {header: false, names: [subject, amount, time], constants: {type: recharge}, zone: Europe/Berlin}
 "#;
 
-struct Setup {
-    cluster: TestCluster,
-    clients: Vec<RawClient>,
-    clock: TestClock,
-    store: Arc<Faulty>,
+/// Nodes that read the files of a folder.
+struct FolderNodes {
+    nodes: Setup,
     folder: PathBuf,
     playbook: String,
-    _dir: tempfile::TempDir,
 }
 
-/// Nodes with even shares, at noon of 10 March 2031. `more` are further keys of the source.
-fn start(count: usize, more: &str) -> Setup {
-    let dir = tempfile::tempdir().unwrap();
-    let playbook_dir = dir.path().join("playbook");
-    let folder = dir.path().join("incoming");
-    for made in [&playbook_dir, &folder] {
-        fs::create_dir(made).unwrap();
-    }
+/// `more` are further keys of the source.
+fn start(count: usize, more: &str) -> FolderNodes {
+    let mut site = empty_site(test_options());
+    let folder = site.dir.path().join("incoming");
+    fs::create_dir(&folder).unwrap();
+    site.options.allowed_paths = folder.to_str().unwrap().to_owned();
+
     let playbook = format!("{PLAYBOOK}{more}").replace("FOLDER", folder.to_str().unwrap());
-    fs::write(playbook_dir.join("all.yaml"), &playbook).unwrap();
-    let options = NodeOptions {
-        playbook_dir: Some(playbook_dir),
-        allowed_paths: folder.to_str().unwrap().to_owned(),
-        shard_count: 16,
-        log: "warn".into(),
-        deadline_ms: 30_000,
-        ..NodeOptions::default()
-    };
-    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-    let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-    let shared = Arc::clone(&store) as Arc<dyn Store>;
-    let cluster = TestCluster::start(count, dir.path(), &options, &shared, &clock).unwrap();
-    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
-    wait_until("all nodes are ready and have their shards", || {
-        let has_share = |client: &RawClient| {
-            client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(16 / count as u64)
-        };
-        clients.iter().all(|client| client.get("/readyz").status == 200 && has_share(client))
-    });
-    Setup { cluster, clients, clock, store, folder, playbook, _dir: dir }
+    FolderNodes { nodes: Setup::start(site.with_playbook(&playbook), count), folder, playbook }
 }
 
-impl Setup {
+impl FolderNodes {
     fn view(&self, customer: &str) -> Json {
-        self.clients[0].get(&format!("/v1/customers/{customer}")).json()
+        self.nodes.clients[0].get(&format!("/v1/customers/{customer}")).json()
     }
 
     fn recharged(&self, customer: &str) -> f64 {
@@ -85,9 +59,9 @@ impl Setup {
 
     /// Lets the source see the folder as it is, and again so many seconds later.
     fn settle(&self, seconds: u64) {
-        (0..2).for_each(|_| self.cluster.catch_up().unwrap());
-        self.clock.advance(Duration::from_secs(seconds));
-        self.cluster.catch_up().unwrap();
+        (0..2).for_each(|_| self.nodes.cluster.catch_up().unwrap());
+        self.nodes.site.clock.advance(Duration::from_secs(seconds));
+        self.nodes.cluster.catch_up().unwrap();
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -108,7 +82,7 @@ impl Setup {
         let of_node = |client: &RawClient| {
             client.get("/v1/cluster").json()["sources"][0]["last_error"].as_str().map(str::to_owned)
         };
-        self.clients.iter().find_map(of_node).unwrap_or_default()
+        self.nodes.clients.iter().find_map(of_node).unwrap_or_default()
     }
 }
 
@@ -118,18 +92,18 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     let setup = start(3, "");
     let import = |kind: &str, query: &str, table: &str| {
         let path = format!("/v1/imports/{kind}?{query}");
-        setup.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
+        setup.nodes.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
     };
     let rows: String = (0..300).map(|n| format!("c{n},{}\n", n % 90)).collect::<Vec<_>>().concat();
     let table = format!("customer,age\n{rows}");
     let as_of = "as_of=2031-03-10T10:00:00Z";
     let first = import("tags", as_of, &table);
     assert_eq!([&first["applied"], &first["created"]], [300, 300]);
-    let relayed = setup.clients[0].metric("node_import_relayed_rows_total");
+    let relayed = setup.nodes.clients[0].metric("node_import_relayed_rows_total");
     assert!(relayed >= Some(150.0), "{relayed:?}");
-    let saves = setup.store.calls(Operation::Save);
+    let saves = setup.nodes.site.store.calls(Operation::Save);
     assert_eq!(import("tags", as_of, &table)["unchanged"], 300);
-    assert_eq!(setup.store.calls(Operation::Save), saves);
+    assert_eq!(setup.nodes.site.store.calls(Operation::Save), saves);
     assert_eq!(import("tags", "as_of=2031-03-10T11:00:00Z", &table)["unchanged"], 300);
     assert_eq!(setup.view("c7")["tags"]["age"]["as_of"], "2031-03-10T11:00:00Z");
 
@@ -141,7 +115,7 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
             format!(r#"{{"customer":"c{n}","source":"s","set":{{"agee":3}}}}"#),
         ]
     };
-    let answer = setup.clients[1]
+    let answer = setup.nodes.clients[1]
         .lines("/v1/imports/tags", &(0..20).flat_map(lines).collect::<Vec<_>>().join("\n"))
         .json();
     let places: Vec<u64> = answer["rejected"]
@@ -161,7 +135,7 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     let opt_outs = (290..320).map(|n| format!("c{n}\n")).collect::<Vec<_>>().concat();
     let answer = import("consents", "", &format!("customer\n{opt_outs}"));
     assert_eq!((&answer["applied"], &answer["unmatched"]), (&json!(30), &json!(20)), "{answer}");
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -171,18 +145,19 @@ fn narrowed_consent_import_hold_reaches_every_node() {
     let customers: Vec<String> = (0..12).map(|n| format!("c{n}")).collect();
     let grants = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
     let contact_of = |customer: &String| {
-        setup.clients[0].json("PUT", &format!("/v1/customers/{customer}/consents"), &grants);
+        setup.nodes.clients[0].json("PUT", &format!("/v1/customers/{customer}/consents"), &grants);
         let request = json!({"channel": "sms", "direction": "outbound"});
-        let decision =
-            setup.clients[0].json("POST", &format!("/v1/customers/{customer}/decisions"), &request).json();
+        let decision = setup.nodes.clients[0]
+            .json("POST", &format!("/v1/customers/{customer}/decisions"), &request)
+            .json();
         decision["items"][0]["contact_id"].as_str().unwrap_or_else(|| panic!("{decision}")).to_owned()
     };
     let contacts: Vec<String> = customers.iter().map(contact_of).collect();
     let held = || {
-        setup.cluster.catch_up().unwrap();
+        setup.nodes.cluster.catch_up().unwrap();
         let is_held = |(customer, contact): &(&String, &String)| {
             let path = format!("/v1/customers/{customer}/contacts/{contact}/clearance");
-            String::from_utf8(setup.clients[0].send("POST", &path, &[], b"").body)
+            String::from_utf8(setup.nodes.clients[0].send("POST", &path, &[], b"").body)
                 .unwrap()
                 .contains("is held by")
         };
@@ -194,33 +169,35 @@ fn narrowed_consent_import_hold_reaches_every_node() {
             .collect::<Vec<_>>()
     };
     let hold = json!({"scope": "marketing", "id": "import-x", "reason": "an import", "by": "ops"});
-    assert_eq!(setup.clients[0].json("POST", "/v1/holds", &hold).status, 200);
+    assert_eq!(setup.nodes.clients[0].json("POST", "/v1/holds", &hold).status, 200);
     assert_eq!(held(), customers);
-    for (client, after) in setup.clients.iter().zip([0, 3]) {
+    for (client, after) in setup.nodes.clients.iter().zip([0, 3]) {
         let part = json!({"after": after, "customers": customers[after..after + 3], "last": after > 0});
         assert_eq!(client.json("POST", "/v1/holds/marketing%3Aimport-x/customers", &part).status, 200);
     }
     assert_eq!(held(), customers[..6]);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
 fn a_list_audience_is_replaced_and_follows_its_customers() {
     let setup = start(2, "");
-    let post = |path: &str, body: Json| setup.clients[0].json("POST", &format!("/v1/{path}"), &body).json();
-    let load =
-        |path: &str| setup.clients[1].send("POST", &format!("/v1/audiences/vip/{path}"), &[], b"").json();
+    let post =
+        |path: &str, body: Json| setup.nodes.clients[0].json("POST", &format!("/v1/{path}"), &body).json();
+    let load = |path: &str| {
+        setup.nodes.clients[1].send("POST", &format!("/v1/audiences/vip/{path}"), &[], b"").json()
+    };
     let all = ["ann", "bob", "cat", "dan", "%2B491701234567"];
     for customer in all {
-        setup.clients[0].json(
+        setup.nodes.clients[0].json(
             "PATCH",
             &format!("/v1/customers/{customer}/tags"),
             &json!({"source": "s", "set": {"age": 40}}),
         );
         let grants = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
-        setup.clients[0].json("PUT", &format!("/v1/customers/{customer}/consents"), &grants);
+        setup.nodes.clients[0].json("PUT", &format!("/v1/customers/{customer}/consents"), &grants);
     }
-    setup.clients[0].send("PUT", "/v1/customers/bob/aliases/card-7", &[], b"");
+    setup.nodes.clients[0].send("PUT", "/v1/customers/bob/aliases/card-7", &[], b"");
     let members =
         || all.into_iter().filter(|id| setup.view(id)["audiences"] == json!(["vip"])).collect::<Vec<_>>();
     let answer = post("audiences/vip", json!({"add": ["ann", "nobody", "card-7", "0170 1234567", "ann"]}));
@@ -228,12 +205,12 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     assert_eq!(members(), ["ann", "bob", "%2B491701234567"]);
     assert_eq!(setup.view("nobody")["revision"], 0);
     let size = || {
-        let get = || setup.clients[1].get("/v1/audiences/vip/size").json();
+        let get = || setup.nodes.clients[1].get("/v1/audiences/vip/size").json();
         wait_until("the list is counted", || get()["counting"] == false);
         get()["size"].take()
     };
     assert_eq!(size(), 3);
-    let segment = setup.clients[0].get("/v1/customers?segment=in_audience('vip')").json();
+    let segment = setup.nodes.clients[0].get("/v1/customers?segment=in_audience('vip')").json();
     assert_eq!(segment["customers"].as_array().map(Vec::len), Some(3), "{segment}");
 
     let abandoned = load("loads")["load"].clone();
@@ -242,7 +219,7 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     post("audiences/vip", json!({"add": ["bob", "cat"], "load": newest}));
     assert_eq!(members().len(), 4, "nobody leaves before the commit");
     load(&format!("loads/{newest}/commit"));
-    let state = || setup.clients[0].get(&format!("/v1/audiences/vip/loads/{newest}")).json();
+    let state = || setup.nodes.clients[0].get(&format!("/v1/audiences/vip/loads/{newest}")).json();
     wait_until("former members are removed", || state()["state"] == "complete");
     assert_eq!((members(), &state()["removed"]), (vec!["bob", "cat"], &json!(2)));
     assert_eq!(size(), 2);
@@ -251,16 +228,16 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     post("customers/dan/merge", json!({"from": "cat", "merge_id": "m"}));
     assert_eq!(members(), ["cat", "dan"]);
     assert_eq!(size(), 1);
-    let export = String::from_utf8(setup.clients[0].get("/v1/customers/dan/export").body).unwrap();
+    let export = String::from_utf8(setup.nodes.clients[0].get("/v1/customers/dan/export").body).unwrap();
     assert!(export.contains(r#""audiences":["vip"]"#), "{export}");
-    setup.clients[0].send("DELETE", "/v1/customers/dan", &[], b"");
+    setup.nodes.clients[0].send("DELETE", "/v1/customers/dan", &[], b"");
     assert_eq!(members(), [""; 0]);
-    setup.clock.advance(std::time::Duration::from_secs(11));
+    setup.nodes.site.clock.advance(std::time::Duration::from_secs(11));
     assert_eq!(size(), 0);
     assert_eq!(post("audiences/young", json!({"add": ["ann"]}))["code"], "unknown_audience");
     let listed = json!([{"id": "vip", "list": true, "match": null}, {"id": "young", "list": false, "match": "t.age < 30"}]);
-    assert_eq!(setup.clients[0].get("/v1/audiences").json()["audiences"], listed);
-    setup.cluster.stop().unwrap();
+    assert_eq!(setup.nodes.clients[0].get("/v1/audiences").json()["audiences"], listed);
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -289,7 +266,7 @@ fn a_dropped_file_counts_once_whether_it_is_slow_grows_or_is_renamed() {
     };
     let reasons: Vec<String> = fs::read_to_string(rejects).unwrap().lines().map(reason).collect();
     assert_eq!(reasons, [r#"3 "bad_value""#, r#"5 "time_in_future""#]);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -316,11 +293,11 @@ fn a_named_node_reads_only_files_with_their_marker_and_the_right_trailer() {
         (setup.recharged("ann") as u64, setup.recharged("bob") as u64, setup.source_error()),
         (10, 20, String::new())
     );
-    assert!(setup.clients[0].get("/v1/cluster").json()["sources"][0].is_null());
+    assert!(setup.nodes.clients[0].get("/v1/cluster").json()["sources"][0].is_null());
 
     let check = |from: &str, to: &str, expected: &str| {
         let files = json!([{"name": "all.yaml", "text": setup.playbook.replace(from, to)}]);
-        let reply = setup.clients[0].json("POST", "/v1/playbooks", &json!({"files": files}));
+        let reply = setup.nodes.clients[0].json("POST", "/v1/playbooks", &json!({"files": files}));
         assert!(reply.status == 422 && reply.json().to_string().contains(expected), "{to}: {}", reply.json());
     };
     check("incoming", "elsewhere", "allowed_paths");
@@ -328,7 +305,7 @@ fn a_named_node_reads_only_files_with_their_marker_and_the_right_trailer() {
     check("subject, amount,", "subject, amont,", "did you mean amount?");
     check("header: false,", "header: false, time: at,", "has a key of Kafka sources");
     check("{count}", "N", "trailer lacks {count}");
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
@@ -356,7 +333,7 @@ fn compression_repeats_no_file_and_undated_rows_of_another_day_are_new() {
     assert_eq!(setup.deliver("r", b"ann;100;\nbob;2;\n", 2), 221);
     assert!(setup.source_error().contains("no id or time"), "{}", setup.source_error());
     assert_eq!(setup.deliver("r-new", b"ann;100;\nbob;2;\n\n", 2), 321);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -365,7 +342,7 @@ fn a_file_with_a_trailer_grows_by_its_new_rows() {
     assert_eq!(setup.deliver("r20310310", b"ann;1;\nTRL;1\n", 0), 1);
     assert_eq!(setup.deliver("r20310310", b"ann;7;\nTRL;2\n", 0), 1, "refused");
     assert_eq!(setup.deliver("r20310310.gz", &gzip(b"ann;1;\nann;10;\nTRL;2\n"), 0), 11);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -377,7 +354,7 @@ fn files_that_an_earlier_release_applied_stay_applied() {
         let key = format!("folder file recharges {}", hex::encode(&hash.as_ref()[..16]));
         let stored = json!({"name": name, "rows": 1, "rejected": 0, "rejects_bytes": 0, "is_done": true});
         runtime
-            .block_on(Document::<Json>::new(&*setup.store, &key).update(|it| *it = stored.clone()))
+            .block_on(Document::<Json>::new(&*setup.nodes.site.store, &key).update(|it| *it = stored.clone()))
             .unwrap();
         assert_eq!(setup.deliver(name, &bytes, 0), 0);
     }
@@ -385,7 +362,7 @@ fn files_that_an_earlier_release_applied_stay_applied() {
     assert_eq!(setup.deliver("r2", b"ann;2;\n", 1), 0);
     assert_eq!(setup.deliver("r20310309", b"ann;1;\n", 0), 0, "it was skipped before the upgrade");
     assert_eq!(setup.deliver("r20310311", b"ann;1;\n", 1), 1);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -393,7 +370,7 @@ fn imported_aliases_lead_recharges_to_their_customers_and_unknown_numbers_create
     let setup = start(2, "    unknown_subjects: reject\n");
     let import = |kind: &str, table: &str| {
         let path = format!("/v1/imports/{kind}");
-        setup.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
+        setup.nodes.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
     };
     let counts = |answer: Json| ["applied", "unchanged", "created"].map(|key| answer[key].clone());
     import("tags", "customer,age\nann,30\n");
@@ -416,13 +393,13 @@ fn imported_aliases_lead_recharges_to_their_customers_and_unknown_numbers_create
     let events = "subject,id,type,amount\ndan,1,recharge,1\ndan,2,recharge,1\n491702222222,3,recharge,1\n";
     assert_eq!(import("events", events)["created"], 1);
     assert_eq!(import("events", events)["created"], 0);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
 fn imported_purchases_are_spread_over_the_nodes_shown_exported_and_erased() {
     let setup = start(2, "");
-    let client = &setup.clients[0];
+    let client = &setup.nodes.clients[0];
     let import = |table: &str| {
         let answer = client
             .send("POST", "/v1/imports/purchases", &[("content-type", "text/csv")], table.as_bytes())
@@ -457,5 +434,5 @@ fn imported_purchases_are_spread_over_the_nodes_shown_exported_and_erased() {
 
     assert_eq!(client.send("DELETE", "/v1/customers/c0", &[], b"").status, 200);
     assert_eq!(setup.view("c0")["purchases"], Json::Null);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }

@@ -6,7 +6,7 @@ use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::affinity::logit;
 use playbook::{TagNumber, TagValue, Timestamp};
 use std::time::Duration;
@@ -30,13 +30,7 @@ const CUSTOMERS: usize = 480;
 const DAY: Duration = Duration::from_secs(86_400);
 
 fn new_site(text: &str, decision_inputs_days: u32) -> Site {
-    let options = NodeOptions {
-        shard_count: 16,
-        log: "warn".into(),
-        deadline_ms: 30_000,
-        decision_inputs_days,
-        ..NodeOptions::default()
-    };
+    let options = NodeOptions { decision_inputs_days, ..test_options() };
     let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
     Site::new(now, options).with_playbook(text)
 }

@@ -1,44 +1,14 @@
 //! Whole nodes with their jobs, in one process and under a test clock.
 
 use super::{Json, PLAYBOOK, RawClient, json};
+use crate::fixture::{Setup, start, start_with_failover};
 use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
-use playbook::Timestamp;
 use std::cell::Cell;
-use std::sync::Arc;
 use std::time::Duration;
-use storage::{Memory, Store};
+use storage::KeyValueStore;
 use tests::harness::wait_until;
 
 const HOUR: Duration = Duration::from_secs(3_600);
-
-pub struct Setup {
-    pub cluster: TestCluster,
-    pub clients: Vec<RawClient>,
-    pub clock: TestClock,
-    pub store: Arc<dyn Store>,
-    pub _dir: tempfile::TempDir,
-}
-
-/// Ready nodes, at noon of 10 March 2031.
-pub fn start(count: usize) -> Setup {
-    start_with_options(count, NodeOptions::default())
-}
-
-pub fn start_with_options(count: usize, options: NodeOptions) -> Setup {
-    let dir = tempfile::tempdir().unwrap();
-    let playbook = dir.path().join("playbook");
-    std::fs::create_dir(&playbook).unwrap();
-    std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
-    let options =
-        NodeOptions { playbook_dir: Some(playbook), shard_count: 16, log: "warn".into(), ..options };
-    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-    let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let cluster = TestCluster::start(count, dir.path(), &options, &store, &clock).unwrap();
-    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
-    wait_until("all nodes are ready", || clients.iter().all(|client| client.get("/readyz").status == 200));
-    Setup { cluster, clients, clock, store, _dir: dir }
-}
 
 fn job(client: &RawClient, name: &str) -> Json {
     let jobs = client.get("/v1/jobs").json();
@@ -47,12 +17,12 @@ fn job(client: &RawClient, name: &str) -> Json {
 
 #[test]
 fn a_scheduled_playbook_is_activated_when_the_test_clock_reaches_its_time() {
-    let Setup { cluster, clients, clock, _dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let files = json!([{"name": "all.yaml", "text": PLAYBOOK.replace("More data", "Much more data")}]);
     let upload = json!({"files": files, "activate": true, "at": "2031-03-10T14:00:00Z"});
     let scheduled = clients[0].json("POST", "/v1/playbooks", &upload).json()["id"].clone();
     let active_after = |time: Duration| {
-        clock.advance(time);
+        site.clock.advance(time);
         cluster.catch_up().unwrap();
         clients[0].get("/v1/cluster").json()["playbook"].clone()
     };
@@ -64,7 +34,7 @@ fn a_scheduled_playbook_is_activated_when_the_test_clock_reaches_its_time() {
 #[test]
 fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
     tests::isolate!();
-    let Setup { cluster, clients, store, _dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let client = &clients[0];
     cluster.catch_up().unwrap();
     assert_eq!(
@@ -73,8 +43,9 @@ fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
     );
 
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let replace =
-        |from, to| assert!(runtime.block_on(store.compare_and_set("scheduled playbooks", from, to)).unwrap());
+    let replace = |from, to| {
+        assert!(runtime.block_on(site.store.compare_and_set("scheduled playbooks", from, to)).unwrap())
+    };
     replace(None, "{broken");
     assert!(cluster.catch_up().unwrap_err().starts_with("playbook_schedule: "));
     let ready = client.get("/readyz");
@@ -94,7 +65,7 @@ fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
 
 #[test]
 fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() {
-    let Setup { cluster, clients, _dir, .. } = start(3);
+    let Setup { cluster, clients, site: _site } = start_with_failover(3);
     let running = || -> Vec<usize> {
         (0..clients.len()).filter(|number| job(&clients[*number], "counts")["state"] != "standby").collect()
     };
@@ -118,7 +89,7 @@ fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() 
 
 #[test]
 fn a_hold_and_a_revocation_reach_a_node_that_is_cut_off_from_its_peers() {
-    let Setup { cluster, clients, _dir, .. } = start(3);
+    let Setup { cluster, clients, site: _site } = start_with_failover(3);
     let made =
         clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "operator"})).json();
     let with_token = || {

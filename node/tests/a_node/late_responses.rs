@@ -1,8 +1,7 @@
 //! Accumulating models under late responses, delayed messages and edits.
 
 use super::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::ops::Range;
 use std::time::Duration;
@@ -30,12 +29,7 @@ offers: [{{id: pack, purpose: service, value: {{clv: '1'}}, {offer_keys}}}]"
 
 impl Tenant {
     fn start(offer_keys: &str) -> Tenant {
-        let options = NodeOptions {
-            shard_count: 16,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
+        let options = test_options();
         let now = Timestamp::parse("2031-03-10T12:10:00Z").unwrap();
         Tenant::from_site(Site::new(now, options).with_playbook(&playbook(offer_keys)))
     }

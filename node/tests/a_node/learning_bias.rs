@@ -2,7 +2,7 @@
 
 use super::{Json, RawClient, json};
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::HOUR_MS;
@@ -28,15 +28,13 @@ enum Outage {
 impl Tenant {
     fn start(playbook: &str, nodes: usize) -> Tenant {
         let options = NodeOptions {
-            shard_count: 16,
-            log: "error".into(),
-            deadline_ms: 30_000,
             // The learner runs several times while overdue timers fire.
             wakes_per_second_max: 250,
-            ..NodeOptions::default()
+            ..test_options()
         };
-        let site =
-            Site::new(Timestamp::parse("2031-03-10T12:10:00Z").unwrap(), options).with_playbook(playbook);
+        let site = Site::new(Timestamp::parse("2031-03-10T12:10:00Z").unwrap(), options)
+            .with_playbook(playbook)
+            .with_failover();
         let cluster = site.start(nodes);
         Tenant { site, cluster }.ready()
     }

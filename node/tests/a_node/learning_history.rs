@@ -1,8 +1,7 @@
 //! Learning from imported purchases and responses: the run, its publication to all nodes, and the life of its table.
 
 use super::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::time::Duration;
 use storage::LearnedTableStore;
@@ -23,8 +22,7 @@ const BUYERS: usize = 240;
 const DAY: Duration = Duration::from_secs(86_400);
 
 fn new_site(playbook: &str) -> Site {
-    let options =
-        NodeOptions { shard_count: 16, log: "error".into(), deadline_ms: 30_000, ..NodeOptions::default() };
+    let options = test_options();
     Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(playbook)
 }
 

@@ -1,16 +1,19 @@
 //! The load of shards and nodes, in a cluster whose nodes share one process.
 
-use super::jobs::{Setup, start};
 use super::{Json, RawClient, json};
+use crate::fixture::{Setup, start};
 use node::harness::TestCluster;
-use tests::harness::wait_until;
 
 const NODES: [&str; 2] = ["n0", "n1"];
 
 #[test]
 fn a_hot_shard_comes_first_and_each_node_counts_what_it_served() {
-    let Measurement { setup, hot, cold, load } = (0..5).find_map(|_| measure()).expect("an undisturbed run");
-    let Setup { cluster, clients, _dir, .. } = setup;
+    let Setup { cluster, clients, site: _site } = start(NODES.len());
+    let cold = call(&clients, "ann", 2);
+    let hot = call(&clients, "bob", 9);
+
+    let load = clients[0].get("/v1/cluster/load").ok();
+    assert_eq!(load["missing"], json!([]));
     assert_eq!(rows(&load["shards"], "shard"), [(json!(hot), 9), (json!(cold), 2)], "{load}");
     assert!(load["shards"][0]["turn_ms"].as_f64() > Some(0.0), "{load}");
 
@@ -36,49 +39,16 @@ fn a_hot_shard_comes_first_and_each_node_counts_what_it_served() {
     cluster.stop().unwrap();
 }
 
-struct Measurement {
-    setup: Setup,
-    /// The shard of a customer with nine calls.
-    hot: u64,
-    /// The shard of a customer with two calls.
-    cold: u64,
-    load: Json,
-}
-
-/// Returns `None` if a lease or a deadline lapsed, as it may on a busy machine: the expected counts are then unknown.
-fn measure() -> Option<Measurement> {
-    let setup = start(NODES.len());
-    let clients = &setup.clients;
-    wait_until("the shards are balanced", || {
-        clients.iter().all(|client| {
-            let status = client.get("/v1/cluster").json();
-            status["owned_shards"] == 8 && status["agreed"]["handovers"] == json!([])
-        })
-    });
-    let owners = || clients[0].get("/v1/cluster/shards").ok()["shards"].take();
-    let owners_before = owners();
-
-    let cold = call(clients, "ann", 2)?;
-    let hot = call(clients, "bob", 9)?;
-    let load = clients[0].get("/v1/cluster/load").ok();
-    if load["missing"] != json!([]) || owners() != owners_before {
-        return None;
-    }
-    Some(Measurement { setup, hot, cold, load })
-}
-
 /// Requests a customer's decisions through each node in turn, and returns the customer's shard.
-fn call(clients: &[RawClient], customer: &str, count: usize) -> Option<u64> {
+fn call(clients: &[RawClient], customer: &str, count: usize) -> u64 {
     let path = format!("/v1/customers/{customer}/decisions");
     let mut shard = None;
     for client in clients.iter().cycle().take(count) {
         let reply = client.json("POST", &path, &json!({"channel": "app"}));
-        if reply.status != 200 {
-            return None;
-        }
+        assert_eq!(reply.status, 200);
         shard = reply.header("x-rapport-shard").parse().ok();
     }
-    shard
+    shard.expect("a shard")
 }
 
 /// Each row's `key` and calls.

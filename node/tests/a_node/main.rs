@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 mod client;
+mod fixture;
 mod bad_input;
 mod pages;
 mod sample_config;
@@ -62,6 +63,7 @@ mod wrong_clock;
 
 use client::{RawClient, Reply};
 use node::ROUTES;
+use node::harness::test_options;
 use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
 use std::io::{Read, Write};
@@ -96,14 +98,7 @@ offers:
 "#;
 
 fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, RawClient) {
-    let mut options = NodeOptions {
-        data_dir: dir.join("data"),
-        http: "127.0.0.1:0".into(),
-        shard_count: 16,
-        log: "warn".into(),
-        deadline_ms: 30_000,
-        ..NodeOptions::default()
-    };
+    let mut options = NodeOptions { data_dir: dir.join("data"), ..test_options() };
     change(&mut options);
     let node = node::harness::start_node(options, node::Environment::system())
         .unwrap_or_else(|error| panic!("{error}"));
@@ -516,11 +511,8 @@ fn playbook_size_limit_applies_to_the_source_not_the_encoding() {
 fn startup_failure_reports_its_cause() {
     let dir = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let options = |http: &str| NodeOptions {
-        data_dir: dir.path().join("d"),
-        http: http.into(),
-        ..NodeOptions::default()
-    };
+    let options =
+        |http: &str| NodeOptions { data_dir: dir.path().join("d"), http: http.into(), ..test_options() };
     let check = |options: NodeOptions, expected: &str| {
         let error = node::harness::start_node(options, node::Environment::system())
             .err()
@@ -531,23 +523,9 @@ fn startup_failure_reports_its_cause() {
     check(options(&taken.local_addr().unwrap().to_string()), "can't listen on");
     check(options("nonsense"), "can't listen on nonsense");
     let (node, _) = start(dir.path(), |options| options.node_id = "n2".into());
-    check(
-        NodeOptions {
-            data_dir: dir.path().join("data"),
-            http: "127.0.0.1:0".into(),
-            ..NodeOptions::default()
-        },
-        "data",
-    );
+    check(NodeOptions { data_dir: dir.path().join("data"), ..test_options() }, "data");
     node.stop().unwrap();
-    check(
-        NodeOptions {
-            data_dir: dir.path().join("data"),
-            http: "127.0.0.1:0".into(),
-            ..NodeOptions::default()
-        },
-        "n2",
-    );
+    check(NodeOptions { data_dir: dir.path().join("data"), ..test_options() }, "n2");
 }
 
 #[test]

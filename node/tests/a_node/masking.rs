@@ -33,14 +33,14 @@ offers:
 "#;
 const CUSTOMERS: u64 = 61;
 
-struct Setup {
+struct Population {
     _node: BackgroundNode,
     client: RawClient,
     _dir: tempfile::TempDir,
 }
 
 /// Customer `cN` is N years old and earns 4,001 + 10 N. The twin is as old as `c0`, and earns 4,711.
-fn start() -> Setup {
+fn start() -> Population {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let people = (0..CUSTOMERS - 1).map(|n| (format!("c{n}"), n, 4_001 + 10 * n));
@@ -56,10 +56,10 @@ fn start() -> Setup {
             200
         );
     }
-    Setup { _node: node, client, _dir: dir }
+    Population { _node: node, client, _dir: dir }
 }
 
-impl Setup {
+impl Population {
     fn token(&self, role: &str, team: Option<&str>) -> String {
         token(&self.client, &json!({"name": role, "role": role, "team": team})).1
     }

@@ -1,9 +1,8 @@
 //! An experiment's counts, stop and budget belong to its definition.
 
 use crate::RawClient;
-use crate::jobs::{Setup, start};
-use node::NodeOptions;
-use node::harness::Site;
+use crate::fixture::{Setup, start};
+use node::harness::{Site, test_options};
 use playbook::Timestamp;
 use playbook::arms::bucket;
 use serde_json::{Value as Json, json};
@@ -28,7 +27,7 @@ fn experiment(baseline_percent: u32, more: &str) -> String {
 }
 
 fn publish(setup: &Setup, experiments: &str) -> Json {
-    setup.clock.advance(Duration::from_secs(60));
+    setup.site.clock.advance(Duration::from_secs(60));
     let upload =
         json!({"files": [{"name": "all.yaml", "text": format!("{BASE}{experiments}")}], "activate": true});
     let answer = setup.clients[0].json("POST", "/v1/playbooks", &upload).json();
@@ -111,9 +110,9 @@ fn a_reused_name_inherits_neither_counts_nor_a_stop() {
 fn the_overview_adds_the_phases_of_the_universal_holdout() {
     let setup = start(1);
     let client = &setup.clients[0];
-    let now = || setup.clock.clock()();
+    let now = || setup.site.clock.clock()();
     let publish_holdout = |(id, salt, buckets): (&str, &str, u64)| {
-        setup.clock.advance(Duration::from_secs(60));
+        setup.site.clock.advance(Duration::from_secs(60));
         let base = BASE.replace("on: bought", "on: bought, worth: '10'");
         let text = format!("{base}holdouts: [{{id: {id}, salt: {salt}, share: {}}}]", buckets as f64 / 1e4);
         client
@@ -141,7 +140,7 @@ fn the_overview_adds_the_phases_of_the_universal_holdout() {
         expected += 10.0 * (15.0 - held_out(buyers) * CUSTOMERS as f64 / held_out(&customers));
         purchases.extend(buyers.iter().map(|buyer| (buyer, now().plus_ms(1_000).to_string())));
     }
-    setup.clock.advance(Duration::from_secs(60));
+    setup.site.clock.advance(Duration::from_secs(60));
     for (buyer, time) in purchases {
         let event = json!({"specversion": "1.0", "id": time, "time": time, "source": "shop", "type": "bought", "subject": buyer});
         assert_eq!(client.json("POST", "/v1/events", &event).json()["accepted"], 1);
@@ -167,7 +166,7 @@ fn the_overview_adds_the_phases_of_the_universal_holdout() {
 #[test]
 fn customers_of_a_node_that_activates_late_enter_the_new_phase() {
     let with_salt = |salt: &str| format!("{BASE}holdouts: [{{id: control, salt: {salt}, share: 0.5}}]");
-    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
+    let options = test_options();
     let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
     let site = Site::new(now, options).with_playbook(&with_salt("a"));
     let cluster = site.start(2);

@@ -1,14 +1,14 @@
 //! Nodes that can't compile the active playbook.
 
-use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, RawClient, Reply, json};
+use crate::fixture::{Setup, start};
 use compiler::source::Source;
 use futures_util::FutureExt;
-use node::NodeOptions;
+use node::harness::test_options;
 use playbook::Dictionary;
 use playbook::base::msgpack;
 use std::time::Duration;
-use storage::PlaybookRow;
+use storage::{PlaybookRow, PlaybookStore};
 use tests::harness::wait_until;
 
 #[test]
@@ -26,7 +26,7 @@ fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
 
     roll_back(other, &first);
     wait_until("the report expires", || {
-        setup.clock.advance(Duration::from_secs(20));
+        setup.site.clock.advance(Duration::from_secs(20));
         !reports_failure(publisher, "n1")
     });
     setup.cluster.stop().unwrap();
@@ -83,16 +83,14 @@ fn activate_unreadable(setup: &Setup) -> String {
         stored_at_ms: 0,
         body: msgpack::to_vec_named(&source).into(),
     };
-    setup.store.put_playbook(row).now_or_never().unwrap().unwrap();
+    setup.site.store.put_playbook(row).now_or_never().unwrap().unwrap();
     assert_ok(&publish(&setup.clients[0], &text));
     first
 }
 
 fn restart(setup: &mut Setup, number: usize) -> RawClient {
-    let Setup { cluster, store, clock, _dir: dir, .. } = setup;
-    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
-    cluster.restart(number, dir.path(), &options, store, clock).unwrap();
-    RawClient(cluster.nodes[number].address())
+    setup.site.restart_with(&mut setup.cluster, number, &test_options(), &setup.site.clock);
+    RawClient(setup.cluster.nodes[number].address())
 }
 
 /// Makes the calls of `rapport playbook rollback`.

@@ -2,8 +2,7 @@
 
 use super::scans::wait;
 use super::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node_runtime::store::kv::{Document, Format};
 use playbook::Timestamp;
 use std::collections::BTreeSet;
@@ -23,7 +22,7 @@ fn start(offer_count: usize) -> (Site, TestCluster) {
         "tags: [{{id: age, type: int}}]\noffers:\n{}",
         String::from_iter((0..offer_count).map(offer))
     );
-    let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
+    let options = test_options();
     let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(&playbook);
     let cluster = site.start(1);
     (site, cluster)

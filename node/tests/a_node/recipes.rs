@@ -3,7 +3,7 @@
 use crate::{Json, RawClient, json};
 use compiler::compile::compile;
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node_playbooks::recipes::{SHARED, find};
 use playbook::arms::find_global_holdout;
 use playbook::base::timestamp::DAY_MS;
@@ -112,7 +112,7 @@ struct Operator {
 
 impl Operator {
     fn start(recipe: &str, replacements: &[(&str, &str)]) -> Operator {
-        let options = NodeOptions { shard_count: 4, log: "error".into(), ..NodeOptions::default() };
+        let options = NodeOptions { shard_count: 4, ..test_options() };
         let site = Site::new(Timestamp::parse("2031-03-10T09:00:00Z").unwrap(), options);
         let cluster = site.start(1);
         let client = RawClient(cluster.nodes[0].address());

@@ -1,7 +1,7 @@
 //! Records that are damaged, or in the format of another release.
 
-use super::jobs::{Setup, start};
 use super::{Json, PLAYBOOK, RawClient, json};
+use crate::fixture::{Setup, start};
 use node_runtime::store::kv::{Document, Format};
 use playbook::base::version::ClusterVersion;
 use storage::{KeyValueStore, Memory, Row, RowRange, Store};
@@ -12,7 +12,7 @@ const WARNING: &str = "be read and are not shown";
 #[test]
 fn a_list_omits_an_unreadable_record_and_reports_it() {
     tests::isolate!();
-    let Setup { cluster, clients, store, _dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let client = &clients[0];
     let text =
         format!("{PLAYBOOK}channels: {{app: {{kind: inbound}}, desk: {{kind: file, path: desk.ndjson}}}}")
@@ -40,8 +40,10 @@ fn a_list_omits_an_unreadable_record_and_reports_it() {
         ("campaign:bad", "{", "", "/v1/campaigns", "campaigns"),
     ] {
         assert_eq!(list(client, path, field), (2, false), "{path}");
-        let stored = block_on(store.value(key)).unwrap().unwrap();
-        assert!(block_on(store.compare_and_set(key, Some(&stored), &stored.replacen(old, new, 1))).unwrap());
+        let stored = block_on(site.store.value(key)).unwrap().unwrap();
+        assert!(
+            block_on(site.store.compare_and_set(key, Some(&stored), &stored.replacen(old, new, 1))).unwrap()
+        );
         assert_eq!(list(client, path, field), (1, true), "{path}");
     }
     assert!(list(client, "/v1/playbooks", "playbooks").1);
@@ -58,7 +60,7 @@ fn a_list_omits_an_unreadable_record_and_reports_it() {
 
 #[test]
 fn a_list_omits_an_unreadable_row_but_a_single_read_fails() {
-    let Setup { cluster, clients, store, _dir, .. } = start(1);
+    let Setup { cluster, clients, site } = start(1);
     let client = &clients[0];
     for id in ["ann", "bob"] {
         send(
@@ -73,7 +75,7 @@ fn a_list_omits_an_unreadable_row_but_a_single_read_fails() {
     for (partition, field) in [("erasure-requests", "requests"), ("test-recipients", "recipients")] {
         let path = format!("/v1/{partition}");
         assert_eq!(list(client, &path, field), (2, false), "{path}");
-        damage_row(&*store, partition, "bob");
+        damage_row(&*site.store, partition, "bob");
         assert_eq!(list(client, &path, field), (1, true), "{path}");
     }
     assert_eq!(client.get("/v1/customers/bob/erasure-request").json()["code"], "corrupt");

@@ -2,16 +2,13 @@
 
 use super::opt_outs::site::{OptOutFixture, ok};
 use super::{Json, PLAYBOOK, RawClient, json};
+use crate::fixture::{self, Setup};
 use actors::serving::shard::unsent_index;
 use node::harness::TestCluster;
-use node::{BackgroundNode, Environment, NodeOptions, TestClock};
-use node_runtime::peer::in_process::InProcessNetwork;
-use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
-use storage::faulty::{Fault, Faulty, Gate, Operation};
+use storage::faulty::{Fault, Gate, Operation};
 use storage::{
     CustomerKey, CustomerStore, Fence, KeyValueStore, Memory, RowRange, RowStore, Save, StoreError,
 };
@@ -21,72 +18,21 @@ const SHARDS: u64 = 16;
 /// On three nodes that is more than one page for each part.
 const CUSTOMERS: usize = 12_000;
 
-struct Node {
-    process: BackgroundNode,
-    client: RawClient,
-    store: Arc<Faulty>,
-}
-
-/// Nodes that are added one by one, each with a store handle that can fail.
+/// Nodes on which no scan runs but those of the test.
 struct Cluster {
-    nodes: Vec<Node>,
-    store: Arc<Memory>,
-    network: InProcessNetwork,
-    is_alone: bool,
-    dir: tempfile::TempDir,
+    nodes: Setup,
 }
 
 impl Cluster {
     fn start(count: usize, store: Memory) -> Cluster {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("playbook")).unwrap();
-        std::fs::write(dir.path().join("playbook/all.yaml"), PLAYBOOK).unwrap();
-        let store = Arc::new(store);
-        let network = InProcessNetwork::default();
-        let mut cluster = Cluster { nodes: Vec::new(), store, network, is_alone: count == 1, dir };
-        (0..count).for_each(|_| cluster.add());
-        wait_until("all nodes are ready and have their shards", || {
-            (0..count).all(|n| {
-                cluster.client(n).get("/readyz").status == 200 && cluster.owned(n) >= SHARDS / count as u64
-            })
-        });
-        // Its scan would be counted with those of the test.
-        until("the index is filled", || wait(cluster.store.value("unsent index")).unwrap());
-        cluster.nodes.iter().for_each(|node| node.process.catch_up(Duration::from_secs(60)).unwrap());
-        cluster
-    }
-
-    fn add(&mut self) {
-        let number = self.nodes.len();
-        let options = NodeOptions {
-            node_id: format!("n{number}"),
-            data_dir: self.dir.path().join(format!("n{number}")),
-            playbook_dir: Some(self.dir.path().join("playbook")),
-            http: "127.0.0.1:0".into(),
-            peer: (!self.is_alone).then(|| TestCluster::peer_address(number)),
-            join: if number > 0 { TestCluster::peer_address(0) } else { String::new() },
-            shard_count: SHARDS as u32,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
-        let store = Arc::new(Faulty::new(Arc::clone(&self.store) as _));
-        let environment = Environment {
-            clock: TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap()).clock(),
-            store: Some(Arc::clone(&store) as _),
-            network: Some(self.network.clone()),
-            ..Environment::system()
-        };
-        let process = node::harness::start_node(options, environment).unwrap();
-        self.nodes.push(Node { client: RawClient(process.address()), process, store });
+        let nodes = Setup::start(fixture::site(PLAYBOOK).with_store(store).with_failover(), count);
+        until("the index is filled", || wait(nodes.site.store.value("unsent index")).unwrap());
+        nodes.cluster.catch_up().unwrap();
+        Cluster { nodes }
     }
 
     fn client(&self, number: usize) -> &RawClient {
-        &self.nodes[number].client
-    }
-
-    fn owned(&self, number: usize) -> u64 {
-        self.client(number).get("/v1/cluster").json()["owned_shards"].as_u64().unwrap_or(0)
+        &self.nodes.clients[number]
     }
 
     /// A third of the customers are young, a third old, and a third young without consent to profiling.
@@ -99,7 +45,13 @@ impl Cluster {
         }
         wait(async {
             for n in 3..count {
-                copy(&*self.store, &format!("c{}", n % 3), &self.store, &format!("c{n}")).await;
+                copy(
+                    &*self.nodes.site.store,
+                    &format!("c{}", n % 3),
+                    &*self.nodes.site.store,
+                    &format!("c{n}"),
+                )
+                .await;
             }
         });
     }
@@ -107,7 +59,7 @@ impl Cluster {
     /// Has a node's scans wait at a gate before each page.
     fn hold_pages(&self, number: usize, gate: &Gate) {
         let gate = gate.clone();
-        self.nodes[number].store.set_fault_policy(move |call| match call.operation {
+        self.nodes.store_of(number).set_fault_policy(move |call| match call.operation {
             Operation::Scan => Fault::HoldBefore(gate.clone()),
             _ => Fault::Pass,
         });
@@ -125,12 +77,11 @@ impl Cluster {
     }
 
     fn rows_scanned(&self) -> Vec<usize> {
-        self.nodes.iter().map(|node| node.store.rows_scanned()).collect()
+        self.nodes.cluster.handles.iter().flatten().map(|store| store.rows_scanned()).collect()
     }
 
     fn stop(self) {
-        let nodes = self.nodes.into_iter().map(|node| node.process).collect();
-        TestCluster { nodes, network: self.network, handles: Vec::new() }.stop().unwrap();
+        self.nodes.cluster.stop().unwrap();
     }
 }
 
@@ -139,7 +90,7 @@ pub fn wait<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Stores a customer's state under an id, without a turn.
-pub async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
+pub async fn copy(from: &dyn CustomerStore, id: &str, to: &dyn CustomerStore, new_id: &str) {
     let key = |id: &str| CustomerKey { hash: CustomerId::hash_of(id), id: id.into() };
     let snapshot = from.load(&key(id)).await.unwrap().unwrap().snapshot;
     let contacts = Vec::new();
@@ -201,24 +152,28 @@ fn count_while_nodes_come_and_go(round: usize) {
         match (round + step) % 3 {
             0 => {
                 // Simulate a kill: cut the node off from its peers and the store.
-                cluster.network.isolate(&TestCluster::peer_address(2));
-                cluster.nodes[2]
-                    .store
+                cluster.nodes.cluster.network.isolate(&TestCluster::peer_address(2));
+                cluster
+                    .nodes
+                    .store_of(2)
                     .set_fault_policy(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
                 wait_until("the others have its shards", || {
-                    (0..cluster.nodes.len()).filter(|n| *n != 2).map(|n| cluster.owned(n)).sum::<u64>()
+                    (0..cluster.nodes.clients.len())
+                        .filter(|n| *n != 2)
+                        .map(|n| cluster.nodes.owned_shards(n))
+                        .sum::<u64>()
                         == SHARDS
                 });
             }
             1 => {
-                cluster.add();
+                cluster.nodes.add_node();
                 cluster.hold_pages(3, &gate);
-                wait_until("the new node has shards", || cluster.owned(3) > 0);
+                wait_until("the new node has shards", || cluster.nodes.owned_shards(3) > 0);
             }
             _ => {
                 let drain = || cluster.client(0).send("POST", "/v1/cluster/nodes/n1/drain", &[], b"").status;
                 wait_until("the drain is accepted", || drain() == 200);
-                wait_until("the node is drained", || cluster.owned(1) == 0);
+                wait_until("the node is drained", || cluster.nodes.owned_shards(1) == 0);
             }
         }
     }
@@ -226,8 +181,8 @@ fn count_while_nodes_come_and_go(round: usize) {
     gate.open();
     let disturbed = cluster.completed(&id);
     assert_eq!(totals(&disturbed), totals(&undisturbed), "round {round}");
-    cluster.nodes[2].store.heal();
-    cluster.network.reconnect(&TestCluster::peer_address(2));
+    cluster.nodes.store_of(2).heal();
+    cluster.nodes.cluster.network.reconnect(&TestCluster::peer_address(2));
     wait_until("the node is back", || cluster.client(2).get("/readyz").status == 200);
     cluster.stop();
 }
@@ -258,15 +213,15 @@ fn a_count_is_joined_listed_and_cancelled_and_leaves_no_checkpoints() {
     let cancel = |id: &str| client.send("POST", &format!("/v1/jobs/{id}/cancel"), &[], b"").json();
     assert_eq!([cancel(&ids[0])["state"].take(), cancel(&ids[0])["state"].take()], ["cancelled"; 2]);
     assert_eq!(cancel("nothing")["code"], "unknown_job");
-    cluster.nodes[0].store.heal();
+    cluster.nodes.store_of(0).heal();
     // One page fails, and its part is resumed.
-    cluster.nodes[0].store.queue(Operation::Scan, Fault::Busy);
+    cluster.nodes.store_of(0).queue(Operation::Scan, Fault::Busy);
     gate.open();
     ids[1..].iter().for_each(|id| assert_eq!(totals(&cluster.completed(id)), json!([20, 10, 30, 1.0])));
     assert_eq!(cancel(&ids[1])["state"], "complete");
     assert_eq!(client.get(&format!("/v1/jobs/{}", ids[0])).json()["state"], "cancelled");
     wait_until("the checkpoints are gone", || {
-        let partitions = wait(cluster.store.scan_partitions(None, 1_000)).unwrap();
+        let partitions = wait(cluster.nodes.site.store.scan_partitions(None, 1_000)).unwrap();
         !partitions.iter().any(|partition| partition.starts_with("scan/"))
     });
     cluster.stop();

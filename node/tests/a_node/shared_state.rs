@@ -2,47 +2,14 @@
 
 use super::access::{ADMIN, call_with_token, start_with_auth, token};
 use super::{Json, PLAYBOOK, RawClient, event, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
-use playbook::Timestamp;
-use std::sync::Arc;
+use crate::fixture::{Setup, site};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use storage::faulty::{Faulty, Operation};
-use storage::{Memory, QuotaStore, RowRange, RowStore, Store};
+use storage::faulty::Operation;
+use storage::{QuotaStore, RowRange, RowStore};
 use tests::harness::wait_until;
 
-struct Setup {
-    cluster: TestCluster,
-    clients: Vec<RawClient>,
-    store: Arc<Faulty>,
-    _dir: tempfile::TempDir,
-}
-
-/// Nodes that share the shards evenly.
 fn start(count: usize, playbook: &str) -> Setup {
-    let dir = tempfile::tempdir().unwrap();
-    let playbook_dir = dir.path().join("playbook");
-    std::fs::create_dir(&playbook_dir).unwrap();
-    std::fs::write(playbook_dir.join("all.yaml"), playbook).unwrap();
-    let options = NodeOptions {
-        playbook_dir: Some(playbook_dir),
-        shard_count: 16,
-        log: "warn".into(),
-        deadline_ms: 30_000,
-        ..NodeOptions::default()
-    };
-    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-    let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-    let shared = Arc::clone(&store) as Arc<dyn Store>;
-    let cluster = TestCluster::start(count, dir.path(), &options, &shared, &clock).unwrap();
-    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
-    wait_until("all nodes are ready and have their shards", || {
-        let has_share = |client: &RawClient| {
-            client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(16 / count as u64)
-        };
-        clients.iter().all(|client| client.get("/readyz").status == 200 && has_share(client))
-    });
-    Setup { cluster, clients, store, _dir: dir }
+    Setup::start(site(playbook), count)
 }
 
 fn wait<T>(work: impl Future<Output = T>) -> T {
@@ -99,23 +66,23 @@ fn count(
 
 #[test]
 fn nobody_is_refused_while_a_tenth_of_a_stock_is_left_and_a_unit_takes_a_tenth_of_a_paxos_request() {
-    let Setup { cluster, clients, store, _dir } = start(3, &with_stock(3_000, "shown"));
+    let Setup { cluster, clients, site } = start(3, &with_stock(3_000, "shown"));
     let is_shown = |client: &RawClient, customer| decide(client, customer).is_some();
     assert_eq!(count(&clients, 0..200, is_shown), 200);
     assert_eq!(count(&clients, 200..2_700, is_shown), 2_500);
     let sold = 2_700 + count(&clients, 2_700..3_100, is_shown);
     cluster.stop().unwrap();
     let calls = [Operation::LeaseQuota, Operation::ReleaseQuota, Operation::GrantedQuota];
-    let calls: u64 = calls.iter().map(|kind| store.calls(*kind)).sum();
+    let calls: u64 = calls.iter().map(|kind| site.store.calls(*kind)).sum();
     println!("{sold} units sold with {calls} calls");
     // Over CQL a call is one Paxos request, and another for each conflict.
     assert!(sold <= 3_000 && 2 * calls <= 300, "{sold} units, {calls} calls");
-    assert_eq!(wait(store.granted_quota("stock@")), Ok(sold as u64), "a stop returns the rest");
+    assert_eq!(wait(site.store.granted_quota("stock@")), Ok(sold as u64), "a stop returns the rest");
 }
 
 #[test]
 fn a_stock_that_counts_acceptances_is_sold_exactly() {
-    let Setup { cluster, clients, _dir, .. } = start(2, &with_stock(50, "accepted"));
+    let Setup { cluster, clients, site: _site } = start(2, &with_stock(50, "accepted"));
     let decisions: Vec<Json> =
         (0..120).map(|customer| decide(&clients[0], customer).expect("in stock")).collect();
     let accept = |client: &RawClient, customer: usize| {
@@ -148,7 +115,7 @@ fn a_budget_holds_on_two_nodes_and_reports_leave_out_failed_orders() {
         .replace("to: shop", "to: shop, cost: '2.5', budget: {amount: 25}")
         .replace("purpose: service, value: {clv: 1}", "purpose: service, value: {clv: 120}, cost: 1")
         + "events: [{type: paid}]\noutcomes: [{id: paid, on: paid}]";
-    let Setup { cluster, clients, _dir, .. } = start(2, &playbook);
+    let Setup { cluster, clients, site: _site } = start(2, &playbook);
     let order_paths = std::sync::Mutex::new(Vec::new());
     let sold = count(&clients, 0..30, |client, customer| {
         let path = format!("/v1/customers/c{customer}");
@@ -195,7 +162,7 @@ fn a_budget_holds_on_two_nodes_and_reports_leave_out_failed_orders() {
 
 #[test]
 fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
-    let Setup { cluster, clients, store, _dir } = start(2, PLAYBOOK);
+    let Setup { cluster, clients, site } = start(2, PLAYBOOK);
     let refuse = |client: &RawClient, id: &str, customer: &str| {
         let mut event = event(id, customer, 1.0);
         event["data"]["mb"] = json!("many");
@@ -220,7 +187,7 @@ fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
     assert_eq!(clients[0].send("DELETE", "/v1/customers/ann-4917", &[], b"").status, 200);
     clients.iter().for_each(|client| assert_eq!(listed(client, ""), ["other"]));
     cluster.catch_up().unwrap();
-    assert_eq!(wait(store.rows(RowRange::all("recent-events/events"), 0)).unwrap().len(), 1);
+    assert_eq!(wait(site.store.rows(RowRange::all("recent-events/events"), 0)).unwrap().len(), 1);
     cluster.stop().unwrap();
 }
 
@@ -228,8 +195,8 @@ fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
 #[test]
 fn recent_events_take_at_most_six_store_requests_of_an_erasure() {
     let [alone, together] = [1, 2].map(|nodes| {
-        let Setup { cluster, clients, store, _dir } = start(nodes, PLAYBOOK);
-        let requests = || store.calls(Operation::Rows) + store.calls(Operation::WriteRows);
+        let Setup { cluster, clients, site } = start(nodes, PLAYBOOK);
+        let requests = || site.store.calls(Operation::Rows) + site.store.calls(Operation::WriteRows);
         // The least of several, because jobs read and write rows too.
         let least = (0..5).map(|number| {
             clients[nodes - 1].lines("/v1/events", &event("e", &format!("c{number}"), 1.0).to_string());

@@ -1,10 +1,11 @@
 //! Signing in to the console at a provider that issues tokens in the shapes of Keycloak and of Microsoft Entra ID.
 
-use crate::client::{RawClient, Reply};
+use crate::client::Reply;
+use crate::fixture::Setup;
 use actors::serving::options::Clock;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
-use node::harness::TestCluster;
-use node::{AccessMode, Environment, NodeOptions, TestClock};
+use node::harness::{Site, test_options};
+use node::{AccessMode, Environment, NodeOptions};
 use node_web::request::percent_decoded;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
@@ -15,7 +16,6 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
-use storage::{Memory, Store};
 
 const SECRET: &str = "s3cret~of/the+client";
 const CLIENT: &str = "rapport";
@@ -161,44 +161,35 @@ fn fields(form: &str) -> HashMap<String, String> {
     pairs.map(|(name, value)| (name.to_owned(), percent_decoded(value).unwrap())).collect()
 }
 
-/// A node, its provider, and a browser's cookies.
-struct Setup {
+/// A browser's cookies, with the node and the identity provider that it visits.
+struct Visitor {
     provider: Arc<Provider>,
-    clock: TestClock,
-    client: RawClient,
     cookies: HashMap<String, String>,
-    _cluster: TestCluster,
-    _dir: tempfile::TempDir,
+    nodes: Setup,
 }
 
-impl Setup {
-    fn start(shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Setup {
-        let dir = tempfile::tempdir().unwrap();
-        let clock = TestClock::at((Environment::system().clock)());
-        let provider = Provider::start(shape, clock.clock());
-        std::fs::create_dir(dir.path().join("playbook")).unwrap();
-        std::fs::write(dir.path().join("playbook/all.yaml"), crate::PLAYBOOK).unwrap();
-        let mut options = NodeOptions {
+impl Visitor {
+    fn start(shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Visitor {
+        let mut site = Site::new((Environment::system().clock)(), test_options());
+        let provider = Provider::start(shape, site.clock.clock());
+        site.options = NodeOptions {
             access: AccessMode::Tokens,
             oidc_issuer: Some(provider.issuer.clone()),
             oidc_client_secret: Some(SECRET.into()),
             oidc_role_claim: if shape == Shape::Keycloak { "realm_access.roles" } else { "roles" }.into(),
-            playbook_dir: Some(dir.path().join("playbook")),
-            shard_count: 16,
-            log: "error".into(),
-            ..NodeOptions::default()
+            ..test_options()
         };
-        change(&mut options, &provider);
-        let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).unwrap();
-        let client = RawClient(cluster.nodes[0].address());
-        Setup { provider, clock, client, cookies: HashMap::new(), _cluster: cluster, _dir: dir }
+        change(&mut site.options, &provider);
+
+        let nodes = Setup::start(site.with_playbook(crate::PLAYBOOK), 1);
+        Visitor { provider, cookies: HashMap::new(), nodes }
     }
 
     fn send(&mut self, method: &str, path: &str, form: &str) -> Reply {
         let cookies: Vec<String> =
             self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let reply = self.client.send(method, path, &[("cookie", &cookies.join("; "))], form.as_bytes());
+        let reply =
+            self.nodes.client().send(method, path, &[("cookie", &cookies.join("; "))], form.as_bytes());
         for cookie in reply.headers.get("set-cookie").into_iter().flat_map(|cookies| cookies.lines()) {
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             self.cookies.insert(name.to_owned(), value.to_owned());
@@ -221,7 +212,12 @@ impl Setup {
     }
 
     fn call(&self, token: &str) -> Reply {
-        self.client.send("GET", "/v1/playbooks", &[("authorization", &format!("Bearer {token}"))], b"")
+        self.nodes.client().send(
+            "GET",
+            "/v1/playbooks",
+            &[("authorization", &format!("Bearer {token}"))],
+            b"",
+        )
     }
 }
 
@@ -234,7 +230,7 @@ fn assert_reply_contains(reply: &Reply, status: u16, expected: &str) {
 #[test]
 fn a_session_outlives_its_token_until_the_provider_ends_it() {
     for shape in [Shape::Keycloak, Shape::Entra] {
-        let mut setup = Setup::start(shape, |_, _| {});
+        let mut setup = Visitor::start(shape, |_, _| {});
         let (scopes, back) = setup.sign_in("code=the-code");
         assert_reply_contains(&back, 303, "");
         assert_eq!(scopes.contains("offline_access"), shape == Shape::Entra);
@@ -242,7 +238,7 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
         assert_eq!((setup.open(PAGE).status, setup.call(&first).status), (200, 200), "{shape:?}");
 
         for refreshes in 1..=2 {
-            setup.clock.advance(LATER);
+            setup.nodes.site.clock.advance(LATER);
             let before = setup.cookies.clone();
             assert_eq!(setup.open(PAGE).status, 200);
             // Another tab sent its request before the new cookies arrived.
@@ -252,13 +248,13 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
         }
         assert_reply_contains(&setup.call(&first), 401, "expired");
 
-        setup.clock.advance(LATER);
+        setup.nodes.site.clock.advance(LATER);
         setup.provider.is_down.store(true, SeqCst);
         assert_reply_contains(&setup.open(PAGE), 503, "unavailable");
         setup.provider.is_down.store(false, SeqCst);
         assert_eq!(setup.open(PAGE).status, 200, "an outage ends no session");
 
-        setup.clock.advance(LATER);
+        setup.nodes.site.clock.advance(LATER);
         setup.provider.issued.fetch_add(1, SeqCst);
         assert!(setup.open(PAGE).headers["location"].starts_with("/console/sign-in"));
         assert_eq!(setup.cookies["rapport_refresh"], "");
@@ -268,14 +264,14 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
 #[test]
 fn a_session_does_not_depend_on_the_size_of_its_token() {
     for (shape, groups) in [(Shape::Entra, 80), (Shape::Keycloak, 1_000)] {
-        let mut setup = Setup::start(shape, |_, provider| provider.groups.store(groups, SeqCst));
+        let mut setup = Visitor::start(shape, |_, provider| provider.groups.store(groups, SeqCst));
         assert_reply_contains(&setup.sign_in("code=the-code").1, 303, "");
 
         for refreshes in 0..=2 {
             assert_eq!(setup.open(PAGE).status, 200);
             assert_eq!(setup.provider.issued.load(SeqCst), 1 + refreshes);
             assert!(setup.cookies.values().all(|value| value.len() < 100), "{:?}", setup.cookies);
-            setup.clock.advance(LATER);
+            setup.nodes.site.clock.advance(LATER);
         }
 
         let own = setup.cookies["rapport_session"].clone();
@@ -291,7 +287,7 @@ fn a_session_does_not_depend_on_the_size_of_its_token() {
 
 #[test]
 fn a_refusal_names_the_role_that_applied_and_the_others() {
-    let setup = Setup::start(Shape::Entra, |_, _| {});
+    let setup = Visitor::start(Shape::Entra, |_, _| {});
     let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["agent", "staff", "partner:acme"]}));
     assert_reply_contains(
         &setup.call(&token),
@@ -304,14 +300,15 @@ fn a_refusal_names_the_role_that_applied_and_the_others() {
 fn a_token_in_use_is_reported_before_it_expires() {
     const DAY: Duration = Duration::from_secs(86_400);
 
-    let setup = Setup::start(Shape::Entra, |_, _| {});
+    let setup = Visitor::start(Shape::Entra, |_, _| {});
     let as_admin = |method: &str, path: &str, body: &str| {
         let token = format!("Bearer {}", setup.provider.sign(json!({"aud": CLIENT, "roles": ["admin"]})));
         let headers = [("authorization", &*token), ("content-type", "application/json")];
-        String::from_utf8(setup.client.send(method, path, &headers, body.as_bytes()).body.to_vec()).unwrap()
+        String::from_utf8(setup.nodes.client().send(method, path, &headers, body.as_bytes()).body.to_vec())
+            .unwrap()
     };
     let create = |name: &str| -> Json {
-        let expires_at = setup.clock.clock()().plus_ms(40 * 86_400_000).to_string();
+        let expires_at = setup.nodes.site.clock.clock()().plus_ms(40 * 86_400_000).to_string();
         let spec = json!({"name": name, "role": "gateway", "expires_at": expires_at});
         serde_json::from_str(&as_admin("POST", "/v1/access/tokens", &spec.to_string())).unwrap()
     };
@@ -328,22 +325,22 @@ fn a_token_in_use_is_reported_before_it_expires() {
     assert_eq!(setup.call(secret).status, 403);
     check(None);
 
-    setup.clock.advance(11 * DAY);
+    setup.nodes.site.clock.advance(11 * DAY);
     check(Some("is in use, and expires at"));
 
-    setup.clock.advance(30 * DAY);
+    setup.nodes.site.clock.advance(30 * DAY);
     check(None);
     assert_eq!(setup.call(secret).status, 401);
     check(Some("was refused at"));
 
-    setup.clock.advance(DAY);
+    setup.nodes.site.clock.advance(DAY);
     create("sms");
     check(None);
 }
 
 #[test]
 fn signing_out_revokes_the_refresh_token() {
-    let mut setup = Setup::start(Shape::Keycloak, |_, _| {});
+    let mut setup = Visitor::start(Shape::Keycloak, |_, _| {});
     setup.sign_in("code=the-code");
     setup.open(PAGE);
     let copied = setup.cookies.clone();
@@ -353,13 +350,13 @@ fn signing_out_revokes_the_refresh_token() {
     );
     assert_eq!([&setup.cookies["rapport_session"], &setup.cookies["rapport_refresh"]], ["", ""]);
     setup.cookies = copied;
-    setup.clock.advance(LATER);
+    setup.nodes.site.clock.advance(LATER);
     assert_eq!(setup.open(PAGE).status, 303);
 }
 
 #[test]
 fn a_failed_sign_in_gives_the_real_reason() {
-    let mut setup = Setup::start(Shape::Keycloak, |options, _| options.oidc_role_claim = "role".into());
+    let mut setup = Visitor::start(Shape::Keycloak, |options, _| options.oidc_role_claim = "role".into());
     assert_reply_contains(
         &setup.sign_in("code=the-code").1,
         401,
@@ -380,10 +377,10 @@ fn a_failed_sign_in_gives_the_real_reason() {
     assert_reply_contains(&setup.call(&setup.provider.sign(json!({"aud": CLIENT}))), 403, "oidc_role_claim");
 
     let mut setup =
-        Setup::start(Shape::Entra, |options, _| options.oidc_client_secret = Some("wrong".into()));
+        Visitor::start(Shape::Entra, |options, _| options.oidc_client_secret = Some("wrong".into()));
     assert_reply_contains(&setup.sign_in("code=the-code").1, 401, "The secret is wrong");
 
-    let mut setup = Setup::start(Shape::Entra, |_, provider| provider.is_down.store(true, SeqCst));
+    let mut setup = Visitor::start(Shape::Entra, |_, provider| provider.is_down.store(true, SeqCst));
     let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["agent"]}));
     assert_eq!([setup.call(&token).status, setup.call(&token).status], [503; 2]);
     assert_reply_contains(&setup.open("/console/sign-in/provider"), 503, "HTTP 502");

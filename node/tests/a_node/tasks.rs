@@ -1,7 +1,7 @@
 //! The stored state of tasks and of the alias scan, across nodes and restarts.
 
-use super::jobs::{self, Setup};
 use super::{Json, PLAYBOOK, RawClient, json, start_with, start_with_playbook};
+use crate::fixture::{self, Setup};
 use std::time::Duration;
 use tests::harness::wait_until;
 
@@ -36,10 +36,10 @@ fn results(client: &RawClient, path: &str) -> Json {
 
 #[test]
 fn another_node_reads_a_what_if_until_it_expires() {
-    let Setup { cluster, clients, clock, _dir, .. } = jobs::start(2);
+    let Setup { cluster, clients, site } = fixture::start(2);
     let path = start_what_if(&clients[0]);
     assert_eq!(results(&clients[1], &path)["sample"]["customers"], 1);
-    clock.advance(Duration::from_secs(8 * 86_400));
+    site.clock.advance(Duration::from_secs(8 * 86_400));
     assert_eq!(clients[1].get(&path).status, 404);
     cluster.stop().unwrap();
 }

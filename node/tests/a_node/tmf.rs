@@ -4,7 +4,7 @@ mod model;
 mod stored;
 
 use super::{Json, RawClient, json};
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
@@ -49,12 +49,7 @@ impl TmfFixture {
     }
 
     fn start_on(store: Memory) -> TmfFixture {
-        let options = NodeOptions {
-            shard_count: 4,
-            log: "error".into(),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { shard_count: 4, ..test_options() };
         let site =
             Site::new(Timestamp::parse(START).unwrap(), options).with_playbook(PLAYBOOK).with_store(store);
         let cluster = site.start(1);

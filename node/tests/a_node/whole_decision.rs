@@ -2,8 +2,7 @@
 
 use super::access::{ADMIN, call_with_token, start_with_auth, token};
 use super::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 
 /// Offer N of 15 has a propensity of 10 % and the value 10 N. Two more are for seniors.
@@ -25,8 +24,7 @@ offers:
         String::from_iter(general.chain(for_seniors))
     );
 
-    let options =
-        NodeOptions { shard_count: 16, log: "error".into(), deadline_ms: 30_000, ..NodeOptions::default() };
+    let options = test_options();
     let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(&playbook);
     let cluster = site.start(1);
     let client = RawClient(cluster.nodes[0].address());

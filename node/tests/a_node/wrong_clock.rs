@@ -3,13 +3,12 @@
 use crate::opt_outs::site::{GatewayState, HOUR, ok, start_gateway};
 use crate::{Json, RawClient, Reply, json};
 use cluster::ShardCount;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::Store;
 use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
@@ -35,12 +34,7 @@ struct Fixture {
 impl Fixture {
     fn start(node_count: usize) -> Fixture {
         let (url, gateway) = start_gateway();
-        let options = NodeOptions {
-            shard_count: SHARDS,
-            log: "error".into(),
-            deadline_ms: 1_500,
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { shard_count: SHARDS, deadline_ms: 1_500, ..test_options() };
         let site = Site::new(time(START), options).with_playbook(&PLAYBOOK.replace("GATEWAY", &url));
         let fixture = Fixture { cluster: site.start(node_count), site, gateway };
         fixture.wait_for_shards();
@@ -48,9 +42,8 @@ impl Fixture {
     }
 
     fn restart_last(&mut self, clock: &TestClock) {
-        let Site { dir, options, store, .. } = &self.site;
-        let store = Arc::clone(store) as Arc<dyn Store>;
-        self.cluster.restart(self.cluster.nodes.len() - 1, dir.path(), options, &store, clock).unwrap();
+        let last = self.cluster.nodes.len() - 1;
+        self.site.restart_with(&mut self.cluster, last, &self.site.options, clock);
     }
 
     fn client(&self, node: usize) -> RawClient {
@@ -193,21 +186,15 @@ fn jumps_of_a_clock_that_all_nodes_share_move_no_shard() {
     let fixture = Fixture::start(3);
     let owners = || fixture.client(0).get("/v1/cluster/shards").json()["shards"].take();
 
-    // A lease may lapse on a busy machine, so one undisturbed period is enough. It spans several comparisons of the clocks.
-    let is_undisturbed = |_| {
-        fixture.wait_for_shards();
-        let before = owners();
-        for step in 0..150 {
-            fixture.site.clock.advance(Duration::from_secs(6 * 3_600));
-            if fixture.client(step % 3).get("/readyz").status != 200 {
-                return false;
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        owners() == before
-    };
+    // This spans several comparisons of the clocks.
+    let before = owners();
+    for step in 0..150 {
+        fixture.site.clock.advance(Duration::from_secs(6 * 3_600));
+        ok(&fixture.client(step % 3).get("/readyz"));
+        std::thread::sleep(Duration::from_millis(20));
+    }
 
-    assert!((0..5).any(is_undisturbed));
+    assert_eq!(owners(), before);
     fixture.cluster.stop().unwrap();
 }
 

@@ -19,7 +19,7 @@ const RATE: u64 = 25;
 #[ignore = "long"]
 fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("campaign");
     fs::create_dir_all(&dir).unwrap();

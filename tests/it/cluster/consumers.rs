@@ -13,7 +13,7 @@ use tests::rng::Rng;
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
 fn with_parallel_feed(feed: &str) -> Fleet {
-    let fleet = Fleet::new(&THREE);
+    let fleet = Fleet::with_failover(&THREE);
     let dir = playbook(fleet.home(0).path(), &format!("{feed}, parallel: true"));
     rapport(&[
         "playbook",

@@ -15,7 +15,7 @@ fn copy(fleet: &Fleet, dir: &Path) -> CommandOutput {
 #[ignore = "long"]
 fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1"]);
+    let mut fleet = Fleet::with_failover(&["n1"]);
     for n in 0..20 {
         assert_eq!(fleet.node(0).client().send_event(&event("e1", &format!("c{n}"), n)).accepted, 1);
     }

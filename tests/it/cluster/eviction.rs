@@ -5,14 +5,14 @@ use super::timeline::now_ms;
 use super::traffic::Traffic;
 use super::upgrade_opt_outs::start_mixed_cluster;
 use crate::harness::cql_proxy::CqlProxy;
-use crate::harness::{Node, binary, event, rapport, until};
+use crate::harness::{FAILOVER, Node, binary, event, rapport, until};
 use std::time::Duration;
 
 #[test]
 #[ignore = "long"]
 fn a_node_without_the_store_gives_up_its_shards_and_gets_them_back() {
     tests::needs!("cql");
-    let mut fleet = Fleet::with(&["n1", "n2", "n3"], &[("RAPPORT_SHARD_COUNT", "16384")]);
+    let mut fleet = Fleet::with(&["n1", "n2", "n3"], &[FAILOVER, ("RAPPORT_SHARD_COUNT", "16384")]);
     let proxy = CqlProxy::start(fleet.store().0);
     assert!(fleet.take(2).terminate().success());
     fleet.start_with(2, &[("RAPPORT_SCYLLA", &proxy.address)]);
@@ -35,7 +35,7 @@ fn a_node_without_the_store_gives_up_its_shards_and_gets_them_back() {
 #[ignore = "long"]
 fn of_two_followers_without_a_link_one_gives_way() {
     tests::needs!("cql");
-    let fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let leader = fleet.leader();
     let followers = Vec::from_iter((0..3).filter(|ix| *ix != leader));
     let [older, newer] = followers[..] else { unreachable!("three nodes have two followers") };
@@ -57,7 +57,7 @@ fn of_two_followers_without_a_link_one_gives_way() {
 #[ignore = "long"]
 fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
     tests::needs!("cql");
-    let fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let leader = fleet.leader();
     let follower = (leader + 1) % 3;
     let traffic = Traffic::begin(fleet.running());

@@ -9,7 +9,7 @@ use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playb
 #[ignore = "long"]
 fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = playbook(fleet.home(0).path(), &webhook(&gateway));
     let dir = dir.to_str().expect("a path");
@@ -48,7 +48,7 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
 #[ignore = "long"]
 fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
     tests::needs!("cql", "duckdb");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let dir = lake_playbook(fleet.home(0).path(), ", parallel: true");
     rapport(&[
         "playbook",

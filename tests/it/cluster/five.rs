@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 #[ignore = "long"]
 fn acknowledged_writes_survive_growth_leader_loss_and_partition() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let owners = Owners::watch(&fleet);
     let crowd = Traffic::begin(fleet.running());
     crowd.wait_for_responses(50);

@@ -3,7 +3,7 @@
 use super::proxies::{Cuts, PeerProxy};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
-use crate::harness::{Home, Node, send_signal};
+use crate::harness::{FAILOVER, Home, Node, send_signal};
 use crate::scylla::keyspace;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -11,8 +11,6 @@ use std::sync::Arc;
 
 /// Into how many shards the clusters of these tests are cut.
 pub const SHARDS: u64 = 64;
-/// Patience of a call, milliseconds: a shard that changes hands on a busy machine must not cost a call.
-pub const DEADLINE_MS: &str = "20000";
 /// Patience of a planned stop, milliseconds.
 const DRAIN_MS: &str = "60000";
 
@@ -32,6 +30,11 @@ impl Fleet {
     /// Founds a cluster over a keyspace of its own.
     pub fn new(names: &[&'static str]) -> Fleet {
         Fleet::with(names, &[])
+    }
+
+    /// The same with the leases of production.
+    pub fn with_failover(names: &[&'static str]) -> Fleet {
+        Fleet::with(names, &[FAILOVER])
     }
 
     /// The same with more settings for every node.
@@ -77,7 +80,6 @@ impl Fleet {
             ("RAPPORT_PEER", &peer),
             ("RAPPORT_PEER_ADDRESS", wire.address()),
             ("RAPPORT_JOIN", &join),
-            ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
             ("RAPPORT_DRAIN_MS", DRAIN_MS),
         ];
         let more = self.settings.iter().map(|(name, value)| (*name, value.as_str()));

@@ -25,7 +25,7 @@ fn check_exits_with_1_for_a_problem_while_status_and_bundle_succeed() {
 #[ignore = "long"]
 fn a_frozen_member_is_named_and_holds_up_neither_command() {
     tests::needs!("cql");
-    let fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     until_check(fleet.node(0), 0, &["no problems"]);
 
     signal(fleet.node(2), "-STOP");

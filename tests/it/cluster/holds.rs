@@ -14,7 +14,7 @@ fn holds(node: &Node) -> usize {
 #[ignore = "long"]
 fn a_hold_survives_node_failures_and_released_messages_are_sent_once() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let mut gateway = Gateway::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", fleet.home(0).path());
     let dir = dir.to_str().expect("a path");

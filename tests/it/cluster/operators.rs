@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 #[test]
 fn operators_join_drain_and_remove_and_are_refused_with_the_right_command() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let server = fleet.node(0).server().to_owned();
     let ask = |words: &[&str]| rapport(&[words, &["--server", &server]].concat());
     let refused = |words: &[&str], expected_error: &str| {

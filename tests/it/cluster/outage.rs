@@ -22,7 +22,7 @@ fn until_status_contains(fleet: &Fleet, ix: usize, expected: &[&str]) {
 #[ignore = "long"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     until_status_contains(&fleet, 0, &["3 of 3 voters answer, a majority"]);
     assert!(!status(&fleet, 0).contains("down"), "{}", status(&fleet, 0));
 

@@ -12,7 +12,7 @@ use std::path::Path;
 #[test]
 fn rejected_playbook_never_becomes_active() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let first = active(fleet.node(0).client());
     let other = |name: &str, clv: &str| {
         let change = format!("value: {{clv: \"{clv}\"}}");

@@ -9,7 +9,7 @@ use std::fs::remove_dir_all;
 #[ignore = "long"]
 fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customers() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let crowd = Traffic::begin(fleet.running());
     crowd.wait_for_responses(100);
     let observations = crowd.end();

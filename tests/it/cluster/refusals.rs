@@ -59,8 +59,8 @@ fn a_newer_node() -> String {
 #[ignore = "long"]
 fn a_refused_join_reports_the_reason_and_remedy() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&["n1"]);
-    let mut other = Fleet::new(&["m1"]);
+    let mut fleet = Fleet::with_failover(&["n1"]);
+    let mut other = Fleet::with_failover(&["m1"]);
     let server = fleet.node(0).server().to_owned();
     let refused = |words: &[&str], expected_error: &str| {
         let output = rapport(&[words, &["--server", &server]].concat());

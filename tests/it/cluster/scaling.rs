@@ -8,7 +8,7 @@ use crate::harness::wait::until;
 use serde_json::json;
 
 fn three_nodes() -> Fleet {
-    Fleet::with(&["n0", "n1", "n2"], &[("RAPPORT_AUTO_REJOIN", "true")])
+    Fleet::with(&["n0", "n1", "n2"], &[crate::harness::FAILOVER, ("RAPPORT_AUTO_REJOIN", "true")])
 }
 
 fn prepare(fleet: &Fleet, flags: &[&str]) -> CommandOutput {

@@ -54,7 +54,7 @@ fn a_planned_stop_fails_no_call() {
 #[ignore = "long"]
 fn killed_or_frozen_node_loses_only_its_shards() {
     tests::needs!("cql");
-    let mut fleet = Fleet::new(&THREE);
+    let mut fleet = Fleet::with_failover(&THREE);
     let owners = Owners::watch(&fleet);
     let crowd = Traffic::begin(fleet.running());
     crowd.wait_for_responses(100);

@@ -1,6 +1,6 @@
 //! All nodes of a cluster start together on a fresh keyspace, and stop together.
 
-use super::fleet::{DEADLINE_MS, SHARDS, cluster_state, signal};
+use super::fleet::{SHARDS, cluster_state, signal};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
 use crate::harness::{Home, Node, event};
@@ -24,7 +24,6 @@ fn homes(names: &[&'static str]) -> Vec<Home> {
                 ("RAPPORT_SHARD_COUNT", &SHARDS.to_string()),
                 ("RAPPORT_PEER", address),
                 ("RAPPORT_JOIN", &addresses.join(",")),
-                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_DRAIN_MS", DRAIN_MS),
             ],
         )

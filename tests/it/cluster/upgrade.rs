@@ -11,7 +11,7 @@ use super::traffic::{SHARED, Traffic};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::binary::{self, CommandOutput};
 use crate::harness::node::playbook_dir;
-use crate::harness::{Gateway, Home, Node, rapport, until};
+use crate::harness::{FAILOVER, Gateway, Home, Node, rapport, until};
 use crate::playbooks::active;
 use crate::released_store::open_work::{LINKS_URL, OpenWork};
 use crate::released_store::{assert_playbook_ids_unchanged, replay_all};
@@ -241,14 +241,19 @@ struct Drill {
 impl Drill {
     fn begin(older: Option<Build>) -> Drill {
         let (server, keyspace) = drill_keyspace();
+        // A released binary has no other lease, and all members must agree on it.
+        let lease = older.is_some().then_some(FAILOVER);
         let (old, new) = match older {
             Some(older) => (older, Build::this()),
             None => (Build::this(), Build::next(&keyspace)),
         };
         old.migrate(&server, &keyspace);
-        let settings =
-            [old.settings(), vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000"), ("RAPPORT_LINKS_URL", LINKS_URL)]]
-                .concat();
+        let settings = [
+            old.settings(),
+            Vec::from_iter(lease),
+            vec![("RAPPORT_SCYLLA_TIMEOUT_MS", "15000"), ("RAPPORT_LINKS_URL", LINKS_URL)],
+        ]
+        .concat();
         let fleet = Fleet::on_keyspace((server, keyspace), &["n1", "n2", "n3"], &settings);
         for node in fleet.running() {
             assert_eq!(gauges(node), [old.version.0; 2], "a new cluster starts finalised");

@@ -2,7 +2,7 @@
 
 use super::fleet::Fleet;
 use crate::harness::client::Client;
-use crate::harness::{binary, until};
+use crate::harness::{FAILOVER, binary, until};
 use crate::scylla::no_keyspace_yet;
 use serde_json::json;
 use std::process::Command;
@@ -65,6 +65,7 @@ pub fn start_mixed_cluster(old_offset: &str, new_offset: &str) -> Fleet {
     let preload = Command::new("faketime").args(["-f", EXACT, "printenv", "LD_PRELOAD"]).output().unwrap();
     let preload = String::from_utf8(preload.stdout).unwrap();
     let settings = [
+        FAILOVER,
         ("RAPPORT_BIN", old.as_str()),
         ("RAPPORT_SCYLLA_TIMEOUT_MS", "15000"),
         ("LD_PRELOAD", preload.trim()),

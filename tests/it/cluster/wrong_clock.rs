@@ -24,7 +24,7 @@ const REASON: &str = "ahead of the majority's";
 #[ignore = "long"]
 fn a_process_that_is_two_days_ahead_exceeds_no_cap() {
     tests::needs!("cql", "faketime");
-    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("capped");
     std::fs::create_dir(&dir).unwrap();

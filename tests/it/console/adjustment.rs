@@ -4,7 +4,7 @@ use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
 use node::NodeOptions;
-use node::harness::Site;
+use node::harness::{Site, test_options};
 use playbook::Timestamp;
 use serde_json::json;
 use std::time::Duration;
@@ -25,7 +25,7 @@ const CUSTOMERS: u32 = 150;
 #[test]
 fn a_marketer_adjusts_a_running_control_group_and_reads_the_final_result() {
     tests::needs!("browser");
-    let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
+    let options = NodeOptions { shard_count: 4, ..test_options() };
     let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
     let cluster = site.start(1);
     let client = Client::new(&format!("http://{}", cluster.nodes[0].address()));

@@ -3,7 +3,7 @@
 use super::browser::Browser;
 use crate::harness::{Client, until};
 use node::NodeOptions;
-use node::harness::Site;
+use node::harness::{Site, test_options};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -13,7 +13,7 @@ const CUSTOMERS: usize = 80;
 #[test]
 fn abandoned_cart_shows_its_buyers_against_the_control_group_in_the_list_and_on_its_page() {
     tests::needs!("browser");
-    let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
+    let options = NodeOptions { shard_count: 4, ..test_options() };
     let site = Site::new(Timestamp::parse("2031-02-10T10:00:00Z").unwrap(), options);
     let cluster = site.start(1);
     let client = Client::new(&format!("http://{}", cluster.nodes[0].address()));

@@ -4,7 +4,7 @@ use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl ReportFixture {
     /// In February everybody who gets the warm text accepts and tops up by 60, and every fourth of the control group leaves.
     /// In March every fourth customer of both groups tops up.
     fn start() -> ReportFixture {
-        let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
+        let options = NodeOptions { shard_count: 4, ..test_options() };
         let now = Timestamp::parse("2031-02-10T12:00:00Z").expect("a time");
         let site = Site::new(now, options).with_playbook(PLAYBOOK);
         let cluster = site.start(1);

@@ -3,7 +3,7 @@
 use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
-use node::harness::TestCluster;
+use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
@@ -31,20 +31,11 @@ learning: {enabled: false}
 "#;
 
 /// Two thirds of the customers are young. Each has had one decision, and accepted Line if that came first.
-fn start(customers: u32) -> (Client, TestCluster, tempfile::TempDir) {
-    let dir = tempfile::tempdir().expect("a directory");
-    let playbook_dir = dir.path().join("playbook");
-    std::fs::create_dir(&playbook_dir).expect("a directory");
-    std::fs::write(playbook_dir.join("all.yaml"), PLAYBOOK).expect("written");
-    let options = NodeOptions {
-        playbook_dir: Some(playbook_dir),
-        shard_count: 4,
-        log: "warn".into(),
-        ..NodeOptions::default()
-    };
-    let clock = TestClock::at(Timestamp::parse("2031-02-10T12:00:00Z").expect("a time"));
-    let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).expect("a node");
+fn start(customers: u32) -> (Client, TestCluster, Site) {
+    let options = NodeOptions { shard_count: 4, ..test_options() };
+    let site =
+        Site::new(Timestamp::parse("2031-02-10T12:00:00Z").expect("a time"), options).with_playbook(PLAYBOOK);
+    let cluster = site.start(1);
     let client = Client::new(&format!("http://{}", cluster.nodes[0].address()));
     until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
     let mut accepted = 0;
@@ -65,7 +56,7 @@ fn start(customers: u32) -> (Client, TestCluster, tempfile::TempDir) {
         let total = client.get("/v1/kpis").ok()["total"].take();
         (total["decisions"] == customers && total["accepted"] == accepted).then_some(())
     });
-    (client, cluster, dir)
+    (client, cluster, site)
 }
 
 fn item(client: &Client, path: &str) -> Json {
@@ -76,7 +67,7 @@ fn item(client: &Client, path: &str) -> Json {
 #[ignore = "long"]
 fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() {
     tests::needs!("browser");
-    let (client, _cluster, _dir) = start(360);
+    let (client, _cluster, _site) = start(360);
     let browser = Browser::start(client.server());
     browser.open("/console/settings");
     browser.press("Strategy");
@@ -125,7 +116,7 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
 
 #[test]
 fn a_what_if_finds_a_known_effect_and_none_where_there_is_none() {
-    let (client, _cluster, _dir) = start(30);
+    let (client, _cluster, _site) = start(30);
     let begin = |section: &str, id: &str, item: Json| {
         let edit = json!({"section": section, "id": id, "action": "replace", "item": item});
         client.json("POST", "/v1/what-ifs", &json!({"edits": [edit]}))

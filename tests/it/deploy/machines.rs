@@ -1,7 +1,7 @@
 //! The Debian package, and the way from three empty machines to a decision as `deploy/README.md` has it.
 
 use super::{deploy, text};
-use crate::cluster::DEADLINE_MS;
+use crate::harness::DEADLINE_MS;
 use crate::harness::binary::path;
 use crate::scylla::no_keyspace_yet;
 use std::fs;

@@ -5,7 +5,7 @@
 
 use super::chart::{objects, template};
 use super::make_certificates;
-use crate::cluster::DEADLINE_MS;
+use crate::harness::DEADLINE_MS;
 use crate::harness::binary::run;
 use crate::harness::node::free_port;
 use crate::harness::{Client, CommandOutput, Home, Node, command, playbook_dir, until};

@@ -24,7 +24,7 @@ impl Broker {
     /// Starts one. A test that calls this begins with `needs!("kafka")`.
     pub fn start() -> Broker {
         static STARTED: AtomicU32 = AtomicU32::new(0);
-        let name = format!("broker-{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
+        let name = format!("broker-{}-{}", STARTED.fetch_add(1, Ordering::Relaxed), std::process::id());
         let work = workspace().join("target/kafka").join(name);
         let mut broker = Broker { address: String::new(), guarded: String::new(), work };
         broker.address = broker.serve();

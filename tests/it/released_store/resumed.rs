@@ -7,6 +7,7 @@ use super::demo::{STATEMENTS, embedded, text};
 use super::open_work::{LINKS_URL, OpenWork, SENT_FILE};
 use super::{assert_playbook_ids_unchanged, load, released, responses};
 use crate::harness::{Client, Home, until};
+use node::harness::test_options;
 use node::{BackgroundNode, Environment, NodeOptions, StoreKind, TestClock};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
@@ -115,7 +116,7 @@ fn start_node(options: NodeOptions, origin: &TestClock) -> BackgroundNode {
     let options = NodeOptions {
         http: "127.0.0.1:0".to_owned(),
         links_url: Some(LINKS_URL.to_owned()),
-        deadline_ms: 20_000,
+        deadline_ms: test_options().deadline_ms,
         log: "warn".to_owned(),
         ..options
     };

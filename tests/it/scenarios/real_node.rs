@@ -5,7 +5,7 @@ use crate::harness::{Client, Gateway, GatewayResponse, until};
 use compiler::compile::compile;
 use compiler::text::{DiagnosticSink, Node, NodeKind, read_all};
 use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node_api::order::OrderResultWord;
 use node_api::url::encode;
 use node_api::value::to_json;
@@ -208,11 +208,9 @@ fn create_site(
     let options = NodeOptions {
         shard_count: 1,
         thread_count: 1,
-        log: "error".into(),
-        deadline_ms: 30_000,
         staging: true,
         endpoints: serde_json::from_value(endpoints).unwrap(),
-        ..NodeOptions::default()
+        ..test_options()
     };
     let site = Site::new(scenario.start, options).with_playbook("");
     for (name, text) in files {

@@ -1,6 +1,6 @@
 //! Planted faults, which prove that the simulation notices them. The nodes get another playbook or other data than the books assume.
 
-use super::{Setup, simulate};
+use super::{Parameters, simulate};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -41,7 +41,7 @@ impl Fault {
 }
 
 fn assert_detected(fault: Fault) {
-    let found = simulate(&Setup { fault: Some(fault), ..Setup::from_env(60) });
+    let found = simulate(&Parameters { fault: Some(fault), ..Parameters::from_env(60) });
     assert!(
         found.iter().any(|discrepancy| discrepancy.contains(fault.symptom())),
         "{fault:?} went unnoticed"

@@ -4,7 +4,7 @@ use super::books::ACCEPTANCE_CENTS;
 use super::customers::COHORTS;
 use super::site::{count, items, number, text};
 use super::world::{DAY, World};
-use super::{Setup, campaigns};
+use super::{Parameters, campaigns};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ impl Catalogue {
     }
 }
 
-pub fn publish_first(world: &mut World, setup: &Setup) {
+pub fn publish_first(world: &mut World, parameters: &Parameters) {
     let offers = vec![
         with(offer("data", 1), "channels", json!(["brand", "promo", "email", "app"])),
         with(offer("roaming", 3), "order", json!("sale")),
@@ -86,11 +86,11 @@ pub fn publish_first(world: &mut World, setup: &Setup) {
             world.catalogue.set(section, item);
         }
     }
-    if let Some(fault) = setup.fault {
+    if let Some(fault) = parameters.fault {
         yaml = fault.plant(&yaml);
     }
     let tags = Json::from_iter(
-        (0..setup.unused_tags).map(|index| json!({"id": format!("unused_{index}"), "type": "number"})),
+        (0..parameters.unused_tags).map(|index| json!({"id": format!("unused_{index}"), "type": "number"})),
     );
     let files = [
         ("all.yaml", yaml),

@@ -1,8 +1,8 @@
 //! The nodes under test, and the ways to reach them.
 
-use super::Setup;
+use super::Parameters;
 use crate::harness::{Client, CommandOutput, rapport, until};
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
@@ -22,9 +22,9 @@ pub struct Deployment {
 
 impl Deployment {
     /// `channels` has the endpoint of each channel.
-    pub fn start(setup: &Setup, now: Timestamp, channels: &Json) -> Deployment {
+    pub fn start(parameters: &Parameters, now: Timestamp, channels: &Json) -> Deployment {
         let mut site = Site::new(now, NodeOptions::default());
-        if setup.is_on_sqlite {
+        if parameters.is_on_sqlite {
             let store = Embedded::open(site.dir.path(), EmbeddedOptions::default()).unwrap();
             site.store = Arc::new(Faulty::new(Arc::new(store)));
         }
@@ -34,16 +34,14 @@ impl Deployment {
         site.options = NodeOptions {
             shard_count: SHARDS as u32,
             thread_count: 2,
-            log: "error".into(),
             links_url: Some(LINKS_URL.to_owned()),
-            deadline_ms: 30_000,
             allowed_paths: folder.display().to_string(),
             staging: true,
             endpoints: serde_json::from_value(endpoints).unwrap(),
-            ..NodeOptions::default()
+            ..test_options()
         };
         let mut deployment =
-            Deployment { cluster: site.start(setup.nodes as usize), clients: Vec::new(), site };
+            Deployment { cluster: site.start(parameters.nodes as usize), clients: Vec::new(), site };
         deployment.connect();
         deployment
     }

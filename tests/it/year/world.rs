@@ -1,6 +1,6 @@
 //! The state of a simulation: its clock, its agenda and its discrepancies.
 
-use super::Setup;
+use super::Parameters;
 use super::books::Books;
 use super::campaigns::{self, Run};
 use super::charging::ChargingSystem;
@@ -46,8 +46,8 @@ pub struct World {
 }
 
 impl World {
-    pub fn start(setup: &Setup) -> World {
-        let seed = setup.seed;
+    pub fn start(parameters: &Parameters) -> World {
+        let seed = parameters.seed;
         let charging = ChargingSystem::start(seed);
         let carrier = Carrier::start(seed);
         let servers = Servers::start();
@@ -59,7 +59,7 @@ impl World {
             "relay": {"host": "127.0.0.1", "port": servers.relay.port},
         });
         World {
-            site: Deployment::start(setup, time(0), &channels),
+            site: Deployment::start(parameters, time(0), &channels),
             carrier,
             servers,
             charging,

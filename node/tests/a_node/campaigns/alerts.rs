@@ -12,7 +12,7 @@ use tests::harness::until;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn fail(tenant: &Tenant, operation: Operation) {
-    tenant.nodes[0].store.set_fault_policy(move |call| {
+    tenant.nodes.store_of(0).set_fault_policy(move |call| {
         if call.operation == operation {
             Fault::FailBefore(StoreError::Unavailable("a test".into()))
         } else {
@@ -35,7 +35,7 @@ fn an_interrupted_consent_import_ages_its_hold_until_it_is_repeated() {
     let file = format!("{row}{}\n", " ".repeat(8_000)).repeat(100);
     fail(&tenant, Operation::Save);
     tenant.client().lines("/v1/imports/consents", &file);
-    tenant.nodes[0].store.heal();
+    tenant.nodes.store_of(0).heal();
     assert!(tenant.client().get("/v1/holds").json()["holds"][0].is_object());
     tenant.clock.advance(3 * HOUR);
     until_metric(&tenant, age, |seconds| seconds >= 3.0 * 3_600.0);
@@ -63,7 +63,7 @@ fn a_run_without_progress_is_stalled_unless_it_is_paused() {
     until_metric(&tenant, stalled, |seconds| seconds == 0.0);
     tenant.change("stuck", "resume");
     until_stalled();
-    tenant.nodes[0].store.heal();
+    tenant.nodes.store_of(0).heal();
     tenant.ended("stuck");
     until("the run has no series", || (!tenant.client().metrics().contains(r#"run="stuck""#)).then_some(()));
     tenant.stop();
@@ -83,7 +83,7 @@ fn a_run_that_cannot_read_customers_is_failing_until_it_makes_progress() {
     fail(&tenant, Operation::Scan);
     tenant.begin("broken", &json!({"rate": 8}));
     advance_until(failing, |value| *value == 1.0);
-    tenant.nodes[0].store.heal();
+    tenant.nodes.store_of(0).heal();
     advance_until(r#"node_campaign_progress_ratio{run="broken"}"#, |share| *share > 0.0);
     advance_until(failing, |value| *value == 0.0);
     tenant.stop();

@@ -19,7 +19,7 @@ fn one_scan_a_day_survives_a_failure_and_writes_only_those_who_enter() {
     tenant.populate((1..=10).map(f64::from));
     let saves = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&saves);
-    tenant.nodes[0].store.set_fault_policy(move |call| {
+    tenant.nodes.store_of(0).set_fault_policy(move |call| {
         if call.operation == Operation::Save && counter.fetch_add(1, Ordering::Relaxed) == 2 {
             return Fault::FailBefore(StoreError::Unavailable("a test".into()));
         }

@@ -11,7 +11,7 @@ fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group(
     let id = tenant.post("/v1/reach/counts", &body)["job"]["id"].take();
     let path = format!("/v1/reach/counts/{}", id.as_str().unwrap());
     let count = until("the count is complete", || {
-        Some(tenant.nodes[2].client.get(&path).json()).filter(|count| count["job"]["state"] == "complete")
+        Some(tenant.nodes.clients[2].get(&path).json()).filter(|count| count["job"]["state"] == "complete")
     });
     let reach = &count["reach"];
     let by_node = count["job"]["walked_by_node"].as_object().unwrap();

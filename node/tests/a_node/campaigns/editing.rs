@@ -45,8 +45,8 @@ fn a_raised_budget_continues_the_round_on_a_cluster_of_another_size() {
     tenant.begin("spring", &json!({"budget": 47}));
     assert_eq!(totals(&tenant.ended("spring")), json!(["budget", 47, 0, 47]));
     tenant.settle(300);
-    tenant.add_node();
-    until("the new node has shards", || (tenant.owned(2) > 0).then_some(()));
+    tenant.nodes.add_node();
+    until("the new node has shards", || (tenant.nodes.owned_shards(2) > 0).then_some(()));
     tenant.clock.advance(Duration::from_secs(5 * 86_400));
     tenant.begin("spring", &json!({"budget": 400}));
     assert_eq!(totals(&tenant.ended("spring")), json!(["done", 300, 0, 300]));

@@ -32,7 +32,7 @@ fn pages_list_every_run_once_including_those_of_an_earlier_release() {
     };
     (0..203).for_each(create);
     // Earlier releases kept no history.
-    wait(tenant.store.delete_partition("campaigns/history", 1)).unwrap();
+    wait(tenant.nodes.site.store.delete_partition("campaigns/history", 1)).unwrap();
     assert_eq!(list("")[1], ["r3", "r2", "r1"]);
 
     (203..410).for_each(create);

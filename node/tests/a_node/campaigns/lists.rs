@@ -5,8 +5,7 @@ use super::tenant::Tenant;
 use crate::opt_outs::site::ok;
 use crate::scans::{copy, wait};
 use crate::{Json, RawClient, json};
-use node::NodeOptions;
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,18 +58,18 @@ fn until_indexed(store: &dyn KeyValueStore) {
 
 fn run_campaign_to_list(member_count: usize, customer_count: usize) {
     let tenant = Tenant::start(3, DAY, LISTS);
-    until_indexed(&*tenant.store);
-    until("no other scan runs", || wait(tenant.store.value("unsent index")).unwrap());
+    until_indexed(&*tenant.nodes.site.store);
+    until("no other scan runs", || wait(tenant.nodes.site.store.value("unsent index")).unwrap());
     tenant.populate([1.0]);
     wait(async {
         for number in 1..customer_count {
-            copy(&*tenant.store, "c0", &tenant.store, &format!("c{number}")).await;
+            copy(&*tenant.nodes.site.store, "c0", &*tenant.nodes.site.store, &format!("c{number}")).await;
         }
     });
     let ids = BTreeSet::from_iter((0..member_count).map(|number| format!("c{}", number * 7)));
     assert_eq!(post(tenant.client(), "audiences/vip", &json!({"add": ids}))["changed"], member_count);
     let reads = || {
-        let stores = tenant.nodes.iter().map(|node| &node.store);
+        let stores = tenant.nodes.cluster.handles.iter().flatten();
         stores.map(|store| store.rows_scanned() + store.calls(Operation::Load) as usize).sum::<usize>()
     };
     let check_reads = |name: &str, work: &dyn Fn()| {
@@ -120,7 +119,7 @@ fn a_campaign_to_a_list_of_a_thousand_among_a_million_reads_at_most_three_thousa
 #[test]
 fn a_run_counts_those_who_left_its_list_after_it_evaluated_them() {
     let tenant = Tenant::start(1, DAY, LISTS);
-    until_indexed(&*tenant.store);
+    until_indexed(&*tenant.nodes.site.store);
     tenant.populate([1.0; 40]);
     let ids = Vec::from_iter((0..40).map(|number| format!("c{number}")));
     post(tenant.client(), "audiences/vip", &json!({"add": ids}));
@@ -140,7 +139,7 @@ fn a_run_counts_those_who_left_its_list_after_it_evaluated_them() {
 
 /// One node with the customers `c0` to `c19`, who consent to profiling.
 fn start_site() -> (Site, TestCluster, RawClient) {
-    let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
+    let options = test_options();
     let playbook = format!("{LISTS}tags: [{{id: age, type: int}}]\noffers: [{{id: a}}]\n");
     let site = Site::new(Timestamp::parse(DAY).unwrap(), options).with_playbook(&playbook);
     let cluster = site.start(1);

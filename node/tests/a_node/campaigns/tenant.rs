@@ -1,16 +1,14 @@
 //! Nodes with a playbook for campaigns, a test clock, and one gateway.
 
+use crate::fixture::Setup;
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway};
 use crate::{Json, RawClient, json};
-use cluster::placement::policy::Policy;
-use node::harness::TestCluster;
-use node::{BackgroundNode, Environment, NodeOptions, TestClock};
-use node_runtime::peer::in_process::InProcessNetwork;
+use node::harness::{Site, test_options};
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::{Faulty, Memory};
 use tests::harness::until;
 
 pub const SHARDS: u64 = 64;
@@ -33,78 +31,36 @@ channels:
   sms: {kind: webhook, url: "GATEWAY", retry_first: 30m, retry_most: 30m}
 "#;
 
-pub struct Node {
-    process: BackgroundNode,
-    pub client: RawClient,
-    pub store: Arc<Faulty>,
-}
-
 pub struct Tenant {
-    pub nodes: Vec<Node>,
+    pub nodes: Setup,
     pub clock: TestClock,
-    pub store: Arc<Memory>,
-    pub network: InProcessNetwork,
     pub gateway: Arc<Mutex<GatewayState>>,
-    is_alone: bool,
-    dir: tempfile::TempDir,
 }
 
 impl Tenant {
     /// `more` is added to the playbook.
     pub fn start(node_count: usize, now: &str, more: &str) -> Tenant {
-        let dir = tempfile::tempdir().unwrap();
+        Tenant::start_on(Tenant::site(now), node_count, more)
+    }
+
+    pub fn site(now: &str) -> Site {
+        let options =
+            NodeOptions { shard_count: SHARDS as u32, links_url: Some(LINKS.into()), ..test_options() };
+        Site::new(Timestamp::parse(now).unwrap(), options)
+    }
+
+    pub fn start_on(site: Site, node_count: usize, more: &str) -> Tenant {
         let (url, gateway) = start_gateway();
-        std::fs::create_dir(dir.path().join("playbook")).unwrap();
         let text = format!("{PLAYBOOK}{more}").replace("GATEWAY", &url).replace("FILLER", &"a".repeat(135));
-        std::fs::write(dir.path().join("playbook/all.yaml"), text).unwrap();
-        let clock = TestClock::at(Timestamp::parse(now).unwrap());
-        let store = Arc::new(Memory::default());
-        let network = InProcessNetwork::default();
-        let is_alone = node_count == 1;
-        let mut tenant = Tenant { nodes: Vec::new(), clock, store, network, gateway, is_alone, dir };
-        (0..node_count).for_each(|_| tenant.add_node());
-        let band = Policy::default().band(SHARDS as usize, node_count);
-        for (number, node) in tenant.nodes.iter().enumerate() {
-            let is_ready = || {
-                node.client.get("/readyz").status == 200
-                    && (band.low..=band.high).contains(&(tenant.owned(number) as usize))
-            };
-            until("all nodes are ready and have their shards", || is_ready().then_some(()));
+        Tenant {
+            clock: site.clock.clone(),
+            nodes: Setup::start(site.with_playbook(&text), node_count),
+            gateway,
         }
-        tenant
-    }
-
-    pub fn add_node(&mut self) {
-        let number = self.nodes.len();
-        let options = NodeOptions {
-            node_id: format!("n{number}"),
-            data_dir: self.dir.path().join(format!("n{number}")),
-            playbook_dir: Some(self.dir.path().join("playbook")),
-            http: "127.0.0.1:0".into(),
-            peer: (!self.is_alone).then(|| TestCluster::peer_address(number)),
-            join: if number > 0 { TestCluster::peer_address(0) } else { String::new() },
-            shard_count: SHARDS as u32,
-            log: "error".into(),
-            links_url: Some(LINKS.into()),
-            ..NodeOptions::default()
-        };
-        let store = Arc::new(Faulty::new(Arc::clone(&self.store) as _));
-        let environment = Environment {
-            clock: self.clock.clock(),
-            store: Some(Arc::clone(&store) as _),
-            network: Some(self.network.clone()),
-            ..Environment::system()
-        };
-        let process = node::harness::start_node(options, environment).unwrap();
-        self.nodes.push(Node { client: RawClient(process.address()), process, store });
-    }
-
-    pub fn owned(&self, number: usize) -> u64 {
-        self.nodes[number].client.get("/v1/cluster").json()["owned_shards"].as_u64().unwrap_or(0)
     }
 
     pub fn client(&self) -> &RawClient {
-        &self.nodes[0].client
+        &self.nodes.clients[0]
     }
 
     #[track_caller]
@@ -165,7 +121,7 @@ impl Tenant {
 
     /// Activates the first playbook with some texts replaced.
     pub fn publish_with(&self, changes: &[(&str, &str)]) {
-        let mut text = std::fs::read_to_string(self.dir.path().join("playbook/all.yaml")).unwrap();
+        let mut text = std::fs::read_to_string(self.nodes.site.dir.path().join("playbook/all.yaml")).unwrap();
         for (from, to) in changes {
             assert!(text.contains(from), "the playbook has no {from}");
             text = text.replace(from, to);
@@ -214,11 +170,10 @@ impl Tenant {
     }
 
     pub fn catch_up(&self) {
-        self.nodes.iter().for_each(|node| node.process.catch_up(Duration::from_secs(60)).unwrap());
+        self.nodes.cluster.catch_up().unwrap();
     }
 
     pub fn stop(self) {
-        let nodes = self.nodes.into_iter().map(|node| node.process).collect();
-        TestCluster { nodes, network: self.network, handles: Vec::new() }.stop().unwrap();
+        self.nodes.cluster.stop().unwrap();
     }
 }

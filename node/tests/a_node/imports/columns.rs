@@ -1,6 +1,6 @@
 //! Tags by column position: tables and lists below a header do what lines with names do.
 
-use super::{Json, Setup, json, start};
+use super::{FolderNodes, Json, json, start};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -12,10 +12,10 @@ const MAPPING: &str = "{customer: customer, decimal: '.', columns: {plan: {tag: 
                        age: {tag: age}, name: {tag: name, empty: unset}, \
                        bill: {tag: bill}, vip: {tag: vip}, last: {tag: last}, recharged: {tag: recharged}}}";
 
-impl Setup {
+impl FolderNodes {
     fn import_tags(&self, query: &str, content_type: &str, body: &str) -> Json {
         let path = format!("/v1/imports/tags?{query}");
-        self.clients[0].send("POST", &path, &[("content-type", content_type)], body.as_bytes()).json()
+        self.nodes.clients[0].send("POST", &path, &[("content-type", content_type)], body.as_bytes()).json()
     }
 
     fn import_lines(&self, lines: &[&str]) -> Json {
@@ -23,13 +23,15 @@ impl Setup {
     }
 
     fn publish_with(&self, from: &str, to: &str) {
-        let active = |node: usize| self.clients[node].get("/v1/playbooks/active").json()["tags"].take();
+        let active = |node: usize| self.nodes.clients[node].get("/v1/playbooks/active").json()["tags"].take();
         let before = active(0);
         let file = json!({"name": "all.yaml", "text": self.playbook.replace(from, to)});
         let reply =
-            self.clients[0].json("POST", "/v1/playbooks", &json!({"files": [file], "activate": true}));
+            self.nodes.clients[0].json("POST", "/v1/playbooks", &json!({"files": [file], "activate": true}));
         assert!(reply.status < 300, "{}", reply.json());
-        wait_until("all nodes have the tags", || (0..self.clients.len()).all(|node| active(node) != before));
+        wait_until("all nodes have the tags", || {
+            (0..self.nodes.clients.len()).all(|node| active(node) != before)
+        });
     }
 }
 
@@ -92,7 +94,7 @@ fn a_table_and_json_lines_give_the_same_customers_and_rejections() {
             );
         }
     }
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }
 
 #[test]
@@ -121,5 +123,5 @@ fn a_malformed_row_is_rejected_alone_and_a_malformed_header_rejects_the_body() {
     let infinite = setup.import_tags("", "text/csv", "customer,recharged\nann,1e999");
     assert_eq!(infinite["rejected"][0]["code"], "bad_tag_value");
     assert_eq!(setup.view("ann")["tags"]["age"]["value"], 31);
-    setup.cluster.stop().unwrap();
+    setup.nodes.cluster.stop().unwrap();
 }

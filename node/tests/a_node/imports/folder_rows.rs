@@ -1,18 +1,18 @@
 //! Folders whose files are not events, or not only wanted ones.
 
-use super::{Setup, json, start};
+use super::{FolderNodes, json, start};
 use std::fs;
 
 /// A node with a second source, which reads `crm.csv` in each dated subfolder.
-fn start_with(keys: &str) -> Setup {
+fn start_with(keys: &str) -> FolderNodes {
     start(1, &format!("  - {{id: crm, kind: folder, path: FOLDER, pattern: '2*/crm.csv', {keys}}}\n"))
 }
 
-impl Setup {
+impl FolderNodes {
     fn deliver_for_day(&self, day: u64, text: &str) {
         let subfolder = format!("2031-03-0{day}");
         fs::create_dir(self.folder.join(&subfolder)).unwrap();
-        self.clock.advance(std::time::Duration::from_hours(24));
+        self.nodes.site.clock.advance(std::time::Duration::from_hours(24));
         self.deliver(&format!("{subfolder}/crm.csv"), text.as_bytes(), day);
     }
 
@@ -27,7 +27,7 @@ fn a_folder_of_consents_undoes_no_opt_out_and_rejects_none() {
     let setup = start_with("rows: consents, unknown_subjects: reject");
     let state = |customer: &str| setup.view(customer)["consents"][0]["state"].clone();
     let tags = json!({"source": "crm", "set": {"age": 30}});
-    assert_eq!(setup.clients[0].json("PATCH", "/v1/customers/ann/tags", &tags).status, 200);
+    assert_eq!(setup.nodes.clients[0].json("PATCH", "/v1/customers/ann/tags", &tags).status, 200);
 
     let grant = "customer,state,at\nann,granted,2031-01-01\n";
     setup.deliver_for_day(1, &format!("{grant}bob,granted,2031-01-01\ncat,withdrawn,\n"));

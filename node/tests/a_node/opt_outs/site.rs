@@ -1,7 +1,7 @@
 //! A node, its store, its clock, and the gateway of its channels.
 
 use crate::{Json, RawClient, Reply, json};
-use node::harness::{Site, TestCluster};
+use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::{Faulty, Store};
+use storage::Faulty;
 use tests::harness::until;
 
 pub const MINUTE: Duration = Duration::from_secs(60);
@@ -87,8 +87,7 @@ impl OptOutFixture {
         let mut fixture = OptOutFixture::start_with("marketing", more, |site| {
             let mut cluster = site.start(2);
             wait_for_shards(&cluster);
-            let store = Arc::clone(&site.store) as Arc<dyn Store>;
-            cluster.restart(1, site.dir.path(), &site.options, &store, &fast_clock).unwrap();
+            site.restart_with(&mut cluster, 1, &site.options, &fast_clock);
             wait_for_shards(&cluster);
             cluster
         });
@@ -109,13 +108,7 @@ impl OptOutFixture {
         let (url, gateway) = start_gateway();
         let text = PLAYBOOK.replace("TEXTS", "{sms: {text: Hi}, mail: {text: Hi}, slow: {text: Hi}}");
         let text = text.replace("PURPOSE", purpose).replace("GATEWAY", &url) + more;
-        let options = NodeOptions {
-            shard_count: 4,
-            log: "error".into(),
-            links_url: Some(LINKS.into()),
-            deadline_ms: 30_000,
-            ..NodeOptions::default()
-        };
+        let options = NodeOptions { shard_count: 4, links_url: Some(LINKS.into()), ..test_options() };
         let now = Timestamp::parse(START).unwrap();
         let site = Site::new(now, options).with_playbook(&text);
         let cluster = start(&site);
