@@ -163,7 +163,7 @@ pub fn decode<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) ->
 /// Encodes the version, followed by MessagePack with field names.
 pub(crate) fn encode_as<T: Serialize>(version: u16, value: &T) -> Vec<u8> {
     let mut bytes = version.to_le_bytes().to_vec();
-    rmp_serde::encode::write_named(&mut bytes, value).expect("cluster types serialise to MessagePack");
+    msgpack::write_named(&mut bytes, value);
     bytes
 }
 
@@ -181,7 +181,7 @@ pub(crate) fn decode_as<'a, T: Deserialize<'a>>(
         let detail = format!("it is of version {found_version}, this is {version}");
         return Err(DecodeError { is_version_mismatch: true, ..invalid(detail) });
     }
-    rmp_serde::from_slice(rest).map_err(|error| invalid(error.to_string()))
+    msgpack::from_slice(rest).map_err(|error| invalid(error.to_string()))
 }
 
 #[cfg(test)]

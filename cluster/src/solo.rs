@@ -54,7 +54,7 @@ pub fn claim(dir: &Path, options: &ClusterOptions) -> Result<Handle, ClusterErro
 fn read(dir: &Path) -> Result<Option<Ownership>, ClusterError> {
     let path = dir.join(FILE);
     match fs::read(&path) {
-        Ok(bytes) => rmp_serde::from_slice(&bytes)
+        Ok(bytes) => msgpack::from_slice(&bytes)
             .map(Some)
             .map_err(|error| ClusterError::Unreadable { path, detail: error.to_string() }),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -66,8 +66,7 @@ fn read(dir: &Path) -> Result<Option<Ownership>, ClusterError> {
 fn write(dir: &Path, ownership: &Ownership) -> Result<(), ClusterError> {
     let path = dir.join(FILE);
     let temp_path = dir.join(format!("{FILE}.new"));
-    let bytes = rmp_serde::to_vec_named(ownership)
-        .map_err(|error| ClusterError::Unreadable { path: path.clone(), detail: error.to_string() })?;
+    let bytes = msgpack::to_vec_named(ownership);
     let write_and_rename = || -> std::io::Result<()> {
         fs::create_dir_all(dir)?;
         let mut file = File::create(&temp_path)?;

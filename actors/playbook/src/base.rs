@@ -13,7 +13,6 @@ pub mod typed_text;
 pub mod nearest;
 pub mod sort;
 pub mod splitmix;
-pub mod msgpack;
 pub mod varint;
 pub mod version;
 pub mod customer_id;
@@ -31,3 +30,5 @@ pub mod hold;
 pub mod send_slots;
 pub mod identity;
 mod shared_bytes;
+
+pub use msgpack;

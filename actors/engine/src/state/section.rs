@@ -1,6 +1,7 @@
 //! A lazily decoded part of a customer, written back verbatim unless it was modified.
 //!
 //! The cost of a turn thus depends on what it touches, not on the customer's size. For the layout, see [`super::snapshot`].
+//! Every use of a section would get its own copy of the functions that are marked `#[inline(never)]`.
 
 use crate::state::encoding::packed_msgpack::unpack_if_packed;
 use crate::state::encoding::records;
@@ -120,6 +121,7 @@ impl<T: SectionFormat> Section<T> {
     ///
     /// # Errors
     /// [`Unreadable`] if it is corrupt or of a newer version.
+    #[inline(never)]
     pub(crate) fn check(this: &Self) -> Result<(), Unreadable> {
         let Some(stored) = &this.stored else { return Ok(()) };
         let value = T::decode_section(stored)?;
@@ -168,6 +170,7 @@ impl<T: SectionFormat> Section<T> {
     }
 
     /// Appends the section to `out`. A default value takes no bytes. An earlier encoding is converted if it has been decoded.
+    #[inline(never)]
     pub(crate) fn write(this: &Self, out: &mut Vec<u8>) {
         let is_current = Self::stored(this)
             .is_some_and(|stored| !T::HAS_RECORDS || stored.starts_with(&[records::MARKER]));
@@ -192,6 +195,7 @@ impl<T: SectionFormat> Deref for Section<T> {
 }
 
 impl<T: SectionFormat> DerefMut for Section<T> {
+    #[inline(never)]
     fn deref_mut(&mut self) -> &mut T {
         let _ = &**self;
         self.stored = None;

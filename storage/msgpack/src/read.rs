@@ -3,6 +3,8 @@
 //! `rmp_serde`'s own reader generates a branch for every MessagePack marker in every type it reads, which was a third of the
 //! machine code of these crates. Here one non-generic function parses a token, and a type gets only the branches it can accept.
 //! Extension types and 128-bit integers are not supported: we write none.
+//!
+//! Functions are marked `#[inline(never)]` so that they are compiled once per type, not once per field.
 
 use serde::de::{self, DeserializeSeed, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -18,14 +20,34 @@ pub struct ReadError(Box<str>);
 
 impl de::Error for ReadError {
     #[cold]
+    #[inline(never)]
     fn custom<T: Display>(message: T) -> Self {
         ReadError(message.to_string().into())
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn invalid_length(length: usize, expected: &dyn de::Expected) -> Self {
+        Self::custom(format_args!("invalid length {length}, expected {expected}"))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn missing_field(field: &'static str) -> Self {
+        Self::custom(format_args!("missing field `{field}`"))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn duplicate_field(field: &'static str) -> Self {
+        Self::custom(format_args!("duplicate field `{field}`"))
     }
 }
 
 type Result<T> = std::result::Result<T, ReadError>;
 
 #[cold]
+#[inline(never)]
 fn error(message: &str) -> ReadError {
     ReadError(message.into())
 }
@@ -65,6 +87,7 @@ impl<'de> Reader<'de> {
     ///
     /// # Errors
     /// The input is truncated, corrupt or of another type. After an error, further reads are meaningless.
+    #[inline(never)]
     pub fn read<T: Deserialize<'de>>(&mut self) -> Result<T> {
         T::deserialize(self)
     }
@@ -156,6 +179,7 @@ impl<'de> Reader<'de> {
 }
 
 #[cold]
+#[inline(never)]
 fn mismatch(found: &Token<'_>, expected: &dyn de::Expected) -> ReadError {
     let found = match found {
         Token::Nil => "nil",
@@ -221,6 +245,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         }
     }
 
+    #[inline(never)]
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value> {
         match self.token()? {
             Token::Array(length) => self.visit_array(length, visitor),
@@ -249,6 +274,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     /// A variant is its name, or a map of one entry from its name to its content.
+    #[inline(never)]
     fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value> {
         let content = self.rest.strip_prefix(&[0x81]);
         self.rest = content.unwrap_or(self.rest);
@@ -272,6 +298,7 @@ impl Items<'_, '_> {
 impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     type Error = ReadError;
 
+    #[inline(never)]
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         let Some(remaining) = self.remaining.checked_sub(1) else { return Ok(None) };
         self.remaining = remaining;
@@ -291,6 +318,7 @@ impl<'de> de::MapAccess<'de> for Items<'_, 'de> {
         de::SeqAccess::next_element_seed(self, seed)
     }
 
+    #[inline(never)]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         seed.deserialize(&mut *self.reader)
     }

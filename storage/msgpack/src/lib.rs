@@ -17,11 +17,13 @@ pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, ReadE
 }
 
 /// Appends `value`, with structs as lists.
+#[inline(never)]
 pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
     rmp_serde::encode::write(out, value).expect("stored types are serialisable as MessagePack");
 }
 
 /// Appends `value`, with structs as maps by field name.
+#[inline(never)]
 pub fn write_named<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
     rmp_serde::encode::write_named(out, value).expect("stored types are serialisable as MessagePack");
 }
