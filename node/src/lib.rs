@@ -21,14 +21,14 @@ use std::sync::{Arc, LazyLock};
 
 pub use node_recovery::backup::back_up_store;
 pub use node_recovery::keyspace::{Keyspace, KeyspaceReport, RecoveryOptions, RecoveryOutcome};
+pub use node_recovery::offline::{
+    Recovery, RecoveryMode, clear_staging, compact_store, export_store, finalized_release, find_serving_node,
+    import_store, inspect_store, migrate_store, recover_cluster, run_store_contract,
+};
 pub use node_runtime::embedding::{self, Embedding};
 pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;
 pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind};
-pub use node_runtime::store::offline::{
-    Recovery, RecoveryMode, clear_staging, compact_store, export_store, finalized_release, find_serving_node,
-    import_store, inspect_store, migrate_store, recover_cluster, run_store_contract,
-};
 pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
 pub use process::background::BackgroundNode;

@@ -4,7 +4,7 @@
 //!
 //! Read the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`], [`learned_table_store`], [`quota_store`],
 //! [`fact_log`], [`key_value`], [`row_store`]), then the implementations: [`memory`] (tests), [`faulty`] (fault injection),
-//! [`embedded`] (SQLite, one machine) and [`scylla`] (clusters). Every store must pass the suite in [`contract`].
+//! [`embedded`] (SQLite, one machine) and [`scylla`] (clusters). Every store must pass the suite in `storage-contract`.
 
 pub mod customer_store;
 pub mod decision_log;
@@ -30,7 +30,7 @@ pub mod scylla;
 pub mod transfer;
 pub mod options;
 pub mod metrics;
-pub mod contract;
+pub mod check;
 
 pub use customer_store::{
     ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save,

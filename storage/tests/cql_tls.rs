@@ -1,9 +1,9 @@
 //! TLS and compression, against a server that requires a client certificate. `tests/tls` starts it.
 
 use std::path::PathBuf;
-use storage::contract::{customer, save};
 use storage::scylla::migrate;
 use storage::{CustomerStore, Scylla, ScyllaOptions, ScyllaTls};
+use storage_contract::{customer, save};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_is_reached_by_tls_only_where_both_sides_trust_each_other() {

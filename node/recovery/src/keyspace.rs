@@ -4,12 +4,12 @@
 
 use crate::customers::CustomerPass;
 use crate::lost_datacenters::{self, PendingDrop};
+use crate::offline::{RETRY_TIMEOUT, block_on};
 use cluster::ShardCount;
 use node_api::time::Time;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::clock::wall;
 use node_runtime::options::NodeOptions;
-use node_runtime::store::offline::{RETRY_TIMEOUT, block_on};
 use node_web::feature::Feature;
 use playbook::{Dictionary, Timestamp};
 use serde::Serialize;

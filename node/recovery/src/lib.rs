@@ -1,11 +1,12 @@
 //! Backup and recovery: backing up an embedded store, starting from a backup with sending paused, reconciling a restored keyspace, and
-//! replaying the journal.
+//! replaying the journal. Also the other [`offline`] commands of `rapport store`.
 //!
 //! The journal is written by [`node_web::journal`], and its files are read by `rapport store replay`.
 
 pub mod backup;
 pub mod keyspace;
 pub mod lost_datacenters;
+pub mod offline;
 mod customers;
 mod replay;
 

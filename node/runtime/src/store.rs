@@ -4,7 +4,7 @@
 //! ([`claim`]).
 //!
 //! Reading order: this module, shard ownership ([`claim`]), the data directory beside a shared store (`data_dir`), [`abandoned`]
-//! clusters, [`retention`], the shared fact log ([`fact_log`]), shared documents ([`kv`]), and [`offline`] maintenance.
+//! clusters, [`retention`], the shared fact log ([`fact_log`]), and shared documents ([`kv`]).
 
 pub mod claim;
 mod data_dir;
@@ -15,7 +15,6 @@ pub mod kv;
 pub mod partial;
 pub mod secret_key;
 pub mod model_tables;
-pub mod offline;
 pub mod staging;
 pub mod status_rows;
 pub mod tracked;

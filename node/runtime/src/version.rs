@@ -78,7 +78,7 @@ pub async fn finalize_if_outdated(store: &dyn Store) -> Result<(), StoreError> {
 }
 
 /// Gives the target of a copy the version of its source, or this release's if the source is outdated, and adopts it.
-pub(crate) async fn copy(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
+pub async fn copy(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
     let finalized = recorded(from).await?.filter(is_current).unwrap_or_else(release);
     check(&finalized)?;
     record(to, &finalized).await?;
@@ -86,7 +86,7 @@ pub(crate) async fn copy(from: &dyn Store, to: &dyn Store) -> Result<(), StoreEr
 }
 
 /// The release that the store is finalised at, if it has recorded one.
-pub(crate) async fn recorded(store: &dyn Store) -> Result<Option<Release>, StoreError> {
+pub async fn recorded(store: &dyn Store) -> Result<Option<Release>, StoreError> {
     document(store).peek().await
 }
 
@@ -105,7 +105,7 @@ pub fn finalized(ownership: &Handle) -> Release {
 }
 
 /// Refuses to migrate a keyspace of a later release. Returns the new record for an outdated one.
-pub(crate) fn check_migration(record: Option<&str>) -> Result<Option<String>, StoreError> {
+pub fn check_migration(record: Option<&str>) -> Result<Option<String>, StoreError> {
     let recorded = record.map(parse).transpose().map_err(|reason| unreadable(VERSION_KEY, &reason))?;
     match recorded.filter(is_current) {
         Some(finalized) => check(&finalized).map(|()| None),

@@ -5,7 +5,7 @@ use crate::fixture::{Setup, start};
 use crate::json;
 use node::harness::test_options;
 use node_api::url::encode;
-use node_runtime::store::offline::block_on;
+use node_recovery::offline::block_on;
 use std::fs;
 use std::time::Duration;
 use storage::{Row, RowRange, RowStore};

@@ -4,7 +4,8 @@ use super::client::CqlClient;
 use super::replication::Layout;
 use super::table_settings::{self, Dialect, Product};
 use super::{Scylla, migrate, outcome};
-use crate::{ScyllaOptions, StoreError, Tablets, contract};
+use crate::check::Check;
+use crate::{ScyllaOptions, StoreError, Tablets};
 use scylla::cluster::Node;
 use scylla::value::CqlTimestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,12 +74,13 @@ pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Resul
     Ok(Inspection { servers, warnings })
 }
 
-/// Runs the common contract checks in a temporary keyspace with the real one's replication and layout. Calls `report` with each
+/// Runs contract checks in a temporary keyspace with the real one's replication and layout. Calls `report` with each
 /// check's name and its failure, if any.
 ///
 /// Errors: the keyspace could not be created, emptied or dropped.
 pub async fn run_contract(
     options: &ScyllaOptions,
+    checks: &[Check],
     report: &mut dyn FnMut(&'static str, Option<String>),
 ) -> Result<(), StoreError> {
     let client = CqlClient::connect(options).await?;
@@ -94,7 +96,7 @@ pub async fn run_contract(
     let tablets = if has_tablets { Tablets::OnePerTable } else { Tablets::Disabled };
     let scratch = ScyllaOptions { keyspace, tablets, ..options.clone() };
 
-    let result = Box::pin(run_rules(&scratch, replicas as u32, report)).await;
+    let result = Box::pin(run_rules(&scratch, replicas as u32, checks, report)).await;
     let dropped = client.execute_unprepared(&format!("DROP KEYSPACE IF EXISTS {}", scratch.keyspace)).await;
     result?;
     dropped.map(drop).map_err(|error| {
@@ -109,13 +111,14 @@ pub async fn run_contract(
 async fn run_rules(
     scratch: &ScyllaOptions,
     replicas: u32,
+    checks: &[Check],
     report: &mut dyn FnMut(&'static str, Option<String>),
 ) -> Result<(), StoreError> {
     // One keyspace for all rules: creating its tables takes longer than any of them.
     Box::pin(migrate(scratch, replicas)).await?;
     let client = CqlClient::connect(scratch).await?;
     let tables = migrate::tables();
-    for rule in contract::common_checks() {
+    for rule in checks {
         let store = Box::pin(Scylla::connect(scratch.clone())).await?;
         let mut task = tokio::spawn((rule.run)(Arc::new(store)));
         let failure = match timeout(RULE_TIMEOUT, &mut task).await {

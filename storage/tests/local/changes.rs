@@ -1,5 +1,6 @@
 //! The embedded store's uncompacted deltas are transparent to callers, even after a crash.
 
+use crate::temp_store;
 use futures_util::future::join_all;
 use proptest::prelude::*;
 use rusqlite::Connection;
@@ -7,8 +8,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use storage::contract::{customer, save, temp_store};
 use storage::{CustomerStore, Embedded, EmbeddedOptions, Fence, Save, StoreError};
+use storage_contract::{customer, save};
 use tempfile::TempDir;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 

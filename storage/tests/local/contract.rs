@@ -1,8 +1,9 @@
 //! Every store keeps the contract.
 
+use crate::temp_store;
 use std::sync::Arc;
-use storage::contract::{run_all_checks, temp_store};
 use storage::{EmbeddedOptions, Faulty, Memory};
+use storage_contract::run_all_checks;
 
 #[tokio::test]
 async fn the_memory_store_keeps_the_contract() {

@@ -1,15 +1,16 @@
 //! What the embedded store promises beyond the contract: restarts, bounds, one opener, and no trace of the erased.
 
+use crate::temp_store;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{customer, save, temp_store};
 use storage::decision_chain::CHAIN_GRACE_MS;
 use storage::{
     ContactRow, CustomerStore, DecisionLog, DecisionRow, Embedded, EmbeddedOptions, Erasure, FactRow, Fence,
     OwnerCheck, Page, PlanRow, PlaybookStore, PurgeProgress, RetentionCutoffs, Save, StoreError,
     StoredDictionary,
 };
+use storage_contract::{customer, save};
 use tokio::task::JoinSet;
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };

@@ -1,9 +1,9 @@
 //! Model-based tests: every store matches a simple model under random histories.
 
+use crate::temp_store;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::contract::temp_store;
 use storage::{
     ContactRow, CustomerKey, DecisionRow, EmbeddedOptions, Erasure, Fence, Memory, Page, PlanRow, Save,
     Store, StoreError,

@@ -2,11 +2,11 @@
 
 use crate::server::{connect, keyspace, server, session};
 use std::sync::Arc;
-use storage::contract::{customer, save};
 use storage::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use storage::{
     CustomerStore, DecisionLog, DecisionRow, Fence, Page, Save, Scylla, ScyllaOptions, StoreError,
 };
+use storage_contract::{customer, save};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 const DAY_MS: i64 = 86_400_000;

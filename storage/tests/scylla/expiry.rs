@@ -3,11 +3,11 @@
 use crate::server::{connect, keyspace, server, session};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{customer, save};
 use storage::{
     ContactRow, CustomerStore, DecisionLog, DecisionRow, Erasure, Fence, KeyValueStore, Page, PlanRow,
     RecordWrite, Save, Scylla, ScyllaOptions, Ttl,
 };
+use storage_contract::{customer, save};
 use tokio::time::{Instant, sleep};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };

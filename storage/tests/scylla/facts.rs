@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{all_facts, customer, save};
 use storage::shared_log::{LogCluster, SharedLog};
 use storage::{CustomerKey, CustomerStore, FactLog, FactRow, Fence, OwnerCheck, Save, Scylla};
+use storage_contract::{all_facts, customer, save};
 use tokio::time::timeout;
 
 const CUSTOMERS: u64 = 80;

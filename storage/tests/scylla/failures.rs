@@ -3,11 +3,11 @@
 use crate::server::{connect, keyspace, server};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{customer, save};
 use storage::{
     ContactRow, CustomerStore, DecisionLog, Fence, Page, Save, Scylla, ScyllaOptions, StoreError,
     StoredCustomer,
 };
+use storage_contract::{customer, save};
 use tests::harness::cql_proxy::{CqlProxy, Direction};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -2,11 +2,11 @@
 
 use crate::server::{connect, keyspace, server};
 use std::sync::Arc;
-use storage::contract::{customer, save};
 use storage::{
     ContactRow, CustomerStore, DecisionLog, DecisionRow, Fence, Page, Save, Scylla, ScyllaOptions,
     StoredCustomer,
 };
+use storage_contract::{customer, save};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 

@@ -2,9 +2,9 @@
 
 use crate::server::{connect, keyspace, server, session};
 use scylla::statement::{Consistency, Statement};
-use storage::contract::{customer, save};
 use storage::shared_log::{LogStore, Segment};
 use storage::{CustomerStore, KeyValueStore, RecordWrite, Row, RowRange, RowStore, ScyllaOptions};
+use storage_contract::{customer, save};
 use tests::harness::cql_proxy::CqlProxy;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,13 +4,13 @@ use crate::server::{connect, keyspace, server};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{customer, save};
 use storage::transfer::{CopyStats, CustomerDecoder, copy};
 use storage::{
     Activation, ContactRow, CustomerKey, DecisionRow, Embedded, EmbeddedOptions, Fence, Page, PlanRow,
     PlaybookRow, QuotaLease, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer,
     StoredDictionary, TimerRow,
 };
+use storage_contract::{customer, save};
 use tests::harness::cql_proxy::CqlProxy;
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };

@@ -4,7 +4,7 @@ use super::fleet::{Fleet, cluster_state, member};
 use crate::feeds::playbook;
 use crate::harness::{rapport, until};
 use node::Environment;
-use node_runtime::store::offline::block_on;
+use node_recovery::offline::block_on;
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::PathBuf;

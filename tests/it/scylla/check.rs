@@ -58,7 +58,7 @@ fn the_store_over_cql_keeps_the_contract_with_compressed_traffic() {
     let output = command().args(words).env("RAPPORT_SCYLLA_COMPRESSION", "true").output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let found: Json = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(found["contract"], json!({"passed": storage::contract::common_checks().len(), "failed": {}}));
+    assert_eq!(found["contract"], json!({"passed": storage_contract::common_checks().len(), "failed": {}}));
     assert!(found["warnings"].to_string().contains("has no Rapport tables"), "{found}");
 }
 

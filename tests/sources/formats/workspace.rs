@@ -48,7 +48,7 @@ impl Workspace {
         let mut workspace = Workspace::default();
         for line in read(&root.join("Cargo.toml")).lines() {
             let Some((name, rest)) = line.split_once(" = { path = \"") else { continue };
-            if name == "tests" {
+            if ["tests", "storage-contract"].contains(&name) {
                 continue;
             }
             let file = root.join(rest.split('"').next().unwrap()).join("src/lib.rs");
@@ -257,8 +257,6 @@ impl Collector<'_> {
 impl Visit<'_> for Collector<'_> {
     fn visit_item(&mut self, item: &Item) {
         match item {
-            // The stores' test suite is always compiled, and has keys of its own.
-            Item::Mod(item) if self.path(&item.ident) == "storage::contract" => {}
             Item::Mod(item) if is_released(&item.attrs) => self.add_submodule(item),
             Item::Use(item) => {
                 self.workspace.modules.get_mut(&self.scope.module).unwrap().add(&[], &item.tree);

@@ -41,7 +41,7 @@ pub async fn mark(store: &dyn Store, options: &NodeOptions) -> Result<(), StoreE
 }
 
 /// Removes the mark, and returns whether there was one.
-pub(super) async fn clear(store: &dyn Store) -> Result<bool, StoreError> {
+pub async fn clear(store: &dyn Store) -> Result<bool, StoreError> {
     document(store).update(std::mem::take).await
 }
 

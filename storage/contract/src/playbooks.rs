@@ -2,7 +2,7 @@
 
 use super::SharedStore;
 use super::samples::bytes;
-use crate::{Activation, PlaybookRow, StoreError, StoredDictionary};
+use storage::{Activation, PlaybookRow, StoreError, StoredDictionary};
 
 fn playbook(id: &str, stored_at_ms: i64) -> PlaybookRow {
     PlaybookRow { id: id.into(), stored_at_ms, body: bytes(&format!("body of {id}")) }

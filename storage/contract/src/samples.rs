@@ -1,7 +1,7 @@
 //! Fixtures for the conformance checks.
 
-use crate::{ContactRow, CustomerKey, DecisionRow, Fence, PlanRow, Save};
 use std::sync::Arc;
+use storage::{ContactRow, CustomerKey, DecisionRow, Fence, PlanRow, Save};
 
 /// Returns the key of customer `n`, with a well-distributed hash.
 pub fn customer(n: u64) -> CustomerKey {

@@ -1,8 +1,8 @@
 //! Quotas never exceed their limit, even under concurrency, and released units can be granted again.
 
 use super::SharedStore;
-use crate::{QuotaLease, StoreError};
 use std::sync::Arc;
+use storage::{QuotaLease, StoreError};
 
 fn lease(name: &str, units: u64, limit: u64) -> QuotaLease {
     QuotaLease { name: name.into(), units, limit }

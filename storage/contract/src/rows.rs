@@ -1,7 +1,7 @@
 //! Plain rows: ordered by version, not by arrival.
 
 use super::SharedStore;
-use crate::{Row, RowRange};
+use storage::{Row, RowRange};
 
 fn row(key: &str, version: i64, value: &str) -> Row {
     Row { partition: "p".into(), key: key.into(), version, value: value.into(), expires_at_ms: None }

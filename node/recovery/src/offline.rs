@@ -1,14 +1,14 @@
 //! Offline store maintenance: schema migration, compaction, copying all customers between stores, and recovery from a cluster that has lost
 //! its quorum.
 
-use crate::options::NodeOptions;
-use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_INTERVAL};
-use crate::store::{ACCESS_KEY, staging};
-use crate::version;
 use actors::serving::shard::due_row;
 use cluster::{Release, ShardCount};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
+use node_runtime::options::NodeOptions;
+use node_runtime::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_INTERVAL};
+use node_runtime::store::{ACCESS_KEY, staging};
+use node_runtime::version;
 use playbook::base::customer_id::CustomerId;
 use std::path::Path;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migration
 /// # Errors
 /// No server responds, or the role may not log in.
 pub fn inspect_store(options: &NodeOptions) -> Result<Inspection, String> {
-    let clock = crate::clock::wall();
+    let clock = node_runtime::clock::wall();
     block_on(Box::pin(inspect(&options.scylla_options(), &|| clock().ms())))?
         .map_err(|error| error.to_string())
 }
@@ -67,7 +67,8 @@ pub fn run_store_contract(
     let request_timeout_ms = RETRY_TIMEOUT.as_millis() as u64;
     let options =
         ScyllaOptions { request_timeout_ms, keepalive_ms: request_timeout_ms, ..options.scylla_options() };
-    block_on(Box::pin(run_contract(&options, report)))?.map_err(|error| error.to_string())
+    block_on(Box::pin(run_contract(&options, &storage_contract::common_checks(), report)))?
+        .map_err(|error| error.to_string())
 }
 
 /// Rewrites a stopped node's store, reclaiming space and removing all traces of erased customers.
@@ -253,7 +254,7 @@ pub fn recover_cluster(options: &NodeOptions, mode: RecoveryMode) -> Result<Reco
         let store = connect(options).await?;
         let stranded = store.inspect_stranded().await?;
         if mode == RecoveryMode::Apply {
-            store.abandon_cluster(&stranded, (crate::clock::wall())().ms()).await?;
+            store.abandon_cluster(&stranded, (node_runtime::clock::wall())().ms()).await?;
         }
         Ok(Recovery { founder: stranded.founder, epoch: stranded.epoch, next_epoch: stranded.next_epoch })
     })?
@@ -299,7 +300,7 @@ async fn copy_customers(
     version::copy(from, to).await?;
     overwrite(from, to, ACCESS_KEY).await?;
     overwrite(from, to, HOLDS_KEY).await?;
-    let now_ms = (crate::clock::wall())().ms();
+    let now_ms = (node_runtime::clock::wall())().ms();
     copy(from, to, &CustomerKeys { shard_count }, now_ms, |copied| progress(copied.customers)).await
 }
 
@@ -353,7 +354,7 @@ fn open_existing(data_dir: &Path) -> Result<Embedded, StoreError> {
 }
 
 fn claimant(command: &str, shard_count: u32) -> Claimant {
-    let at_ms = (crate::clock::wall())().ms();
+    let at_ms = (node_runtime::clock::wall())().ms();
     Claimant {
         node: command.into(),
         holder: format!("{command} {} {at_ms}", std::process::id()),

@@ -19,22 +19,11 @@ mod samples;
 
 pub use samples::{customer, save};
 
-#[cfg(feature = "test-util")]
-use crate::{Embedded, EmbeddedOptions, StoreError};
-use crate::{FactOffset, Store, StoredFacts};
-use std::pin::Pin;
 use std::sync::Arc;
+use storage::check::Check;
+use storage::{FactOffset, Store, StoredFacts};
 
 type SharedStore = Arc<dyn Store>;
-
-pub type CheckFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
-
-/// A named conformance check.
-pub struct Check {
-    pub name: &'static str,
-    /// Takes an empty store, and panics if the store violates the rule.
-    pub run: fn(SharedStore) -> CheckFuture,
-}
 
 macro_rules! checks {
     ($($module:ident :: $name:ident),* $(,)?) => {
@@ -151,13 +140,4 @@ pub async fn all_facts(
         after = Some(page.next);
         all.extend(page.turns);
     }
-}
-
-/// An embedded store in a temporary directory. Keep the directory's guard while using the store.
-#[cfg(feature = "test-util")]
-pub fn temp_store(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
-    let dir = tempfile::tempdir()
-        .map_err(|error| StoreError::Unavailable(format!("can't create a temporary directory: {error}")))?;
-    let store = Embedded::open(dir.path(), options)?;
-    Ok((dir, store))
 }

@@ -3,7 +3,7 @@
 use super::SharedStore;
 use super::customers::{check_stored, save_revisions};
 use super::samples::{contact, customer, decision, plan, save};
-use crate::{Erasure, Fence, Page, StoreError};
+use storage::{Erasure, Fence, Page, StoreError};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 

@@ -2,7 +2,7 @@
 
 use super::samples::{bytes, customer, save};
 use super::{SharedStore, all_facts};
-use crate::{CustomerKey, FactOffset, FactRow, Fence, OwnerCheck, RetentionCutoffs, Save, StoredFacts};
+use storage::{CustomerKey, FactOffset, FactRow, Fence, OwnerCheck, RetentionCutoffs, Save, StoredFacts};
 
 fn turn(customer: &CustomerKey, fence: u64, revision: u64, at_ms: i64) -> Save {
     let text = format!("{} {revision}", customer.id);

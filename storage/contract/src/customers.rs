@@ -2,8 +2,8 @@
 
 use super::SharedStore;
 use super::samples::{contact, customer, decision, plan, save};
-use crate::{CustomerKey, Erasure, Fence, Page, Save, StoredCustomer};
 use std::sync::Arc;
+use storage::{CustomerKey, Erasure, Fence, Page, Save, StoredCustomer};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 

@@ -2,7 +2,7 @@
 
 use super::SharedStore;
 use super::samples::customer;
-use crate::{Fence, TimerRow};
+use storage::{Fence, TimerRow};
 
 const HOUR_MS: i64 = 3_600_000;
 

@@ -2,8 +2,8 @@
 
 use super::SharedStore;
 use super::samples::{customer, save};
-use crate::{Save, StoreError, StoredCustomer};
 use std::sync::Arc;
+use storage::{Save, StoreError, StoredCustomer};
 use tokio::task::JoinSet;
 
 pub(super) async fn many_customers_are_saved_at_once(store: SharedStore) {

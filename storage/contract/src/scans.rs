@@ -1,9 +1,9 @@
 //! Paged scans visit every customer once.
 
 use super::samples::{customer, save};
-use crate::{ScanCursor, Store};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use storage::{ScanCursor, Store};
 
 /// Scans the store in pages of `rows_max` and returns the ids in order.
 async fn scan_ids(store: &Arc<dyn Store>, rows_max: usize) -> Vec<String> {
@@ -45,7 +45,7 @@ pub async fn token_ranges_partition_all_customers(store: Arc<dyn Store>) {
         for part in 0..parts {
             let mut after = None;
             loop {
-                let tokens = crate::token_range(part, parts);
+                let tokens = storage::token_range(part, parts);
                 let page = store.scan_range(tokens, after, rows_max).await.expect("a page");
                 visited.extend(page.customers.iter().map(|(id, _)| id.to_string()));
                 let Some(next) = page.next else { break };
@@ -67,7 +67,7 @@ pub async fn a_scan_returns_the_same_state_as_a_load(store: Arc<dyn Store>) {
     store.save(save(&ann, 1, 1)).await.expect("saved");
     store.save(save(&ann, 1, 2)).await.expect("saved");
     store.save(save(&bob, 1, 1)).await.expect("saved");
-    store.erase(&bob, crate::Fence(1), 1).await.expect("erased");
+    store.erase(&bob, storage::Fence(1), 1).await.expect("erased");
     let page = store.scan_all(None, 10).await.expect("a page");
     let loaded = store.load(&ann).await.expect("read").expect("the customer exists");
     assert_eq!(page.customers, [(ann.id, loaded)], "erased customers are skipped");
@@ -87,7 +87,7 @@ pub async fn a_scan_continues_while_customers_are_added_and_erased(store: Arc<dy
         // The cursor must stay valid when the customer that it points at is erased.
         for key in (0..20).map(customer) {
             if page.customers.iter().any(|(id, _)| *id == key.id) {
-                store.erase(&key, crate::Fence(1), 1).await.expect("erased");
+                store.erase(&key, storage::Fence(1), 1).await.expect("erased");
             }
         }
         n += 1;

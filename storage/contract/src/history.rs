@@ -2,8 +2,8 @@
 
 use super::SharedStore;
 use super::samples::{contact, customer, decision, plan, save};
-use crate::decision_chain::ChainLink;
-use crate::{ContactRow, DecisionRow, Page, PurgeProgress, RetentionCutoffs};
+use storage::decision_chain::ChainLink;
+use storage::{ContactRow, DecisionRow, Page, PurgeProgress, RetentionCutoffs};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 
@@ -200,7 +200,7 @@ pub(super) async fn expired_rows_never_reappear(store: SharedStore) {
     late.contacts = vec![contact("late", 24, "told late"), contact("new", 40, "sent")];
     assert_eq!(store.save(late).await, Ok(()));
     assert_eq!(row_times(&store, 1).await, [vec![40, 30], vec![30], vec![30]]);
-    let erased = store.erase(&customer(2), crate::Fence(1), 1).await;
+    let erased = store.erase(&customer(2), storage::Fence(1), 1).await;
     assert_eq!(erased.map(|erased| erased.snapshots), Ok(1));
     assert_eq!(row_times(&store, 2).await, [const { Vec::<i64>::new() }; 3]);
 }

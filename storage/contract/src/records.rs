@@ -1,10 +1,10 @@
 //! Key-value records.
 
 use super::SharedStore;
-use crate::key_value::{Change, all_keys, update};
-use crate::{Record, RecordWrite, RetentionCutoffs, StoreError, Ttl};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use storage::key_value::{Change, all_keys, update};
+use storage::{Record, RecordWrite, RetentionCutoffs, StoreError, Ttl};
 
 pub(super) async fn a_record_changes_only_from_the_expected_value(store: SharedStore) {
     for key in ["one", "/many/one"] {
