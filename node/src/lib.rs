@@ -25,6 +25,7 @@ pub use node_recovery::offline::{
     Recovery, RecoveryMode, clear_staging, compact_store, export_store, finalized_release, find_serving_node,
     import_store, inspect_store, migrate_store, recover_cluster, run_store_contract,
 };
+pub use node_runtime::descriptors;
 pub use node_runtime::embedding::{self, Embedding};
 pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;

@@ -100,6 +100,7 @@ impl Node {
 
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
         let recorder = telemetry::start(&options, &describe)?;
+        node_runtime::descriptors::raise_limit();
         configuration::misspelt_variables().iter().for_each(|warning| warn!(message = warning));
         let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
         telemetry::start_traces(&options.node_id, &authorities);

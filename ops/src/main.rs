@@ -30,6 +30,8 @@ fn main() -> ExitCode {
     if let Some(commit) = option_env!("BUILD_COMMIT") {
         node::COMMIT.get_or_init(|| commit);
     }
+    node::descriptors::raise_limit();
+
     match cmd::run(cmd::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {

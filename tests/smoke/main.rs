@@ -8,6 +8,7 @@ mod idempotence;
 mod ndjson;
 mod journeys;
 mod orders;
+mod descriptors;
 
 use tests::harness::{self, Home};
 

@@ -7,6 +7,7 @@ pub mod error;
 pub mod call_error;
 pub mod effects;
 pub mod clock;
+pub mod descriptors;
 pub mod random;
 pub mod time_zones;
 pub mod metrics;
