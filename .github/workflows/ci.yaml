@@ -28,3 +28,12 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run
+
+  # The README's two commands under the defaults of macOS: bash 3.2, BSD tools and 256 open files.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: ulimit -Sn 256 && /bin/bash ./tests/run
+      - run: ulimit -Sn 256 && cargo run --release -- demo --customers 500 --offers 500 --exit
