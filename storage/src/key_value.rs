@@ -7,6 +7,7 @@
 
 use crate::StoreError;
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use std::sync::Arc;
 use std::time::Duration;
@@ -143,40 +144,43 @@ pub type Edit<'a> = dyn FnMut(Option<&str>) -> Result<Change, StoreError> + Send
 ///
 /// Errors: those of `edit` and the store; [`MaybeApplied`](StoreError::MaybeApplied) when that read shows a third value;
 /// [`Unavailable`](StoreError::Unavailable) after [`UPDATE_ATTEMPTS_MAX`] attempts.
-pub async fn update(
-    store: &dyn KeyValueStore,
-    key: &str,
+pub fn update<'a>(
+    store: &'a dyn KeyValueStore,
+    key: &'a str,
     ttl: Option<Ttl>,
-    edit: &mut Edit<'_>,
-) -> Result<(), StoreError> {
-    for attempt in 0..UPDATE_ATTEMPTS_MAX {
-        if attempt > 1 {
-            tokio::time::sleep(Duration::from_millis(attempt)).await;
+    edit: &'a mut Edit<'_>,
+) -> BoxFuture<'a, Result<(), StoreError>> {
+    Box::pin(async move {
+        for attempt in 0..UPDATE_ATTEMPTS_MAX {
+            if attempt > 1 {
+                tokio::time::sleep(Duration::from_millis(attempt)).await;
+            }
+            let stored = store.record(key).await?;
+            let expected = stored.as_ref().map(|record| &*record.value);
+            let is_expired =
+                stored.as_ref().zip(ttl).is_some_and(|(record, ttl)| record.is_expired(ttl.now_ms));
+            let change = edit(expected.filter(|_| !is_expired))?;
+            let value = match &change {
+                Change::Keep => return Ok(()),
+                Change::Set(value) => Some(&**value),
+                Change::Delete => None,
+            };
+            if value == expected && (value.is_none() || ttl.is_none()) {
+                return Ok(());
+            }
+            match store.write_record(RecordWrite { key, expected, value, ttl }).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error @ StoreError::MaybeApplied(_)) => match store.value(key).await {
+                    Ok(current) if current.as_deref() == expected => {}
+                    Ok(current) if current.as_deref() == value => return Ok(()),
+                    _ => return Err(error),
+                },
+                Err(error) => return Err(error),
+            }
         }
-        let stored = store.record(key).await?;
-        let expected = stored.as_ref().map(|record| &*record.value);
-        let is_expired = stored.as_ref().zip(ttl).is_some_and(|(record, ttl)| record.is_expired(ttl.now_ms));
-        let change = edit(expected.filter(|_| !is_expired))?;
-        let value = match &change {
-            Change::Keep => return Ok(()),
-            Change::Set(value) => Some(&**value),
-            Change::Delete => None,
-        };
-        if value == expected && (value.is_none() || ttl.is_none()) {
-            return Ok(());
-        }
-        match store.write_record(RecordWrite { key, expected, value, ttl }).await {
-            Ok(true) => return Ok(()),
-            Ok(false) => {}
-            Err(error @ StoreError::MaybeApplied(_)) => match store.value(key).await {
-                Ok(current) if current.as_deref() == expected => {}
-                Ok(current) if current.as_deref() == value => return Ok(()),
-                _ => return Err(error),
-            },
-            Err(error) => return Err(error),
-        }
-    }
-    Err(StoreError::Unavailable(format!("too many concurrent changes of the record {key:?}; try again")))
+        Err(StoreError::Unavailable(format!("too many concurrent changes of the record {key:?}; try again")))
+    })
 }
 
 /// All pages of [`KeyValueStore::scan_keys`].

@@ -104,7 +104,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StoreError> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
+    node_outbound::blocking::spawn_blocking(work)
+        .await
+        .map_err(|error| StoreError::Unavailable(error.to_string()))
 }
 
 /// The dependencies of the training and loading jobs.

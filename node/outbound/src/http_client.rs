@@ -6,6 +6,7 @@
 use super::authorities::CertificateAuthorities;
 use super::connection::{Connection, EncodedRequest, Endpoint};
 use super::proxy::{Proxies, Proxy};
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -84,15 +85,16 @@ impl HttpClient {
     ///
     /// # Errors
     /// No status arrived. Each [`HttpError`] says whether the server may have received the request.
-    pub async fn send(
-        &self,
+    pub fn send<'a>(
+        &'a self,
         request: RequestBuilder,
-        body: &[u8],
+        body: &'a [u8],
         limits: RequestLimits,
-    ) -> Result<HttpResponse, HttpError> {
-        let (endpoint, request) = encode(request, body).map_err(HttpError::InvalidRequest)?;
-        // Boxed, so that the futures of all callers stay small.
-        Box::pin(self.exchange(endpoint, request, limits)).await
+    ) -> BoxFuture<'a, Result<HttpResponse, HttpError>> {
+        Box::pin(async move {
+            let (endpoint, request) = encode(request, body).map_err(HttpError::InvalidRequest)?;
+            self.exchange(endpoint, request, limits).await
+        })
     }
 
     /// Connects as a request would, with the proxy and TLS. The caller bounds the time of the handshakes.

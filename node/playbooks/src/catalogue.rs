@@ -18,11 +18,11 @@ mod tests;
 use actors::serving::options::Clock;
 use change::{CatalogueChange, ChangeContext, ChangeOutcome};
 use log::{Batch, Log};
+use node_outbound::blocking::spawn_blocking;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
 use tokio::sync::{Mutex, MutexGuard};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use version::{CatalogueEntry, CatalogueVersion};
 

@@ -9,6 +9,7 @@ use crate::catalogue::Catalogue;
 use crate::catalogue::offer::add_offerings;
 use crate::catalogue::version::CatalogueVersion;
 use compiler::source::Source;
+use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
 use playbook::{Name, Playbook};
@@ -73,18 +74,20 @@ impl Playbooks {
     }
 
     /// Combines a stored playbook with the latest catalogue version.
-    pub async fn with_catalogue(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
-        let version = self.catalogue.latest().await?;
-        let id = combined_id(id, &version);
-        if parse_catalogue_version(&id).is_none() || self.get_cached(&id).is_some() {
-            return self.by_id(&id).await;
-        }
-        let playbook = self.with_catalogue_version(&id, version).await?;
-        if let Some((first, reason)) = playbook.catalogue_offers.rejected.first_key_value() {
-            let count = playbook.catalogue_offers.rejected.len();
-            warn!(playbook = id, count, %first, reason, "offerings of the catalogue are skipped");
-        }
-        Ok(playbook)
+    pub fn with_catalogue<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Arc<Playbook>, PlaybookError>> {
+        Box::pin(async move {
+            let version = self.catalogue.latest().await?;
+            let id = combined_id(id, &version);
+            if parse_catalogue_version(&id).is_none() || self.get_cached(&id).is_some() {
+                return self.by_id(&id).await;
+            }
+            let playbook = self.with_catalogue_version(&id, version).await?;
+            if let Some((first, reason)) = playbook.catalogue_offers.rejected.first_key_value() {
+                let count = playbook.catalogue_offers.rejected.len();
+                warn!(playbook = id, count, %first, reason, "offerings of the catalogue are skipped");
+            }
+            Ok(playbook)
+        })
     }
 
     /// Combines a stored playbook with the catalogue version in `id`.

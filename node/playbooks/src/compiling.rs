@@ -87,7 +87,7 @@ pub(super) fn describe_senders(channels: &[Name]) -> String {
 pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PlaybookError> {
-    let result = tokio::task::spawn_blocking(work).await;
+    let result = node_outbound::blocking::spawn_blocking(work).await;
     result.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
 }
 

@@ -60,6 +60,7 @@ use compiler::compile::{self, from_canonical};
 use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
 use endpoints::Overrides;
+use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
 pub use lineage::draft_hidden_tag_usage;
 use node_outbound::kafka;
@@ -341,24 +342,29 @@ impl Playbooks {
     }
 
     /// Compiles a stored playbook, with the catalogue version in its id, if any.
-    pub async fn by_id(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
-        if let Some(cached) = self.get_cached(id) {
-            return Ok(cached);
-        }
-        if let Some(number) = parse_catalogue_version(id) {
-            let version = self.catalogue.at_sale_number(number).await?;
-            return self
-                .with_catalogue_version(id, version.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
-                .await;
-        }
-        let row = self.load_row(id).await?;
-        let (_, dictionary) = self.dictionary().await?;
-        let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
-        let playbook =
-            playbook.map_err(|diagnostics| PlaybookError::Unreadable(list_diagnostics(&diagnostics)))?;
-        let playbook = self.overrides.apply(playbook);
-        self.insert_cached(Arc::clone(&playbook));
-        Ok(playbook)
+    pub fn by_id<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Arc<Playbook>, PlaybookError>> {
+        Box::pin(async move {
+            if let Some(cached) = self.get_cached(id) {
+                return Ok(cached);
+            }
+            if let Some(number) = parse_catalogue_version(id) {
+                let version = self.catalogue.at_sale_number(number).await?;
+                return self
+                    .with_catalogue_version(
+                        id,
+                        version.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?,
+                    )
+                    .await;
+            }
+            let row = self.load_row(id).await?;
+            let (_, dictionary) = self.dictionary().await?;
+            let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
+            let playbook =
+                playbook.map_err(|diagnostics| PlaybookError::Unreadable(list_diagnostics(&diagnostics)))?;
+            let playbook = self.overrides.apply(playbook);
+            self.insert_cached(Arc::clone(&playbook));
+            Ok(playbook)
+        })
     }
 
     /// Applies `transform` to the source of a stored playbook. Runs on the blocking pool, since a large catalogue takes seconds.

@@ -68,7 +68,7 @@ impl NodeStore {
                 let dir = options.data_dir.clone();
                 let embedded = embedded_options(options);
                 let open = move || Embedded::open(&dir, embedded);
-                let result = tokio::task::spawn_blocking(open).await;
+                let result = node_outbound::blocking::spawn_blocking(open).await;
                 Ok(NodeStore::Embedded(Arc::new(
                     result.map_err(|error| NodeError::system("a thread", &error))??,
                 )))
@@ -183,7 +183,7 @@ impl NodeStore {
     /// Closes the store. Acknowledged writes are durable.
     pub async fn close(self) -> Result<(), NodeError> {
         let NodeStore::Embedded(store) = self else { return Ok(()) };
-        let result = tokio::task::spawn_blocking(move || store.close()).await;
+        let result = node_outbound::blocking::spawn_blocking(move || store.close()).await;
         Ok(result.map_err(|error| NodeError::system("a thread", &error))??)
     }
 }

@@ -110,7 +110,7 @@ pub(crate) async fn replay(
         }
         let accepted = Arc::clone(&accepted);
         // Use the blocking pool, since decisions over a large catalogue take milliseconds each.
-        let task = tokio::task::spawn_blocking(move || {
+        let task = node_outbound::blocking::spawn_blocking(move || {
             if let Some((counts_table, interactions)) = &model {
                 backtest.use_model(counts_table.as_ref(), interactions.as_ref());
             }

@@ -9,6 +9,7 @@ use crate::metrics;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::GatewayOptions;
+use node_outbound::blocking::spawn_blocking;
 use node_outbound::parquet::{self, Column, ColumnKind, RowGroup};
 use node_web::journal::SubjectKey;
 use parking_lot::Mutex;
@@ -20,7 +21,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::LazyLock;
-use tokio::task::spawn_blocking;
 
 /// The columns of every fact.
 const ENVELOPE: [(&str, ColumnKind); 9] = [

@@ -7,13 +7,13 @@ use super::corruption_error;
 use super::version::{CatalogueEntry, CatalogueVersion};
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
+use node_outbound::blocking::spawn_blocking;
 use node_runtime::random::random;
 use node_runtime::store::kv::{Document, Format, Revision};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
-use tokio::task::spawn_blocking;
 
 pub const HEAD_KEY: &str = "catalogue-head";
 /// The partition that lists the snapshots.

@@ -6,11 +6,11 @@ use super::tls::{PemFiles, Tls};
 use crate::jobs::{Job, Jobs, StopPhase};
 use crate::metrics;
 use actors::serving::options::Clock;
+use node_outbound::blocking::spawn_blocking;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 use std::path::Path;
 use std::time::Duration;
-use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -11,6 +11,7 @@ use cluster::NodeId;
 use cluster::membership::{Member, Phase};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
+use node_outbound::blocking::spawn_blocking;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,7 +19,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
 /// How long a member has to answer. Longer than a connection may be silent, so that a frozen node is reported with that cause.
