@@ -20,6 +20,7 @@ use node_api::plan::LedgerEntryAnswer;
 use node_api::time::Time;
 use node_api::value;
 use node_delivery::content::read_decisions;
+use node_runtime::peer::frame::state_as_json;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -188,10 +189,7 @@ fn join_rows(has_rows: bool, rows: &[String]) -> String {
 
 /// The raw customer state as JSON.
 fn state_to_json(state: &ExportPayload) -> serde_json::Result<serde_json::Value> {
-    match state {
-        ExportPayload::Local(state) => serde_json::to_value(state),
-        ExportPayload::Serialized(text) => serde_json::from_str(text),
-    }
+    serde_json::from_str(&state_as_json(state)?)
 }
 
 fn exported_decision(customer: &CustomerId, mask: &TagMask, logged: &LoggedDecision) -> ExportedDecision {

@@ -12,14 +12,14 @@ mod secrets;
 use crate::error::NodeError;
 use endpoints::Endpoints;
 use playbook::base::nearest::typo_correction;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use storage::ScyllaOptions;
 
 /// Node options. Every limit is here, with its unit in its name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeOptions {
     /// This node's name, unique in the cluster: 1 to 64 letters, digits, dots, dashes or underscores.
@@ -259,7 +259,8 @@ pub struct NodeOptions {
 }
 
 /// The authentication mode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AccessMode {
     /// Depends on the node's address and its store.
@@ -271,7 +272,8 @@ pub enum AccessMode {
 }
 
 /// Where customers are stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum StoreKind {
     /// SQLite in the data directory.
@@ -281,7 +283,8 @@ pub enum StoreKind {
 }
 
 /// How log lines are written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum LogFormat {
     /// Human-readable text.
@@ -451,7 +454,7 @@ impl NodeOptions {
 
     /// A config file with every key described and commented out at its default.
     pub fn sample() -> String {
-        keys::sample()
+        include_str!("../../../docs/rapport.sample.yaml").to_owned()
     }
 
     /// Whether `peer` or `peer_address` is set.

@@ -5,7 +5,6 @@ mod client;
 mod fixture;
 mod bad_input;
 mod pages;
-mod sample_config;
 mod vocabulary;
 mod requests;
 mod interruptions;

@@ -3,12 +3,12 @@
 use super::NodeOptions;
 use playbook::Name;
 use ring::digest::{SHA256, digest};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The overrides of one environment, by id.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Endpoints {
     pub channels: BTreeMap<String, Endpoint>,
@@ -20,7 +20,8 @@ pub struct Endpoints {
 }
 
 /// Replaces the playbook keys of the same names. Keys of other kinds are ignored, so a playbook can change a kind without a restart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Endpoint {
     pub url: Option<Name>,
@@ -41,7 +42,8 @@ pub struct Endpoint {
 }
 
 /// Replaces a hub's callback.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HubEndpoint {
     pub url: String,

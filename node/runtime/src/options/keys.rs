@@ -37,33 +37,52 @@ pub(super) fn set_text(options: &NodeOptions, key: &str, text: &str) -> Result<N
     })
 }
 
-/// The sample config file: each key below its description, at its default, commented out.
-pub(super) fn sample() -> String {
-    let schema = schemars::schema_for!(NodeOptions);
-    let defaults = fields_of(&NodeOptions::default());
-    let header = "# Rapport node configuration. Every key is also an environment variable (RAPPORT_NODE_ID), \
-        and the most\n# common ones are flags (--node-id). Flags override variables, and variables \
-        override this file. Remove\n# the # to change a value.\n";
-    names().iter().fold(header.to_string(), |mut text, key| {
-        let property = schema.pointer(&format!("/properties/{key}/description"));
-        text.push('\n');
-        for line in property.and_then(Value::as_str).unwrap_or_default().lines() {
-            text.push_str(&format!("# {line}\n"));
-        }
-        let value = match &defaults[key] {
-            Value::String(string) if string.is_empty() => "''".to_string(),
-            Value::String(string) => string.clone(),
-            Value::Null => "null".to_string(),
-            Value::Object(_) => "{}".to_string(),
-            other => other.to_string(),
-        };
-        text + &format!("#{key}: {value}\n")
-    })
-}
-
 pub(super) fn fields_of(options: &NodeOptions) -> Map<String, Value> {
     match serde_json::to_value(options) {
         Ok(Value::Object(fields)) => fields,
         _ => Map::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::path::Path;
+
+    /// Set to write the file instead of comparing it.
+    const WRITE: &str = "RAPPORT_WRITE_SAMPLE";
+
+    #[test]
+    fn documented_sample_matches_the_options() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/rapport.sample.yaml");
+        if std::env::var_os(WRITE).is_some() {
+            std::fs::write(&path, sample()).unwrap();
+        }
+        let committed = std::fs::read_to_string(&path).unwrap_or_default();
+        assert!(committed == sample(), "docs/rapport.sample.yaml is old; write it anew with {WRITE}=1");
+    }
+
+    /// The sample config file: each key below its description, at its default, commented out.
+    fn sample() -> String {
+        let schema = schemars::schema_for!(NodeOptions);
+        let defaults = fields_of(&NodeOptions::default());
+        let header = "# Rapport node configuration. Every key is also an environment variable (RAPPORT_NODE_ID), \
+        and the most\n# common ones are flags (--node-id). Flags override variables, and variables \
+        override this file. Remove\n# the # to change a value.\n";
+        names().iter().fold(header.to_string(), |mut text, key| {
+            let property = schema.pointer(&format!("/properties/{key}/description"));
+            text.push('\n');
+            for line in property.and_then(Value::as_str).unwrap_or_default().lines() {
+                text.push_str(&format!("# {line}\n"));
+            }
+            let value = match &defaults[key] {
+                Value::String(string) if string.is_empty() => "''".to_string(),
+                Value::String(string) => string.clone(),
+                Value::Null => "null".to_string(),
+                Value::Object(_) => "{}".to_string(),
+                other => other.to_string(),
+            };
+            text + &format!("#{key}: {value}\n")
+        })
     }
 }

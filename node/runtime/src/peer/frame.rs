@@ -163,7 +163,7 @@ enum PeerReply {
 pub struct MalformedFrame(String);
 
 pub fn encode(frame: &Frame) -> Bytes {
-    rmp_serde::to_vec_named(frame).expect("frames are serializable as MessagePack").into()
+    playbook::base::msgpack::to_vec_named(frame).into()
 }
 
 /// Reads a frame that [`encode`] wrote.
@@ -181,7 +181,8 @@ impl CallOutcome {
             Reply::Export(export) => match state_as_json(&export.state) {
                 Ok(state) => PeerReply::Export { view: Box::new(export.view), state },
                 Err(detail) => {
-                    let error = CallError::Turn(actors::serving::error::TurnError::Corrupt(detail));
+                    let error =
+                        CallError::Turn(actors::serving::error::TurnError::Corrupt(detail.to_string()));
                     return CallOutcome::Failed { error, hint: None };
                 }
             },
@@ -204,9 +205,10 @@ impl From<PeerResponse> for CallResponse {
     }
 }
 
-fn state_as_json(state: &ExportPayload) -> Result<String, String> {
+/// The stored state of an export. Its serialiser is large, so local exports use this one too.
+pub fn state_as_json(state: &ExportPayload) -> serde_json::Result<String> {
     match state {
-        ExportPayload::Local(state) => serde_json::to_string(state).map_err(|error| error.to_string()),
+        ExportPayload::Local(state) => serde_json::to_string(state),
         ExportPayload::Serialized(text) => Ok(text.clone()),
     }
 }
