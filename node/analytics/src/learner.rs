@@ -38,6 +38,7 @@ use learning::supplement::{Safeguards, TableSupplement};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::{EffectModel, with_effects};
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::jobs::{Job, JobContext, Jobs};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
@@ -104,9 +105,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StoreError> {
-    node_outbound::blocking::spawn_blocking(work)
-        .await
-        .map_err(|error| StoreError::Unavailable(error.to_string()))
+    spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
 }
 
 /// The dependencies of the training and loading jobs.

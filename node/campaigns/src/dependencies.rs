@@ -3,12 +3,12 @@
 use crate::audience::{offers_of, validate_spec};
 use crate::rounds::registry;
 use crate::run::{CampaignRun, RunState};
-use actix_web::web;
 use engine::forecast::reach::may_be_capped;
 use engine::policy::windows::calendar_window;
 use futures_util::future::join_all;
 use node_api::campaign::{CampaignWarning, audience_rule, part_cost};
 use node_api::uses::{Breakage, ItemUser, UsedSection};
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::store::partial;
 use node_web::Core;
 use node_web::dependents::{Dependent, Dependents};
@@ -46,7 +46,7 @@ pub(crate) async fn warnings(
     let run = run.clone();
     let playbook = Arc::clone(playbook);
     // This fails only while the node stops.
-    let problems = web::block(move || run.problems(&playbook, now)).await.unwrap_or_default();
+    let problems = spawn_blocking(move || run.problems(&playbook, now)).await.unwrap_or_default();
     problems.into_iter().map(|Breakage { code, text, .. }| CampaignWarning { code, text }).collect()
 }
 

@@ -3,7 +3,7 @@
 //! The [reach counts](crate::reach) and the [launch check](crate::check) only sum these forecasts.
 
 use crate::http::validate_definition;
-use actix_web::{HttpRequest, web};
+use actix_web::HttpRequest;
 use engine::forecast::run::RunForecast;
 use engine::inputs::Turn;
 use engine::inputs::addresses::AddressLookups;
@@ -16,6 +16,7 @@ use learning::active::PlaybookState;
 use node_api::campaign::CampaignTargeting;
 use node_api::scan::ScanPage;
 use node_delivery::addresses::Addresses;
+use node_runtime::blocking::spawn_blocking;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -185,7 +186,7 @@ impl DryRun {
         let lookups = join_all(members.iter().map(|customer| self.look_up(core, customer))).await;
 
         let dry_run = Arc::clone(self);
-        let forecasts = web::block(move || {
+        let forecasts = spawn_blocking(move || {
             let mut forecasts = Vec::new();
             for (customer, addresses) in members.into_iter().zip(&lookups) {
                 let forecast = dry_run.forecast(&customer, addresses);

@@ -2,8 +2,8 @@
 
 use crate::import_body::{BufferedBody, ChunkReader, DISK_BYTES_MAX};
 use crate::lines::Line;
-use actix_web::web;
 use bytes::Bytes;
+use node_runtime::blocking::spawn_blocking;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::column_plan::records::from_json;
@@ -131,7 +131,7 @@ impl ImportRows {
 
     /// Reads the next batch, and returns it with the remaining rows.
     pub async fn next_batch(mut self) -> Result<(RowBatch, ImportRows), Problem> {
-        let task = web::block(move || {
+        let task = spawn_blocking(move || {
             let mut batch = RowBatch::default();
             let mut length = 0;
             while batch.lines.len() + batch.rejected.len() < BATCH_ROWS && length < BATCH_BYTES {

@@ -3,11 +3,9 @@
 //! A runtime that shuts down waits for its own blocking tasks. These run in a pool of the process instead, so a
 //! name server or broker that hangs does not delay a node's shutdown.
 
-use std::any::Any;
 use std::io;
 use std::sync::LazyLock;
 use tokio::runtime::{Builder, Runtime};
-use tokio::task::{JoinError, JoinHandle};
 
 /// Each message in flight to Kafka takes a thread. This leaves some for name resolution beside many stalled channels.
 const THREADS_MAX: usize = 2_048;
@@ -24,17 +22,4 @@ static POOL: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
 pub(super) async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     let pool = POOL.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
     Ok(pool.spawn_blocking(call).await?)
-}
-
-/// Like [`tokio::task::spawn_blocking`], which generates about 10 KB of code for each closure. Here all share one type of task.
-pub fn spawn_blocking<T: Send + 'static>(
-    call: impl FnOnce() -> T + Send + 'static,
-) -> impl Future<Output = Result<T, JoinError>> {
-    let task = spawn_erased(Box::new(move || Box::new(call())));
-    async { Ok(*task.await?.downcast().expect("the result of `call`")) }
-}
-
-#[inline(never)]
-fn spawn_erased(call: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>) -> JoinHandle<Box<dyn Any + Send>> {
-    tokio::task::spawn_blocking(call)
 }

@@ -11,7 +11,7 @@ pub mod file;
 pub mod kafka;
 pub mod message_headers;
 pub mod http_client;
-pub mod blocking;
+mod blocking;
 pub mod oauth;
 pub mod parquet;
 pub mod proxy;

@@ -4,7 +4,6 @@
 //! No call blocks its thread. Callers schedule the attempts and interpret their results.
 
 use crate::GatewayOptions;
-use crate::blocking::spawn_blocking;
 use crate::http_client::{HttpClient, HttpError, HttpResponse, RequestBuilder, RequestLimits};
 use crate::kafka::{ClientSettings, Kafka, Record, Topic};
 use crate::message_headers::DeliveryAttempt;
@@ -18,6 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
+use tokio::task::spawn_blocking;
 
 /// The maximum number of threads that read one channel's secrets, however many attempts are in flight.
 const SECRET_READS_MAX: usize = 4;

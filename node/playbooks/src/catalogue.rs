@@ -18,7 +18,7 @@ mod tests;
 use actors::serving::options::Clock;
 use change::{CatalogueChange, ChangeContext, ChangeOutcome};
 use log::{Batch, Log};
-use node_outbound::blocking::spawn_blocking;
+use node_runtime::blocking::spawn_blocking;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};

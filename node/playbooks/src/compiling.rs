@@ -4,6 +4,7 @@ use super::endpoints::Overrides;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
 use compiler::compile::CompiledPlaybook;
 use node_outbound::{kafka, parquet};
+use node_runtime::blocking::spawn_blocking;
 use playbook::channels::BILLING;
 use playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Name, Playbook};
 use std::sync::Arc;
@@ -87,7 +88,7 @@ pub(super) fn describe_senders(channels: &[Name]) -> String {
 pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PlaybookError> {
-    let result = node_outbound::blocking::spawn_blocking(work).await;
+    let result = spawn_blocking(work).await;
     result.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
 }
 

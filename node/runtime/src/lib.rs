@@ -6,6 +6,7 @@ pub mod options;
 pub mod error;
 pub mod call_error;
 pub mod effects;
+pub mod blocking;
 pub mod clock;
 pub mod descriptors;
 pub mod random;

@@ -19,6 +19,7 @@ pub mod staging;
 pub mod status_rows;
 pub mod tracked;
 
+use crate::blocking::spawn_blocking;
 use crate::error::NodeError;
 use crate::jobs::{Job, Jobs, StopPhase};
 use crate::options::{NodeOptions, StoreKind};
@@ -68,7 +69,7 @@ impl NodeStore {
                 let dir = options.data_dir.clone();
                 let embedded = embedded_options(options);
                 let open = move || Embedded::open(&dir, embedded);
-                let result = node_outbound::blocking::spawn_blocking(open).await;
+                let result = spawn_blocking(open).await;
                 Ok(NodeStore::Embedded(Arc::new(
                     result.map_err(|error| NodeError::system("a thread", &error))??,
                 )))
@@ -183,7 +184,7 @@ impl NodeStore {
     /// Closes the store. Acknowledged writes are durable.
     pub async fn close(self) -> Result<(), NodeError> {
         let NodeStore::Embedded(store) = self else { return Ok(()) };
-        let result = node_outbound::blocking::spawn_blocking(move || store.close()).await;
+        let result = spawn_blocking(move || store.close()).await;
         Ok(result.map_err(|error| NodeError::system("a thread", &error))??)
     }
 }

@@ -13,6 +13,7 @@ use learning::active::PlaybookState;
 use learning::history::HistoryTable;
 use learning::tiers::Scorer;
 use learning::{InteractionTable, OutcomeCountsTable};
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
 use playbook::base::customer_id::CustomerId;
@@ -110,7 +111,7 @@ pub(crate) async fn replay(
         }
         let accepted = Arc::clone(&accepted);
         // Use the blocking pool, since decisions over a large catalogue take milliseconds each.
-        let task = node_outbound::blocking::spawn_blocking(move || {
+        let task = spawn_blocking(move || {
             if let Some((counts_table, interactions)) = &model {
                 backtest.use_model(counts_table.as_ref(), interactions.as_ref());
             }

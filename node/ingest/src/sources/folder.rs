@@ -8,9 +8,9 @@ mod history;
 
 use super::health::SourceHealth;
 use crate::metrics;
-use actix_web::web;
 use file::{Failure, FileOutcome};
 use node_outbound::allowlist::{AllowlistError, NO_PATH};
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
@@ -116,7 +116,7 @@ async fn read_files(
     let folder = core.options.data_dir.join(&*source.path);
     let path = folder.clone();
     let owned_source = source.clone();
-    let listing = web::block(move || list(&path, &owned_source))
+    let listing = spawn_blocking(move || list(&path, &owned_source))
         .await
         .map_err(io::Error::other)
         .and_then(|listing| listing);

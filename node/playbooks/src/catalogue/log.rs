@@ -7,7 +7,7 @@ use super::corruption_error;
 use super::version::{CatalogueEntry, CatalogueVersion};
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
-use node_outbound::blocking::spawn_blocking;
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::random::random;
 use node_runtime::store::kv::{Document, Format, Revision};
 use serde::de::DeserializeOwned;

@@ -3,10 +3,10 @@
 //! The files are polled rather than watched, which works on every file system and for mounted secrets.
 
 use super::tls::{PemFiles, Tls};
+use crate::blocking::spawn_blocking;
 use crate::jobs::{Job, Jobs, StopPhase};
 use crate::metrics;
 use actors::serving::options::Clock;
-use node_outbound::blocking::spawn_blocking;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 use std::path::Path;

@@ -5,13 +5,13 @@
 
 use super::relay::WorkKind;
 use super::router::Router;
+use crate::blocking::spawn_blocking;
 use crate::peer::PeerError;
 use crate::version;
 use cluster::NodeId;
 use cluster::membership::{Member, Phase};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
-use node_outbound::blocking::spawn_blocking;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,5 +1,6 @@
 //! Reads the tables of trained models, which the learner writes and decisions reference.
 
+use crate::blocking::spawn_blocking;
 use actors::serving::tables;
 use learning::InteractionTable;
 use learning::history::HistoryTable;
@@ -50,9 +51,7 @@ pub async fn find_history(store: &dyn Store, id: &str) -> Lookup<Arc<HistoryTabl
     let Some(bytes) = store.learned_table(id).await? else { return Ok(Err(missing("history", id))) };
     let id = id.to_owned();
     let decode = move || HistoryTable::read(&id, &bytes).map(Arc::new).map_err(|error| broken(&error));
-    node_outbound::blocking::spawn_blocking(decode)
-        .await
-        .map_err(|error| StoreError::Unavailable(error.to_string()))
+    spawn_blocking(decode).await.map_err(|error| StoreError::Unavailable(error.to_string()))
 }
 
 fn missing(kind: &str, id: &str) -> (TierFault, StoreError) {

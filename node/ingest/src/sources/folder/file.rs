@@ -12,7 +12,7 @@ use crate::import_rows::ImportRows;
 use crate::lines::Line;
 use crate::metrics;
 use crate::sources::{EventStatus, SourceRow, subjects};
-use actix_web::web;
+use node_runtime::blocking::spawn_blocking;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::mapping::Mapping;
@@ -77,7 +77,7 @@ pub async fn apply(
 
     let owned_path = path.to_owned();
     let (body, created_ms) =
-        web::block(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
+        spawn_blocking(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
     let body = Arc::new(body);
     let modified_ms = stamp.modified.0.saturating_mul(1_000);
     let created_ms = created_ms.unwrap_or(modified_ms);
@@ -93,7 +93,9 @@ pub async fn apply(
         let source = source.clone();
         let mapping = mapping.clone();
         let schema = schema.clone();
-        web::block(move || open_checked_rows(&body, &source, &mapping, &schema)).await.map_err(transient)?
+        spawn_blocking(move || open_checked_rows(&body, &source, &mapping, &schema))
+            .await
+            .map_err(transient)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
         let (row_batch, _) = open_rows().await?.next_batch().await.map_err(refused)?;
@@ -131,7 +133,7 @@ pub async fn apply(
         let salt = progress.salt.clone();
         let parsed;
         (parsed, chain) =
-            web::block(move || (parse_rows(kind, batch, settled, bytes_max, &salt, &mut chain), chain))
+            spawn_blocking(move || (parse_rows(kind, batch, settled, bytes_max, &salt, &mut chain), chain))
                 .await
                 .map_err(transient)?;
         if rows_read <= progress.rows && !row_batch.is_last {
@@ -145,7 +147,7 @@ pub async fn apply(
             let path = rejects.clone();
             let offset = progress.rejects_bytes;
             let result =
-                web::block(move || write_rejects(&path, offset, &rejected)).await.map_err(transient)?;
+                spawn_blocking(move || write_rejects(&path, offset, &rejected)).await.map_err(transient)?;
             progress.rejects_bytes =
                 result.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }

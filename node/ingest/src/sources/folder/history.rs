@@ -6,7 +6,7 @@
 
 use super::file::{Failure, refused, transient};
 use crate::import_body::{BufferedBody, DISK_BYTES_MAX, hash_of};
-use actix_web::web;
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::store::kv::Document;
 use node_tables::TableError;
 use node_tables::text_format::{check_decompressed_size, open_decompressed};
@@ -182,7 +182,7 @@ impl IncomingFile<'_> {
             let content = open_decompressed(&|| body.open())?;
             Ok(read(content)?)
         };
-        web::block(read).await.map_err(transient)?.map_err(refused)
+        spawn_blocking(read).await.map_err(transient)?.map_err(refused)
     }
 
     fn record(&self, id: &str) -> Document<'_, Progress> {
