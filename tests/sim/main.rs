@@ -112,60 +112,14 @@ fn repeatable(scenario: &Scenario, with: &str) -> Report {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_whatever_fails() {
-    let mut sum = Report::default();
-    for seed in FIXED {
-        sum.add(&check(seed));
-    }
-    println!("{sum:?}");
-    // A simulation in which little happens would prove little.
-    assert!(sum.acknowledged > 5_000 && sum.take_overs > 500 && sum.handovers > 100, "{sum:?}");
-    assert!(sum.contacts > 200 && sum.sent > 200, "{sum:?}");
-    assert!(
-        sum.crashes > 20 && sum.standstills > 20 && sum.partitions > 20 && sum.lost > 10 && sum.wiped > 5,
-        "{sum:?}"
-    );
-}
-
-#[test]
 fn nothing_acknowledged_is_lost_over_replicas_that_seldom_agree() {
     (0..STRAGGLING_COUNT).for_each(|seed| drop(check_straggling(seed)));
-}
-
-#[test]
-fn nothing_acknowledged_is_lost_when_writes_arrive_late() {
-    let mut sum = Report::default();
-    for seed in 0..SLOW_WRITES_COUNT {
-        sum.add(&repeatable(&Scenario::with_slow_writes(seed), &format!("{SLOW_WRITES}=1 ")));
-    }
-    println!("{sum:?}");
-    assert!(sum.superseded > 200 && sum.released > 100 && sum.lost >= 8, "{sum:?}");
-}
-
-#[test]
-fn nothing_acknowledged_is_lost_when_requests_are_sent_twice() {
-    let mut sum = Report::default();
-    for seed in 0..6 {
-        sum.add(&repeatable(&Scenario::with_hedging(seed), &format!("{HEDGING}=1 ")));
-    }
-    println!("{sum:?}");
-    assert!(sum.hedged > 200 && sum.superseded > 20, "{sum:?}");
-}
-
-#[test]
-fn nothing_acknowledged_is_lost_with_zones_and_rejoins() {
-    check_rejoining(0..6);
 }
 
 #[test]
 #[ignore = "long"]
 fn nothing_acknowledged_is_lost_in_many_runs_with_zones_and_rejoins() {
     check_rejoining(6..200);
-}
-
-#[test]
-fn nothing_acknowledged_is_lost_when_sick_nodes_are_evicted() {
-    check_sick_nodes(1..2);
 }
 
 #[test]
@@ -228,27 +182,6 @@ fn fifty_nodes_join_share_lose_some_and_serve() {
     assert!(report.members_max == 50 && report.lost >= 3 && report.acknowledged > 500, "{report:?}");
 }
 
-/// In simulated time, so exact; real disks add some syncs of a few milliseconds.
-#[test]
-fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handover_pauses_for_milliseconds() {
-    let mut times_ms = Vec::new();
-    let mut pauses_us = Vec::new();
-    for seed in 0..FAILOVERS {
-        let whose = if seed % 2 == 0 { Death::OfTheLeader } else { Death::OfAnother };
-        let timed =
-            failover(&Scenario::calm(seed), whose).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        times_ms.push(timed.failover_ms);
-        pauses_us.extend(timed.pauses_us);
-    }
-    println!("failover {times_ms:?} ms, every second one of a leader");
-    times_ms.sort_unstable();
-    pauses_us.sort_unstable();
-    let median_ms = times_ms[times_ms.len() / 2];
-    let pause_p99_us = pauses_us[pauses_us.len() * 99 / 100];
-    println!("median {median_ms} ms; {} handovers, p99 {pause_p99_us} us", pauses_us.len());
-    assert!(median_ms <= 4_000 && pauses_us.len() > 200 && pause_p99_us <= 100_000);
-}
-
 /// Sixteen thousand shards, as many as a cluster has by default: the shards go in batches, each of which is agreed on a few times.
 #[test]
 #[ignore = "long"]
@@ -282,12 +215,6 @@ fn assert_detected_as(
         }
     }
     panic!("{defects:?} was not noticed as {symptom:?} in seeds {seeds:?}");
-}
-
-#[test]
-fn a_reply_on_state_that_a_late_write_replaces_is_detected() {
-    let defects = Defects { no_rewrite_after_timeout: true, ..Defects::default() };
-    assert_detected_as("not linearizable", defects, 0..SLOW_WRITES_COUNT, Scenario::with_slow_writes);
 }
 
 #[test]
@@ -362,4 +289,82 @@ fn wall_clock_write_timestamps_are_detected() {
         0..NOTICED_WITHIN,
         Scenario::from_seed,
     );
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn nothing_acknowledged_is_lost_whatever_fails() {
+        let mut sum = Report::default();
+        for seed in FIXED {
+            sum.add(&check(seed));
+        }
+        println!("{sum:?}");
+        // A simulation in which little happens would prove little.
+        assert!(sum.acknowledged > 5_000 && sum.take_overs > 500 && sum.handovers > 100, "{sum:?}");
+        assert!(sum.contacts > 200 && sum.sent > 200, "{sum:?}");
+        assert!(
+            sum.crashes > 20 && sum.standstills > 20 && sum.partitions > 20 && sum.lost > 10 && sum.wiped > 5,
+            "{sum:?}"
+        );
+    }
+
+    #[test]
+    fn nothing_acknowledged_is_lost_when_writes_arrive_late() {
+        let mut sum = Report::default();
+        for seed in 0..SLOW_WRITES_COUNT {
+            sum.add(&repeatable(&Scenario::with_slow_writes(seed), &format!("{SLOW_WRITES}=1 ")));
+        }
+        println!("{sum:?}");
+        assert!(sum.superseded > 200 && sum.released > 100 && sum.lost >= 8, "{sum:?}");
+    }
+
+    #[test]
+    fn nothing_acknowledged_is_lost_when_requests_are_sent_twice() {
+        let mut sum = Report::default();
+        for seed in 0..6 {
+            sum.add(&repeatable(&Scenario::with_hedging(seed), &format!("{HEDGING}=1 ")));
+        }
+        println!("{sum:?}");
+        assert!(sum.hedged > 200 && sum.superseded > 20, "{sum:?}");
+    }
+
+    #[test]
+    fn nothing_acknowledged_is_lost_with_zones_and_rejoins() {
+        check_rejoining(0..6);
+    }
+
+    #[test]
+    fn nothing_acknowledged_is_lost_when_sick_nodes_are_evicted() {
+        check_sick_nodes(1..2);
+    }
+
+    /// In simulated time, so exact; real disks add some syncs of a few milliseconds.
+    #[test]
+    fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handover_pauses_for_milliseconds()
+     {
+        let mut times_ms = Vec::new();
+        let mut pauses_us = Vec::new();
+        for seed in 0..FAILOVERS {
+            let whose = if seed % 2 == 0 { Death::OfTheLeader } else { Death::OfAnother };
+            let timed =
+                failover(&Scenario::calm(seed), whose).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            times_ms.push(timed.failover_ms);
+            pauses_us.extend(timed.pauses_us);
+        }
+        println!("failover {times_ms:?} ms, every second one of a leader");
+        times_ms.sort_unstable();
+        pauses_us.sort_unstable();
+        let median_ms = times_ms[times_ms.len() / 2];
+        let pause_p99_us = pauses_us[pauses_us.len() * 99 / 100];
+        println!("median {median_ms} ms; {} handovers, p99 {pause_p99_us} us", pauses_us.len());
+        assert!(median_ms <= 4_000 && pauses_us.len() > 200 && pause_p99_us <= 100_000);
+    }
+
+    #[test]
+    fn a_reply_on_state_that_a_late_write_replaces_is_detected() {
+        let defects = Defects { no_rewrite_after_timeout: true, ..Defects::default() };
+        assert_detected_as("not linearizable", defects, 0..SLOW_WRITES_COUNT, Scenario::with_slow_writes);
+    }
 }

@@ -81,14 +81,6 @@ fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
 }
 
 #[test]
-fn no_stock_is_oversold_whatever_fails() {
-    let sell = |seed| sell(&Scenario { caller_count: 8, key_count: 24, ..Scenario::from_seed(seed) }, 16);
-    let runs: Vec<(Report, u64)> = (0..4).map(sell).collect();
-    let sold: u64 = runs.iter().map(|(report, _)| report.contacts).sum();
-    assert!(sold >= 24 && runs.iter().any(|(_, granted)| *granted == 16), "too little was sold to tell");
-}
-
-#[test]
 #[ignore = "long"]
 fn fifty_nodes_oversell_no_stock_through_kills_partitions_and_a_slow_store() {
     let scenario = Scenario {
@@ -103,4 +95,16 @@ fn fifty_nodes_oversell_no_stock_through_kills_partitions_and_a_slow_store() {
     let (report, granted) = sell(&scenario, 40);
     assert!(report.members_max == 50 && report.crashes > 0 && report.partitions > 0, "{report:?}");
     assert!(report.contacts >= 20 && granted >= 35, "too little was sold to tell");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn no_stock_is_oversold_whatever_fails() {
+        let sell = |seed| sell(&Scenario { caller_count: 8, key_count: 24, ..Scenario::from_seed(seed) }, 16);
+        let runs: Vec<(Report, u64)> = (0..4).map(sell).collect();
+        let sold: u64 = runs.iter().map(|(report, _)| report.contacts).sum();
+        assert!(sold >= 24 && runs.iter().any(|(_, granted)| *granted == 16), "too little was sold to tell");
+    }
 }

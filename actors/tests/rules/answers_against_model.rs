@@ -420,14 +420,6 @@ fn run_history(history: &[(Step, bool)], playbooks: &[Arc<Playbook>]) -> Result<
     world.check_caps()
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48 * crate::fixture::effort() as u32))]
-    #[test]
-    fn answers_are_kept_a_stop_stops_and_no_cap_is_exceeded(life in any_history()) {
-        run_history(&life, &PLAYBOOKS)?;
-    }
-}
-
 #[test]
 #[ignore = "long"]
 fn check_detects_a_lost_response() {
@@ -441,5 +433,18 @@ fn check_detects_a_lost_response() {
             detects_failure(&any_history(), |life| run_history(&life, &playbooks)),
             "{suppress} went unseen"
         );
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(48 * crate::fixture::effort() as u32))]
+
+        #[test]
+        fn answers_are_kept_a_stop_stops_and_no_cap_is_exceeded(life in any_history()) {
+            run_history(&life, &PLAYBOOKS)?;
+        }
     }
 }

@@ -245,14 +245,6 @@ fn play(steps: &[Step], limit_seen: usize) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(150 * crate::fixture::effort() as u32))]
-    #[test]
-    fn no_history_leads_to_a_fifth_contact_in_a_month(steps in proptest::collection::vec(any_step(), 1..60)) {
-        play(&steps, 4)?;
-    }
-}
-
 #[test]
 fn check_detects_a_broken_cap() {
     let steps: Vec<Step> = (0..8).map(|_| Step::Decide).collect();
@@ -376,5 +368,18 @@ fn a_rolling_cap_holds_for_every_window_of_its_length() {
     assert!(sent.len() > 20, "{}", sent.len());
     for three in sent.windows(3) {
         assert!(three[2].since_ms(three[0]) >= 48 * HOUR_MS, "three within two days: {three:?}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(150 * crate::fixture::effort() as u32))]
+
+        #[test]
+        fn no_history_leads_to_a_fifth_contact_in_a_month(steps in proptest::collection::vec(any_step(), 1..60)) {
+            play(&steps, 4)?;
+        }
     }
 }

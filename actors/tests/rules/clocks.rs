@@ -129,30 +129,35 @@ fn month(at: Timestamp, zone: &str) -> (i16, i8) {
     (date.year(), date.month())
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
-    #[test]
-    fn no_month_of_any_zone_holds_a_fifth_contact(
-        zone in select(vec!["Asia/Kathmandu", "Australia/Lord_Howe", "Pacific/Kiritimati", "Pacific/Chatham",
-                            "America/Santiago", "Africa/Cairo", "Asia/Beirut", "America/St_Johns"]),
-        year in 2026..2029i32,
-        waits in proptest::collection::vec(1..9 * DAY_MS, 20..60),
-    ) {
-        let mut ann = living_in(zone, &[NO_NIGHT]);
-        ann.now = at(&format!("{year}-01-20T00:00:00Z"));
-        let mut sent = std::collections::BTreeMap::<(i16, i8), u32>::new();
-        for wait in waits {
-            ann.wait(wait % (3 * DAY_MS) + HOUR_MS / 7);
-            let here = month(ann.now, zone);
-            match send(&mut ann) {
-                Ok(()) => *sent.entry(here).or_default() += 1,
-                Err(next) => {
-                    prop_assert_eq!(sent.get(&here), Some(&4), "{} was refused one at {}", zone, ann.now);
-                    let next = next.expect("a month ends");
-                    prop_assert_eq!((month(next.plus_ms(-1), zone), month(next, zone) == here), (here, false));
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(48))]
+
+        #[test]
+        fn no_month_of_any_zone_holds_a_fifth_contact(
+            zone in select(vec!["Asia/Kathmandu", "Australia/Lord_Howe", "Pacific/Kiritimati", "Pacific/Chatham",
+                                "America/Santiago", "Africa/Cairo", "Asia/Beirut", "America/St_Johns"]),
+            year in 2026..2029i32,
+            waits in proptest::collection::vec(1..9 * DAY_MS, 20..60),
+        ) {
+            let mut ann = living_in(zone, &[NO_NIGHT]);
+            ann.now = at(&format!("{year}-01-20T00:00:00Z"));
+            let mut sent = std::collections::BTreeMap::<(i16, i8), u32>::new();
+            for wait in waits {
+                ann.wait(wait % (3 * DAY_MS) + HOUR_MS / 7);
+                let here = month(ann.now, zone);
+                match send(&mut ann) {
+                    Ok(()) => *sent.entry(here).or_default() += 1,
+                    Err(next) => {
+                        prop_assert_eq!(sent.get(&here), Some(&4), "{} was refused one at {}", zone, ann.now);
+                        let next = next.expect("a month ends");
+                        prop_assert_eq!((month(next.plus_ms(-1), zone), month(next, zone) == here), (here, false));
+                    }
                 }
+                prop_assert!(sent.values().all(|count| *count <= 4), "{:?} in {}", sent, zone);
             }
-            prop_assert!(sent.values().all(|count| *count <= 4), "{:?} in {}", sent, zone);
         }
     }
 }

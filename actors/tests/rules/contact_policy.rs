@@ -514,19 +514,24 @@ fn decisions_agree_with_clearance(seed: u64) -> Result<BTreeSet<&'static str>, T
     Ok(seen)
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
-    #[test]
-    fn what_is_reserved_is_cleared_and_what_is_withheld_is_objected_to(seed: u64) {
-        decisions_agree_with_clearance(seed)?;
-    }
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn the_random_histories_meet_every_check_of_the_policy() {
-    let mut seen = BTreeSet::new();
-    for seed in 0..60 {
-        seen.extend(decisions_agree_with_clearance(seed).expect("they agree"));
+    #[test]
+    fn the_random_histories_meet_every_check_of_the_policy() {
+        let mut seen = BTreeSet::new();
+        for seed in 0..60 {
+            seen.extend(decisions_agree_with_clearance(seed).expect("they agree"));
+        }
+        assert_eq!(seen, POLICY_CODES.into_iter().chain(["shown"]).collect());
     }
-    assert_eq!(seen, POLICY_CODES.into_iter().chain(["shown"]).collect());
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(128))]
+
+        #[test]
+        fn what_is_reserved_is_cleared_and_what_is_withheld_is_objected_to(seed: u64) {
+            decisions_agree_with_clearance(seed)?;
+        }
+    }
 }

@@ -46,67 +46,6 @@ fn change(rng: &mut ReplayRng) -> Command {
     Command::PatchTags(TagPatch { source: rng.pick(&["crm", "dwh"]).into(), as_of: None, set, unset })
 }
 
-#[test]
-fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
-    let mut rng = ReplayRng(0x5eed_c4a1);
-    let mut continued = 0;
-    for _ in 0..12 {
-        let mut ann = Subject::consenting(playbook(&mut rng));
-        let mut chain = Vec::new();
-        let mut results = Vec::new();
-        for step in 0..100 {
-            // The clock also stands still and steps back.
-            ann.wait((rng.below(12) as i64 - 1) * HOUR_MS);
-            let request_id = (rng.below(3) == 0).then(|| format!("r{step}"));
-            let command = match rng.below(2) {
-                0 => change(&mut rng),
-                _ => Command::Decide(Box::new(DecisionRequest { request_id, ..random_request(&mut rng) })),
-            };
-            let mut customer = ann.customer();
-            let turn = engine::inputs::Turn {
-                before: &ann.snapshot,
-                ..engine::inputs::Turn::new(&ann.active, ann.now, ClusterVersion::active())
-            };
-            let outcome = customer.apply(&command, turn);
-            for (frame, taken) in
-                customer.log_decisions(&outcome.effects.decisions).iter().zip(&outcome.effects.decisions)
-            {
-                if frame.index == 0 {
-                    chain.clear();
-                    results.clear();
-                }
-                continued += usize::from(frame.index > 0);
-                chain.extend_from_slice(&frame.bytes);
-                results.extend(frame.bytes[..frame.inputs_at].iter().copied().chain([0]));
-                let expired = LoggedDecision::decode(&results).expect("readable");
-                assert_eq!(
-                    expired,
-                    LoggedDecision { snapshot: Vec::new(), inputs_expired: true, ..taken.clone() }
-                );
-                assert!(expired.features(&ann.id, &ann.active.playbook).is_err());
-                let read = LoggedDecision::decode(&chain).expect("readable");
-                let state =
-                    |logged: &LoggedDecision| Customer::decode(&ann.id, &logged.snapshot).expect("readable");
-                assert_eq!(state(&read), state(taken));
-                assert_eq!(
-                    LoggedDecision { snapshot: taken.snapshot.clone(), ..read }.encode(),
-                    taken.encode()
-                );
-            }
-            if outcome.effects.changed {
-                ann.snapshot = customer.encode();
-            }
-        }
-        // Damage is an error or another decision, never a panic.
-        for _ in 0..30 {
-            let mut damaged = chain.clone();
-            damaged[rng.below(chain.len() as u64) as usize] = rng.below(256) as u8;
-            let _ = LoggedDecision::decode(&damaged);
-        }
-    }
-    assert!(continued > 300, "only {continued} decisions continued a chain");
-}
-
 #[actix::test]
 async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     let mut rng = ReplayRng(0x5eed_7e7e);
@@ -194,5 +133,73 @@ impl storage::transfer::CustomerDecoder for NobodyDue {
 
     fn due(&self, _: &Arc<str>, _: &[u8]) -> Result<Option<TimerRow>, StoreError> {
         Ok(None)
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
+        let mut rng = ReplayRng(0x5eed_c4a1);
+        let mut continued = 0;
+        for _ in 0..12 {
+            let mut ann = Subject::consenting(playbook(&mut rng));
+            let mut chain = Vec::new();
+            let mut results = Vec::new();
+            for step in 0..100 {
+                // The clock also stands still and steps back.
+                ann.wait((rng.below(12) as i64 - 1) * HOUR_MS);
+                let request_id = (rng.below(3) == 0).then(|| format!("r{step}"));
+                let command = match rng.below(2) {
+                    0 => change(&mut rng),
+                    _ => {
+                        Command::Decide(Box::new(DecisionRequest { request_id, ..random_request(&mut rng) }))
+                    }
+                };
+                let mut customer = ann.customer();
+                let turn = engine::inputs::Turn {
+                    before: &ann.snapshot,
+                    ..engine::inputs::Turn::new(&ann.active, ann.now, ClusterVersion::active())
+                };
+                let outcome = customer.apply(&command, turn);
+                for (frame, taken) in
+                    customer.log_decisions(&outcome.effects.decisions).iter().zip(&outcome.effects.decisions)
+                {
+                    if frame.index == 0 {
+                        chain.clear();
+                        results.clear();
+                    }
+                    continued += usize::from(frame.index > 0);
+                    chain.extend_from_slice(&frame.bytes);
+                    results.extend(frame.bytes[..frame.inputs_at].iter().copied().chain([0]));
+                    let expired = LoggedDecision::decode(&results).expect("readable");
+                    assert_eq!(
+                        expired,
+                        LoggedDecision { snapshot: Vec::new(), inputs_expired: true, ..taken.clone() }
+                    );
+                    assert!(expired.features(&ann.id, &ann.active.playbook).is_err());
+                    let read = LoggedDecision::decode(&chain).expect("readable");
+                    let state = |logged: &LoggedDecision| {
+                        Customer::decode(&ann.id, &logged.snapshot).expect("readable")
+                    };
+                    assert_eq!(state(&read), state(taken));
+                    assert_eq!(
+                        LoggedDecision { snapshot: taken.snapshot.clone(), ..read }.encode(),
+                        taken.encode()
+                    );
+                }
+                if outcome.effects.changed {
+                    ann.snapshot = customer.encode();
+                }
+            }
+            // Damage is an error or another decision, never a panic.
+            for _ in 0..30 {
+                let mut damaged = chain.clone();
+                damaged[rng.below(chain.len() as u64) as usize] = rng.below(256) as u8;
+                let _ = LoggedDecision::decode(&damaged);
+            }
+        }
+        assert!(continued > 300, "only {continued} decisions continued a chain");
     }
 }

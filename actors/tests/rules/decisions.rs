@@ -261,35 +261,6 @@ fn exploring_decisions_are_the_stated_share_and_log_their_probability() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
     #[test]
-    fn a_logged_decision_replays_to_the_same_bytes(
-        steps in proptest::collection::vec((0..6u8, 0..100i64, 0..20 * DAY_MS), 1..12)
-    ) {
-        let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 0.5, steady: 0.3")]);
-        let mut ann = Subject::consenting(playbook);
-        for (kind, number, wait) in steps {
-            ann.wait(wait);
-            match kind {
-                0 => { ann.tag("age", Value::Int(number)); }
-                1 => { ann.event("usage", &[("mb", Value::Int(number * 100))]); }
-                2 => { ann.tag("open_complaints", Value::Int(number % 2)); }
-                3 => { ann.decide("sms", Direction::Outbound); }
-                _ => { ann.decide("app", Direction::Inbound); }
-            }
-        }
-        for logged in &ann.logged {
-            let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
-            let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
-            prop_assert!(explanation.replay_matches);
-            let decision = &logged.decision;
-            prop_assert!(decision.items.len() <= 13);
-            let mut offers = order(decision);
-            offers.sort_unstable();
-            offers.dedup();
-            prop_assert_eq!(offers.len(), decision.items.len(), "distinct");
-        }
-    }
-
-    #[test]
     fn replay_detects_a_tampered_log(tamper in 1..1000i64) {
         let mut ann = adult();
         ann.decide("app", Direction::Inbound);
@@ -297,5 +268,42 @@ proptest! {
         std::sync::Arc::make_mut(&mut logged.decision).items[0].priority += tamper as f64;
         let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         prop_assert!(!explanation.replay_matches);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(200))]
+
+        #[test]
+        fn a_logged_decision_replays_to_the_same_bytes(
+            steps in proptest::collection::vec((0..6u8, 0..100i64, 0..20 * DAY_MS), 1..12)
+        ) {
+            let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 0.5, steady: 0.3")]);
+            let mut ann = Subject::consenting(playbook);
+            for (kind, number, wait) in steps {
+                ann.wait(wait);
+                match kind {
+                    0 => { ann.tag("age", Value::Int(number)); }
+                    1 => { ann.event("usage", &[("mb", Value::Int(number * 100))]); }
+                    2 => { ann.tag("open_complaints", Value::Int(number % 2)); }
+                    3 => { ann.decide("sms", Direction::Outbound); }
+                    _ => { ann.decide("app", Direction::Inbound); }
+                }
+            }
+            for logged in &ann.logged {
+                let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
+                let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+                prop_assert!(explanation.replay_matches);
+                let decision = &logged.decision;
+                prop_assert!(decision.items.len() <= 13);
+                let mut offers = order(decision);
+                offers.sort_unstable();
+                offers.dedup();
+                prop_assert_eq!(offers.len(), decision.items.len(), "distinct");
+            }
+        }
     }
 }

@@ -251,15 +251,6 @@ fn only_a_step_outlasts_its_expiry_in_a_pause() {
 }
 
 #[test]
-fn no_step_outlasts_a_week_of_a_pause() {
-    check(["expired"; 4], |kind| {
-        let mut case = start_in_the_evening(kind, NIGHTS);
-        case.pause_for(7 * DAY_MS + 12 * HOUR_MS);
-        case
-    });
-}
-
-#[test]
 fn a_pause_does_not_lift_the_expiry_of_later_quiet_hours() {
     let holidays = r#"{match: "true", local: ["21:00-08:00"], holidays: [2026-11-12, 2026-11-13]}"#;
     check(["expired"; 4], |kind| {
@@ -310,4 +301,17 @@ fn an_offer_step_that_is_withheld_for_another_reason_is_evaluated_again() {
 fn an_offer_step_stores_its_deferral() {
     let case = start_in_the_evening(Kind::OfferStep, NIGHTS);
     assert!(case.ann.customer().journeys.running().any(|instance| instance.sending.deferral.is_some()));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn no_step_outlasts_a_week_of_a_pause() {
+        check(["expired"; 4], |kind| {
+            let mut case = start_in_the_evening(kind, NIGHTS);
+            case.pause_for(7 * DAY_MS + 12 * HOUR_MS);
+            case
+        });
+    }
 }

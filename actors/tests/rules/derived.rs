@@ -163,36 +163,6 @@ fn same(left: &Value, right: &Value) -> bool {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
-    #[test]
-    fn late_events_give_the_same_state_as_timely_ones(
-        happenings in proptest::collection::vec(happening(), 1..40), seed in any::<u64>()
-    ) {
-        let now = at("2026-11-20T12:00:00Z");
-        let step_ms = (LATE_MAX_MS - DAY_MS) / happenings.len() as i64;
-        let begin = now.plus_ms(-LATE_MAX_MS + HOUR_MS);
-        let in_time: Vec<Event> = happenings
-            .iter()
-            .enumerate()
-            .map(|(n, happening)| event(n, happening, begin.plus_ms(n as i64 * step_ms)))
-            .collect();
-        let mut shuffled: Vec<(u64, Event)> = in_time
-            .iter()
-            .map(|event| (seed.rotate_left(7).wrapping_mul(event.at.map_or(1, |at| at.ms() as u64 | 1)), event.clone()))
-            .collect();
-        shuffled.sort_by_key(|(place, _)| *place);
-        let shuffled: Vec<Event> = shuffled.into_iter().map(|(_, event)| event).collect();
-        let (expected, products) = state_after(&in_time, now);
-        let (found, found_products) = state_after(&shuffled, now);
-        prop_assert_eq!(products, found_products);
-        prop_assert_eq!(expected.keys().collect::<Vec<_>>(), found.keys().collect::<Vec<_>>());
-        for (tag, value) in &expected {
-            prop_assert!(same(value, &found[tag]), "{}: {:?} in time, {:?} late", tag, value, found[tag]);
-        }
-    }
-}
-
 /// A customer with the common billing day who receives these events in order.
 fn with_events(name: &str, events: &[Event], now: Timestamp) -> Subject {
     let mut subject = Subject::named(name, playbook());
@@ -410,4 +380,39 @@ fn a_state_does_not_grow_with_the_history() {
     let early = sizes[3];
     let late = sizes[5];
     assert!(late < early + early / 10, "{sizes:?}");
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+
+        #[test]
+        fn late_events_give_the_same_state_as_timely_ones(
+            happenings in proptest::collection::vec(happening(), 1..40), seed in any::<u64>()
+        ) {
+            let now = at("2026-11-20T12:00:00Z");
+            let step_ms = (LATE_MAX_MS - DAY_MS) / happenings.len() as i64;
+            let begin = now.plus_ms(-LATE_MAX_MS + HOUR_MS);
+            let in_time: Vec<Event> = happenings
+                .iter()
+                .enumerate()
+                .map(|(n, happening)| event(n, happening, begin.plus_ms(n as i64 * step_ms)))
+                .collect();
+            let mut shuffled: Vec<(u64, Event)> = in_time
+                .iter()
+                .map(|event| (seed.rotate_left(7).wrapping_mul(event.at.map_or(1, |at| at.ms() as u64 | 1)), event.clone()))
+                .collect();
+            shuffled.sort_by_key(|(place, _)| *place);
+            let shuffled: Vec<Event> = shuffled.into_iter().map(|(_, event)| event).collect();
+            let (expected, products) = state_after(&in_time, now);
+            let (found, found_products) = state_after(&shuffled, now);
+            prop_assert_eq!(products, found_products);
+            prop_assert_eq!(expected.keys().collect::<Vec<_>>(), found.keys().collect::<Vec<_>>());
+            for (tag, value) in &expected {
+                prop_assert!(same(value, &found[tag]), "{}: {:?} in time, {:?} late", tag, value, found[tag]);
+            }
+        }
+    }
 }

@@ -356,10 +356,15 @@ async fn run_history(history: Vec<(Op, Option<(u32, CrashPoint)>)>) {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
-    #[test]
-    fn identities_stay_consistent_across_crashes_between_steps(history in ops()) {
-        actix::System::new().block_on(run_history(history));
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+        #[test]
+        fn identities_stay_consistent_across_crashes_between_steps(history in ops()) {
+            actix::System::new().block_on(run_history(history));
+        }
     }
 }

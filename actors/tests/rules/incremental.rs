@@ -148,65 +148,6 @@ fn assert_share(count: usize, total: usize, expected: f64) {
 }
 
 #[test]
-fn trials_are_treated_as_often_as_their_logged_probability_says() {
-    // The share of customers who have a trial, and its probability of treatment.
-    let check =
-        |active: &PlaybookState, request: &DecisionRequest, is_dormant, [with_trial, expected]: [f64; 2]| {
-            let is_treated = |n: usize| {
-                let mut subject = new_subject(n, active, is_dormant);
-                let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
-                let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
-                assert_eq!(
-                    logged.replay(&subject.id, &active.playbook, &active.priors).expect("readable"),
-                    *logged.decision
-                );
-                let trial = logged.trial?;
-                assert!((trial.probability - expected).abs() < 1e-9, "{trial:?} for {expected}");
-                assert_eq!(
-                    trial.is_treated.then_some(&trial.offer),
-                    logged.decision.items.first().map(|item| &item.offer)
-                );
-                Some(trial.is_treated)
-            };
-            let trials: Vec<bool> = (0..200).filter_map(is_treated).collect();
-            assert_share(trials.len(), 200, with_trial);
-            assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
-        };
-    let plain = with_known_effects(world(INCREMENTAL, 0.6));
-    let any = request("sms", Direction::Outbound);
-    check(&plain, &any, false, [1.0, 0.7]);
-    check(&plain, &any, true, [1.0, 0.3]);
-
-    // A control group counts only if it lacks just one offer.
-    let control = format!("{INCREMENTAL}\nholdouts: [{{id: control, share: 0.4, salt: s}}]");
-    check(&with_known_effects(world(&control, 0.6)), &any, false, [0.6, 0.7]);
-    let one_offer = PLAYBOOK.replace("family: more", "purpose: service, channels: [app]");
-    check(
-        &PlaybookState::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
-        &any,
-        false,
-        [1.0, 0.57],
-    );
-    let in_run = |request: &DecisionRequest, is_recurring| {
-        let terms =
-            RunParams { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunParams::default() };
-        DecisionRequest { run: Some(Box::new(terms)), ..request.clone() }
-    };
-    check(
-        &with_known_effects(world(&control, 0.6)),
-        &in_run(&request_for("bundle"), true),
-        false,
-        [0.6, 0.42],
-    );
-    check(&plain, &in_run(&any, false), false, [1.0, 0.42]);
-    check(&plain, &in_run(&any, true), false, [0.6, 0.7]);
-
-    // Exploration continues under `nothing`.
-    let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
-    check(&with_known_effects(world(&nothing, 0.6)), &any, true, [1.0, 0.3]);
-}
-
-#[test]
 fn offers_are_withheld_independently_and_nothing_takes_their_place() {
     let active = with_known_effects(world(INCREMENTAL, 1.0));
     let mut counts = [0; 4];
@@ -296,4 +237,69 @@ fn revision_1_explored_less_below_silence() {
     assert_share(offered[0], 150, 0.33);
     assert_share(offered[1], 150, 0.5);
     assert!(offered[0] < offered[1]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn trials_are_treated_as_often_as_their_logged_probability_says() {
+        // The share of customers who have a trial, and its probability of treatment.
+        let check = |active: &PlaybookState,
+                     request: &DecisionRequest,
+                     is_dormant,
+                     [with_trial, expected]: [f64; 2]| {
+            let is_treated = |n: usize| {
+                let mut subject = new_subject(n, active, is_dormant);
+                let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
+                let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
+                assert_eq!(
+                    logged.replay(&subject.id, &active.playbook, &active.priors).expect("readable"),
+                    *logged.decision
+                );
+                let trial = logged.trial?;
+                assert!((trial.probability - expected).abs() < 1e-9, "{trial:?} for {expected}");
+                assert_eq!(
+                    trial.is_treated.then_some(&trial.offer),
+                    logged.decision.items.first().map(|item| &item.offer)
+                );
+                Some(trial.is_treated)
+            };
+            let trials: Vec<bool> = (0..200).filter_map(is_treated).collect();
+            assert_share(trials.len(), 200, with_trial);
+            assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
+        };
+        let plain = with_known_effects(world(INCREMENTAL, 0.6));
+        let any = request("sms", Direction::Outbound);
+        check(&plain, &any, false, [1.0, 0.7]);
+        check(&plain, &any, true, [1.0, 0.3]);
+
+        // A control group counts only if it lacks just one offer.
+        let control = format!("{INCREMENTAL}\nholdouts: [{{id: control, share: 0.4, salt: s}}]");
+        check(&with_known_effects(world(&control, 0.6)), &any, false, [0.6, 0.7]);
+        let one_offer = PLAYBOOK.replace("family: more", "purpose: service, channels: [app]");
+        check(
+            &PlaybookState::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
+            &any,
+            false,
+            [1.0, 0.57],
+        );
+        let in_run = |request: &DecisionRequest, is_recurring| {
+            let terms =
+                RunParams { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunParams::default() };
+            DecisionRequest { run: Some(Box::new(terms)), ..request.clone() }
+        };
+        check(
+            &with_known_effects(world(&control, 0.6)),
+            &in_run(&request_for("bundle"), true),
+            false,
+            [0.6, 0.42],
+        );
+        check(&plain, &in_run(&any, false), false, [1.0, 0.42]);
+        check(&plain, &in_run(&any, true), false, [0.6, 0.7]);
+
+        // Exploration continues under `nothing`.
+        let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
+        check(&with_known_effects(world(&nothing, 0.6)), &any, true, [1.0, 0.3]);
+    }
 }

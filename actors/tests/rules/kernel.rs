@@ -213,61 +213,6 @@ fn agree(seed: u64, offers: u64, lives: (u64, u64)) -> Result<(), TestCaseError>
     })
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 50 * crate::fixture::effort() as u32, max_shrink_iters: 40, ..ProptestConfig::default() })]
-    #[test]
-    fn the_kernel_matches_the_scan_on_random_playbooks(seed: u64, offers in 1..40u64) {
-        agree(seed, offers, (4, 5))?;
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 4, ..ProptestConfig::default() })]
-    #[test]
-    fn the_kernel_matches_the_scan_with_many_offers(seed: u64, offers in 150..700u64) {
-        agree(seed, offers, (4, 4))?;
-    }
-}
-
-#[test]
-fn the_kernel_matches_the_scan_with_weights_that_come_first() {
-    let mut led = 0;
-    let mut displaced = 0;
-    for seed in 0..12 * crate::fixture::effort() as u64 {
-        let text = playbook_text(&mut SeededRng::seeded(!seed), if seed % 12 == 0 { 200 } else { 25 });
-        let scope = ["group: g1", "family: f0"][seed as usize % 2];
-        if !text.contains(scope) {
-            continue;
-        }
-
-        let weights = format!(
-            "context_weights:\n  - {{when: \"c.place == 'shop' || c.direction == 'inbound'\", {scope}, first: true}}\n  \
-             - {{when: t.b0, offer: o3, weight: -100, first: true}}\n"
-        );
-        let playbook = compiled(&text.replace("context_weights:\n", &weights));
-        let is_in_scope = |offer: &&playbook::offer::Offer| {
-            scope.ends_with(&*offer.group) || scope.ends_with(&*offer.family)
-        };
-        let first =
-            BTreeSet::from_iter(playbook.offers.iter().filter(is_in_scope).map(|offer| offer.id.clone()));
-        run_history(seed, playbook, (4, 8), |seen| {
-            let items = seen.map_err(TestCaseError::fail)?.decision.items;
-            led += usize::from(
-                items.len() > 1
-                    && first.contains(&items[0].offer)
-                    && items[0].priority < items[items.len() - 1].priority,
-            );
-            displaced += items.iter().skip(1).filter(|item| item.script.contains("2026-")).count();
-            Ok(())
-        })
-        .unwrap_or_else(|difference| panic!("seed {seed}: {difference}"));
-    }
-    assert!(
-        led >= 5 && displaced >= 1,
-        "{led} lists led against their priority, {displaced} presented offers displaced"
-    );
-}
-
 #[test]
 fn the_kernel_matches_the_scan_where_most_offers_tie() {
     let mut offers = Vec::new();
@@ -353,46 +298,6 @@ fn the_kernel_matches_the_scan_with_more_features_than_rows_hold() {
     let decided =
         difference(&subject, &request("app", Direction::Inbound)).unwrap_or_else(|text| panic!("{text}"));
     assert!(decided.decision.items.iter().all(|item| item.reasons.len() == 1));
-}
-
-#[test]
-fn the_kernel_ranks_by_effect_as_the_scan_does() {
-    let mut effects = 0;
-    let mut silences = 0;
-    for seed in 0..12 {
-        let mut draw = SeededRng::seeded(seed);
-        let mut playbook = compiled(&playbook_text(&mut draw, if seed % 3 == 0 { 300 } else { 20 }));
-        playbook.objective = Objective::Incremental { window_ms: 86_400_000 };
-        let tag = playbook.tag("n0").expect("declared").number;
-        let playbook = Arc::new(playbook);
-        let learned =
-            crate::incremental::trained(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
-                let offer = n % 6;
-                let value = (n / 6 % 4) as f64;
-                (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
-            });
-        let alone = learned.interactions.expect("a table");
-        let beside =
-            with_effects(Some(weights(&mut draw, &playbook)), None, alone.supplement.effects.clone());
-        let tables = [alone, Arc::new(beside.expect("a table"))];
-        for name in 0..6 {
-            let mut subject = customer(&mut draw, name, &playbook);
-            subject.active = subject.active.clone().with_models(Arc::clone(&tables[name as usize % 2]));
-            for _ in 0..4 {
-                let request = random_request(&mut draw);
-                let decision = difference(&subject, &request)
-                    .unwrap_or_else(|text| panic!("seed {seed}: {text}"))
-                    .decision;
-                effects += decision.items.iter().filter(|item| item.effect.is_some()).count();
-                silences +=
-                    decision.withheld.iter().filter(|withheld| &*withheld.code == "negative_effect").count();
-                if playbook.vocabulary.normalize_request(&request).is_ok() {
-                    advance_history(&mut draw, &mut subject, request);
-                }
-            }
-        }
-    }
-    assert!(effects >= 10 && silences >= 5, "{effects} effects, {silences} silences");
 }
 
 /// The random cases reach every stage: otherwise the two tests above would say little.
@@ -537,5 +442,109 @@ fn kernel_and_scan_agree_on_offers_with_sendable_content() {
                 .decision,
             scanned
         );
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_kernel_matches_the_scan_with_weights_that_come_first() {
+        let mut led = 0;
+        let mut displaced = 0;
+        for seed in 0..12 * crate::fixture::effort() as u64 {
+            let text = playbook_text(&mut SeededRng::seeded(!seed), if seed % 12 == 0 { 200 } else { 25 });
+            let scope = ["group: g1", "family: f0"][seed as usize % 2];
+            if !text.contains(scope) {
+                continue;
+            }
+
+            let weights = format!(
+                "context_weights:\n  - {{when: \"c.place == 'shop' || c.direction == 'inbound'\", {scope}, first: true}}\n  \
+             - {{when: t.b0, offer: o3, weight: -100, first: true}}\n"
+            );
+            let playbook = compiled(&text.replace("context_weights:\n", &weights));
+            let is_in_scope = |offer: &&playbook::offer::Offer| {
+                scope.ends_with(&*offer.group) || scope.ends_with(&*offer.family)
+            };
+            let first =
+                BTreeSet::from_iter(playbook.offers.iter().filter(is_in_scope).map(|offer| offer.id.clone()));
+            run_history(seed, playbook, (4, 8), |seen| {
+                let items = seen.map_err(TestCaseError::fail)?.decision.items;
+                led += usize::from(
+                    items.len() > 1
+                        && first.contains(&items[0].offer)
+                        && items[0].priority < items[items.len() - 1].priority,
+                );
+                displaced += items.iter().skip(1).filter(|item| item.script.contains("2026-")).count();
+                Ok(())
+            })
+            .unwrap_or_else(|difference| panic!("seed {seed}: {difference}"));
+        }
+        assert!(
+            led >= 5 && displaced >= 1,
+            "{led} lists led against their priority, {displaced} presented offers displaced"
+        );
+    }
+
+    #[test]
+    fn the_kernel_ranks_by_effect_as_the_scan_does() {
+        let mut effects = 0;
+        let mut silences = 0;
+        for seed in 0..12 {
+            let mut draw = SeededRng::seeded(seed);
+            let mut playbook = compiled(&playbook_text(&mut draw, if seed % 3 == 0 { 300 } else { 20 }));
+            playbook.objective = Objective::Incremental { window_ms: 86_400_000 };
+            let tag = playbook.tag("n0").expect("declared").number;
+            let playbook = Arc::new(playbook);
+            let learned =
+                crate::incremental::trained(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
+                    let offer = n % 6;
+                    let value = (n / 6 % 4) as f64;
+                    (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
+                });
+            let alone = learned.interactions.expect("a table");
+            let beside =
+                with_effects(Some(weights(&mut draw, &playbook)), None, alone.supplement.effects.clone());
+            let tables = [alone, Arc::new(beside.expect("a table"))];
+            for name in 0..6 {
+                let mut subject = customer(&mut draw, name, &playbook);
+                subject.active = subject.active.clone().with_models(Arc::clone(&tables[name as usize % 2]));
+                for _ in 0..4 {
+                    let request = random_request(&mut draw);
+                    let decision = difference(&subject, &request)
+                        .unwrap_or_else(|text| panic!("seed {seed}: {text}"))
+                        .decision;
+                    effects += decision.items.iter().filter(|item| item.effect.is_some()).count();
+                    silences += decision
+                        .withheld
+                        .iter()
+                        .filter(|withheld| &*withheld.code == "negative_effect")
+                        .count();
+                    if playbook.vocabulary.normalize_request(&request).is_ok() {
+                        advance_history(&mut draw, &mut subject, request);
+                    }
+                }
+            }
+        }
+        assert!(effects >= 10 && silences >= 5, "{effects} effects, {silences} silences");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 50 * crate::fixture::effort() as u32, max_shrink_iters: 40, ..ProptestConfig::default() })]
+
+        #[test]
+        fn the_kernel_matches_the_scan_on_random_playbooks(seed: u64, offers in 1..40u64) {
+            agree(seed, offers, (4, 5))?;
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 4, ..ProptestConfig::default() })]
+
+        #[test]
+        fn the_kernel_matches_the_scan_with_many_offers(seed: u64, offers in 150..700u64) {
+            agree(seed, offers, (4, 4))?;
+        }
     }
 }

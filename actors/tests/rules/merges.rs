@@ -454,14 +454,6 @@ async fn run_history(history: Vec<(Op, Option<(u32, CrashPoint)>)>) {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
-    #[test]
-    fn merge_and_unmerge_keep_protections_across_crashes_between_steps(history in histories()) {
-        actix::System::new().block_on(run_history(history));
-    }
-}
-
 /// The check above sees a merge that forgets.
 #[actix::test]
 async fn check_detects_a_lost_refusal() {
@@ -471,4 +463,17 @@ async fn check_detects_a_lost_refusal() {
     promised.check(&world).await;
     erase(&world, &id("ann")).await.expect("erased").expect("fine");
     assert!(!world.protection("ann").await.is_superset(&promised.protection[&0]));
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+
+        #[test]
+        fn merge_and_unmerge_keep_protections_across_crashes_between_steps(history in histories()) {
+            actix::System::new().block_on(run_history(history));
+        }
+    }
 }

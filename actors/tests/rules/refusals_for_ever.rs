@@ -110,14 +110,6 @@ fn run_scenario(scenario: Scenario, then: &str) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
-    #[test]
-    fn a_refusal_for_ever_holds_for_years_in_every_channel_at_its_scope(life in any_scenario()) {
-        run_scenario(life, "then: forever")?;
-    }
-}
-
 #[test]
 fn check_detects_a_refusal_that_expires_or_misses_a_channel() {
     for then in ["then: 1500d", "channels: [app, sms, web, desk], then: forever"] {
@@ -135,5 +127,18 @@ fn channel_refusal_is_permanent_for_that_channel() {
         ann.wait(700 * DAY_MS);
         assert_eq!(offered(&mut ann, "sms", Direction::Outbound), ["bill-help"], "a service offer");
         assert!(offered(&mut ann, "email", Direction::Outbound).contains(&"coupon".to_owned()));
+    }
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(96))]
+
+        #[test]
+        fn a_refusal_for_ever_holds_for_years_in_every_channel_at_its_scope(life in any_scenario()) {
+            run_scenario(life, "then: forever")?;
+        }
     }
 }

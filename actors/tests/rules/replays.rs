@@ -153,57 +153,6 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
 }
 
 #[test]
-fn thousands_of_logged_decisions_replay_to_the_byte() {
-    let mut rng = ReplayRng(0x5eed_0fa1_1d1c);
-    let mut decisions = 0;
-    let mut items = 0;
-    let mut pins = 0;
-    let mut plans = 0;
-    let mut dealt = 0;
-    for _ in 0..17 * crate::fixture::effort() {
-        let playbook = playbook(&mut rng);
-        for name in 0..20 {
-            let mut subject = Subject::named(&format!("c{name}"), Arc::clone(&playbook));
-            subject.consent_all();
-            if name % 4 == 0 {
-                // More than a row keeps: it says what the decision found in them.
-                contacted(&mut subject, 20, &format!("o{}", rng.below(9)), 3 * HOUR_MS);
-            }
-            subject.wait(HOUR_MS);
-            for _ in 0..10 {
-                advance_history(&mut subject, &mut rng);
-                let few = UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 };
-                subject.left = if rng.below(3) == 0 { vec![few] } else { Vec::new() };
-                let decision = subject.decide_with(random_request(&mut rng));
-                let contact = decision.items.iter().find_map(|item| item.contact_id.clone());
-                if let Some(contact) = contact.filter(|_| rng.below(3) == 0) {
-                    let kinds = [
-                        ResponseKind::Sent,
-                        ResponseKind::Accepted,
-                        ResponseKind::Rejected,
-                        ResponseKind::Failed,
-                    ];
-                    subject.receipt(&contact, kinds[rng.below(4) as usize]);
-                }
-            }
-            for logged in &subject.logged {
-                items += check(logged, &subject);
-                pins += usize::from(logged.decision.pinned.is_some());
-                plans += logged.decision.items.iter().filter(|item| item.plan.is_some()).count();
-                dealt += usize::from(logged.decision.experiment.is_some());
-                decisions += 1;
-            }
-        }
-    }
-    assert_eq!(decisions, 3_400 * crate::fixture::effort());
-    assert!(
-        pins > decisions / 100 && plans > decisions / 100 && dealt > decisions / 10,
-        "{pins} pins, {plans} plans, {dealt} in an experiment"
-    );
-    assert!(items > decisions, "{items} items: the playbooks give something to look at");
-}
-
-#[test]
 fn tzdata_version_is_stored_where_older_readers_ignore_it() {
     let mut ann = Subject::consenting(crate::fixture::playbook());
     ann.decide("app", Direction::Inbound);
@@ -267,4 +216,59 @@ fn a_decision_logs_the_revision_of_the_cluster_version() {
     ann.decide("app", Direction::Inbound);
     let logged = LoggedDecision::decode(&ann.logged[0].encode()).expect("readable");
     assert_eq!(Revision(logged.revision), Revision::R4);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn thousands_of_logged_decisions_replay_to_the_byte() {
+        let mut rng = ReplayRng(0x5eed_0fa1_1d1c);
+        let mut decisions = 0;
+        let mut items = 0;
+        let mut pins = 0;
+        let mut plans = 0;
+        let mut dealt = 0;
+        for _ in 0..17 * crate::fixture::effort() {
+            let playbook = playbook(&mut rng);
+            for name in 0..20 {
+                let mut subject = Subject::named(&format!("c{name}"), Arc::clone(&playbook));
+                subject.consent_all();
+                if name % 4 == 0 {
+                    // More than a row keeps: it says what the decision found in them.
+                    contacted(&mut subject, 20, &format!("o{}", rng.below(9)), 3 * HOUR_MS);
+                }
+                subject.wait(HOUR_MS);
+                for _ in 0..10 {
+                    advance_history(&mut subject, &mut rng);
+                    let few = UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 };
+                    subject.left = if rng.below(3) == 0 { vec![few] } else { Vec::new() };
+                    let decision = subject.decide_with(random_request(&mut rng));
+                    let contact = decision.items.iter().find_map(|item| item.contact_id.clone());
+                    if let Some(contact) = contact.filter(|_| rng.below(3) == 0) {
+                        let kinds = [
+                            ResponseKind::Sent,
+                            ResponseKind::Accepted,
+                            ResponseKind::Rejected,
+                            ResponseKind::Failed,
+                        ];
+                        subject.receipt(&contact, kinds[rng.below(4) as usize]);
+                    }
+                }
+                for logged in &subject.logged {
+                    items += check(logged, &subject);
+                    pins += usize::from(logged.decision.pinned.is_some());
+                    plans += logged.decision.items.iter().filter(|item| item.plan.is_some()).count();
+                    dealt += usize::from(logged.decision.experiment.is_some());
+                    decisions += 1;
+                }
+            }
+        }
+        assert_eq!(decisions, 3_400 * crate::fixture::effort());
+        assert!(
+            pins > decisions / 100 && plans > decisions / 100 && dealt > decisions / 10,
+            "{pins} pins, {plans} plans, {dealt} in an experiment"
+        );
+        assert!(items > decisions, "{items} items: the playbooks give something to look at");
+    }
 }

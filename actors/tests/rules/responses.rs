@@ -333,31 +333,36 @@ fn export_includes_refusals() {
     assert_eq!(exported, [("offer", "data-xl", None)]);
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
-    #[test]
-    fn receipts_repeated_and_in_any_order_leave_the_same_contact(
-        reported in proptest::collection::vec((proptest::sample::select(vec![
-            ResponseKind::Sent, ResponseKind::Delivered, ResponseKind::Seen, ResponseKind::Clicked, ResponseKind::Failed,
-            ResponseKind::Expired, ResponseKind::Cancelled,
-        ]), 0..90i64), 1..7),
-        seed: u64,
-    ) {
-        let outcome = |order: &[(ResponseKind, i64)]| {
-            let mut ann = Subject::consenting(playbook());
-            let contact = ann.decide("sms", Direction::Outbound).items[0].contact_id.clone().expect("reserved");
-            let began = ann.now;
-            ann.wait(2 * 3_600_000);
-            for (kind, minutes) in order {
-                let at = Some(began.plus_ms(minutes * 60_000));
-                ann.respond(Response { contact_id: Some(contact.clone()), at, ..response(*kind) });
-            }
-            let customer = ann.customer();
-            let contact = customer.contacts.get(&contact).expect("a contact");
-            (contact.state(ann.now), contact.holds_slot(), contact.span())
-        };
-        let mut shuffled: Vec<_> = reported.iter().chain(&reported).copied().collect();
-        shuffled.sort_by_key(|(kind, minutes)| (*minutes as u64 + 97 * *kind as u64).wrapping_mul(seed | 1).rotate_left(17));
-        prop_assert_eq!(outcome(&reported), outcome(&shuffled));
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(128))]
+
+        #[test]
+        fn receipts_repeated_and_in_any_order_leave_the_same_contact(
+            reported in proptest::collection::vec((proptest::sample::select(vec![
+                ResponseKind::Sent, ResponseKind::Delivered, ResponseKind::Seen, ResponseKind::Clicked, ResponseKind::Failed,
+                ResponseKind::Expired, ResponseKind::Cancelled,
+            ]), 0..90i64), 1..7),
+            seed: u64,
+        ) {
+            let outcome = |order: &[(ResponseKind, i64)]| {
+                let mut ann = Subject::consenting(playbook());
+                let contact = ann.decide("sms", Direction::Outbound).items[0].contact_id.clone().expect("reserved");
+                let began = ann.now;
+                ann.wait(2 * 3_600_000);
+                for (kind, minutes) in order {
+                    let at = Some(began.plus_ms(minutes * 60_000));
+                    ann.respond(Response { contact_id: Some(contact.clone()), at, ..response(*kind) });
+                }
+                let customer = ann.customer();
+                let contact = customer.contacts.get(&contact).expect("a contact");
+                (contact.state(ann.now), contact.holds_slot(), contact.span())
+            };
+            let mut shuffled: Vec<_> = reported.iter().chain(&reported).copied().collect();
+            shuffled.sort_by_key(|(kind, minutes)| (*minutes as u64 + 97 * *kind as u64).wrapping_mul(seed | 1).rotate_left(17));
+            prop_assert_eq!(outcome(&reported), outcome(&shuffled));
+        }
     }
 }

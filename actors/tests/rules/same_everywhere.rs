@@ -205,78 +205,6 @@ fn end() -> impl Strategy<Value = End> {
     ]
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(150))]
-    #[test]
-    fn a_presented_offer_is_the_same_in_every_channel_until_it_ends(
-        days in proptest::collection::vec(activity(), 1..14),
-        end in end(),
-    ) {
-        let (mut ann, presented) = presented_by_sms(playbook());
-        let mut over_at = ann.now.plus_ms(14 * DAY_MS);
-        let others = [("price: 29.9", "price: 39.9"), ("clv: \"240\"", "clv: \"1\"")];
-        for happening in days {
-            match happening {
-                Activity::Usage(mb) => {
-                    ann.event("usage", &[("mb", Value::Int(mb))]);
-                }
-                Activity::Complaints(count) => {
-                    ann.tag("open_complaints", Value::Int(count));
-                }
-                Activity::Playbook(changes) => activate(&mut ann, if changes { &others } else { &[] }),
-                Activity::Hours(hours) if ann.now.plus_ms(hours * HOUR_MS) < over_at => ann.wait(hours * HOUR_MS),
-                Activity::Hours(_) => {}
-                Activity::Message { channel, is_sent } => {
-                    let purpose = Some("marketing".into());
-                    let message = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Outbound) };
-                    let message = ann.decide_with(message);
-                    let Some(first) = message.items.first() else { continue };
-                    prop_assert!(repeats(&message, &presented), "{:?} {:#?}", happening, message);
-                    if is_sent {
-                        ann.receipt(first.contact_id.as_deref().expect("a contact"), ResponseKind::Sent);
-                        over_at = ann.now.plus_ms(14 * DAY_MS);
-                    }
-                }
-                Activity::Question { channel, names_purpose } => {
-                    let purpose = names_purpose.then(|| "marketing".into());
-                    let asked = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Inbound) };
-                    let decision = ann.decide_with(asked);
-                    prop_assert!(repeats(&decision, &presented), "{:?} {:#?}", happening, decision);
-                    prop_assert_eq!(decision.items[0].price, Some(29.9));
-                    prop_assert!(decision.lineage.is_some_and(|lineage| lineage.last_presented.is_some()));
-                    prop_assert!(decision.expires_at > ann.now && decision.expires_at <= over_at);
-                    let logged = ann.logged.last().expect("logged");
-                    let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
-                    let explained = explained.expect("readable");
-                    prop_assert!(explained.replay_matches);
-                    let fates = explained.offer_results.iter().filter(|candidate| *candidate.offer == *"data-xl");
-                    prop_assert_eq!(fates.map(|candidate| candidate.code).collect::<Vec<_>>(), ["shown"]);
-                }
-            }
-        }
-        match end {
-            End::Answer(kind) => {
-                let (decision_id, offer) = (Some(presented.decision_id.clone()), Some("data-xl".into()));
-                let answered = ann.respond(Response { decision_id, offer, ..response(kind) });
-                prop_assert!(answered.applied);
-            }
-            End::Time => ann.now = over_at,
-            End::Consent => ann.consent("marketing", "any", ConsentState::Denied),
-            End::Eligible => {
-                ann.tag("age", Value::Int(12));
-            }
-            End::Applicable => {
-                ann.event("purchase", &[("offer", Value::Text("unlimited".into()))]);
-            }
-            End::Gone => activate(&mut ann, &[("id: data-xl", "id: data-xxl")]),
-        }
-        for channel in CHANNELS {
-            let decision = ann.decide(channel, Direction::Inbound);
-            prop_assert!(!repeats(&decision, &presented), "{:?} {:#?}", end, decision);
-        }
-    }
-}
-
 #[test]
 fn a_repeated_message_presents_the_same_offer_and_counts_as_a_contact() {
     let (mut ann, presented) = presented_by_sms(playbook());
@@ -346,4 +274,81 @@ fn removed_offer_is_not_shown_but_can_be_accepted() {
     assert!(!repeats(&ann.decide("desk", Direction::Inbound), &presented));
     let contact_id = presented.items[0].contact_id.as_deref().expect("a contact");
     assert!(ann.receipt(contact_id, ResponseKind::Accepted).applied);
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(150))]
+
+        #[test]
+        fn a_presented_offer_is_the_same_in_every_channel_until_it_ends(
+            days in proptest::collection::vec(activity(), 1..14),
+            end in end(),
+        ) {
+            let (mut ann, presented) = presented_by_sms(playbook());
+            let mut over_at = ann.now.plus_ms(14 * DAY_MS);
+            let others = [("price: 29.9", "price: 39.9"), ("clv: \"240\"", "clv: \"1\"")];
+            for happening in days {
+                match happening {
+                    Activity::Usage(mb) => {
+                        ann.event("usage", &[("mb", Value::Int(mb))]);
+                    }
+                    Activity::Complaints(count) => {
+                        ann.tag("open_complaints", Value::Int(count));
+                    }
+                    Activity::Playbook(changes) => activate(&mut ann, if changes { &others } else { &[] }),
+                    Activity::Hours(hours) if ann.now.plus_ms(hours * HOUR_MS) < over_at => ann.wait(hours * HOUR_MS),
+                    Activity::Hours(_) => {}
+                    Activity::Message { channel, is_sent } => {
+                        let purpose = Some("marketing".into());
+                        let message = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Outbound) };
+                        let message = ann.decide_with(message);
+                        let Some(first) = message.items.first() else { continue };
+                        prop_assert!(repeats(&message, &presented), "{:?} {:#?}", happening, message);
+                        if is_sent {
+                            ann.receipt(first.contact_id.as_deref().expect("a contact"), ResponseKind::Sent);
+                            over_at = ann.now.plus_ms(14 * DAY_MS);
+                        }
+                    }
+                    Activity::Question { channel, names_purpose } => {
+                        let purpose = names_purpose.then(|| "marketing".into());
+                        let asked = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Inbound) };
+                        let decision = ann.decide_with(asked);
+                        prop_assert!(repeats(&decision, &presented), "{:?} {:#?}", happening, decision);
+                        prop_assert_eq!(decision.items[0].price, Some(29.9));
+                        prop_assert!(decision.lineage.is_some_and(|lineage| lineage.last_presented.is_some()));
+                        prop_assert!(decision.expires_at > ann.now && decision.expires_at <= over_at);
+                        let logged = ann.logged.last().expect("logged");
+                        let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
+                        let explained = explained.expect("readable");
+                        prop_assert!(explained.replay_matches);
+                        let fates = explained.offer_results.iter().filter(|candidate| *candidate.offer == *"data-xl");
+                        prop_assert_eq!(fates.map(|candidate| candidate.code).collect::<Vec<_>>(), ["shown"]);
+                    }
+                }
+            }
+            match end {
+                End::Answer(kind) => {
+                    let (decision_id, offer) = (Some(presented.decision_id.clone()), Some("data-xl".into()));
+                    let answered = ann.respond(Response { decision_id, offer, ..response(kind) });
+                    prop_assert!(answered.applied);
+                }
+                End::Time => ann.now = over_at,
+                End::Consent => ann.consent("marketing", "any", ConsentState::Denied),
+                End::Eligible => {
+                    ann.tag("age", Value::Int(12));
+                }
+                End::Applicable => {
+                    ann.event("purchase", &[("offer", Value::Text("unlimited".into()))]);
+                }
+                End::Gone => activate(&mut ann, &[("id: data-xl", "id: data-xxl")]),
+            }
+            for channel in CHANNELS {
+                let decision = ann.decide(channel, Direction::Inbound);
+                prop_assert!(!repeats(&decision, &presented), "{:?} {:#?}", end, decision);
+            }
+        }
+    }
 }

@@ -219,24 +219,6 @@ fn damage_anywhere_is_found_before_anything_is_used() {
     }
 }
 
-/// The same with a checksum that is right: what the checksum guards is not trusted either.
-#[test]
-fn corrupt_snapshot_never_panics() {
-    let ann: CustomerId = id("ann");
-    let whole = with_history().snapshot;
-    for cut in 2..whole.len() {
-        try_all(&ann, sealed(whole[..cut].to_vec()));
-    }
-    for place in 1..whole.len() {
-        let values = [0, 1, 0x7f, 0x80, 0xc1, 0xdd, 0xdf, 0xff, whole[place] ^ 1];
-        for value in values.into_iter().cycle().skip(3 * (place % 3)).take(3 * crate::fixture::effort()) {
-            let mut damaged = whole.clone();
-            damaged[place] = value;
-            try_all(&ann, sealed(damaged));
-        }
-    }
-}
-
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(
@@ -276,4 +258,26 @@ fn write_the_golden_file_of_this_version() {
     let file = golden(VERSION);
     assert!(VERSION == EXTENSIBLE || !file.exists(), "{} stays as it is", file.display());
     std::fs::write(file, with_history().snapshot).expect("written");
+}
+
+mod slow {
+    use super::*;
+
+    /// The same with a checksum that is right: what the checksum guards is not trusted either.
+    #[test]
+    fn corrupt_snapshot_never_panics() {
+        let ann: CustomerId = id("ann");
+        let whole = with_history().snapshot;
+        for cut in 2..whole.len() {
+            try_all(&ann, sealed(whole[..cut].to_vec()));
+        }
+        for place in 1..whole.len() {
+            let values = [0, 1, 0x7f, 0x80, 0xc1, 0xdd, 0xdf, 0xff, whole[place] ^ 1];
+            for value in values.into_iter().cycle().skip(3 * (place % 3)).take(3 * crate::fixture::effort()) {
+                let mut damaged = whole.clone();
+                damaged[place] = value;
+                try_all(&ann, sealed(damaged));
+            }
+        }
+    }
 }

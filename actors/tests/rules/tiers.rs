@@ -113,34 +113,6 @@ fn learned(
 }
 
 #[test]
-fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
-    let table =
-        learned(&world(OFFERS, "", 0.1), 20_000, ChallengerResult::default(), TableSupplement::default());
-    for (model, scorer) in
-        [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
-    {
-        let playbook = world(OFFERS, &format!("model: {model}"), 0.1);
-        let mut calibration_error = 0.0;
-        let mut predicted_sum = 0.0;
-        for n in 30_000..30_200 {
-            let (mut subject, known) = new_subject(&playbook, n);
-            subject.active = subject.active.clone().with_models(Arc::clone(&table));
-            assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(scorer));
-            for item in &subject.decide("app", Direction::Inbound).items {
-                let offer = playbook.offer_ix(&item.offer).expect("an offer");
-                calibration_error += (item.propensity - truth(offer, known)).abs();
-                predicted_sum += 1.0;
-            }
-        }
-        assert!(
-            calibration_error / predicted_sum <= 0.03,
-            "{model}: told and true are {} apart",
-            calibration_error / predicted_sum
-        );
-    }
-}
-
-#[test]
 fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
     let playbook = world(OFFERS, "model: touchpoint", 0.0);
     let small = learned(&playbook, 600, ChallengerResult::default(), TableSupplement::default());
@@ -194,65 +166,6 @@ fn only_numbers_that_nothing_computes_with_are_rounded() {
     assert!(is_in_fact(items[0].propensity), "{fact}");
     let rounded = format!("{:.5}", items[1].propensity).parse().expect("a number");
     assert!(is_in_fact(rounded) && !is_in_fact(items[1].propensity), "{fact}");
-}
-
-/// Inverse propensity weights of impressions sum to the number of decisions, for every offer regardless of its rank.
-#[test]
-fn every_offer_is_shown_with_its_logged_probability() {
-    const DECISIONS: usize = 6_000;
-    let playbook = world(30, "model: touchpoint", 1.0);
-    let table = learned(&playbook, 2_000, ChallengerResult::default(), TableSupplement::default());
-    let (mut subject, _) = new_subject(&playbook, 1);
-    subject.active = subject.active.clone().with_models(table);
-    let mut customer = subject.customer();
-    let decision_request = request("app", Direction::Inbound);
-    customer.refresh(&playbook, subject.now);
-    let mut stands_for = vec![0.0; playbook.offers.len()];
-    let mut spread = vec![0.0; playbook.offers.len()];
-    for n in 0..DECISIONS {
-        let moment = moment(&subject.active, subject.now, format!("d-{n}"));
-        let decision = decide(&customer, &playbook, &decision_request, &moment).decision;
-        let first = &decision.items[0];
-        let offer = playbook.offer_ix(&first.offer).expect("an offer");
-        stands_for[offer] += 1.0 / first.shown_probability;
-        spread[offer] = 1.0 / first.shown_probability;
-    }
-    for (offer, (seen, most)) in stands_for.iter().zip(spread).enumerate() {
-        assert!(*seen > 0.0, "offer {offer} was never reached");
-        let error = (most / DECISIONS as f64).sqrt();
-        assert!((seen / DECISIONS as f64 - 1.0).abs() < 4.5 * error, "offer {offer}: {seen} of {DECISIONS}");
-    }
-}
-
-#[test]
-fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
-    let playbook = world(OFFERS, "model: interactions", 1.0);
-    let table = learned(&playbook, 20_000, ChallengerResult::default(), TableSupplement::default());
-    assert_eq!(table.supplement.outcomes_by_offer.iter().sum::<u32>(), 20_000);
-    let of_others = |offer_outcome_count: Vec<u32>| {
-        let supplement =
-            TableSupplement { outcomes_by_offer: offer_outcome_count, ..TableSupplement::default() };
-        let (mut subject, _) = new_subject(&playbook, 1);
-        subject.active = subject
-            .active
-            .clone()
-            .with_models(Arc::new(InteractionTable::freeze(table.body.clone(), supplement)));
-        let mut customer = subject.customer();
-        let decision_request = request("app", Direction::Inbound);
-        customer.refresh(&playbook, subject.now);
-        let first = |n| {
-            let moment = moment(&subject.active, subject.now, format!("d-{n}"));
-            let items = decide(&customer, &playbook, &decision_request, &moment).decision.items;
-            (items[1..].iter().any(|item| item.priority > items[0].priority), items[0].shown_probability)
-        };
-        let firsts: Vec<(bool, f64)> = (0..500).map(first).collect();
-        (firsts.iter().filter(|(is_other, _)| *is_other).count(), firsts)
-    };
-    let earlier = of_others(vec![]);
-    let certain = of_others(vec![u32::MAX; OFFERS]);
-    let few = of_others(vec![1; OFFERS]);
-    assert_eq!(earlier, certain, "by inverse gaps alone");
-    assert!(few.0 > 2 * certain.0, "{} beside {}", few.0, certain.0);
 }
 
 #[test]
@@ -381,4 +294,100 @@ offers: [{id: o, value: {clv: 1}}]",
         .expect("readable")
         .expect("a lesson");
     assert_eq!(scored.example.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
+        let table =
+            learned(&world(OFFERS, "", 0.1), 20_000, ChallengerResult::default(), TableSupplement::default());
+        for (model, scorer) in [
+            ("interactions", Scorer::Interactions),
+            ("touchpoint", Scorer::Touchpoint),
+            ("trees", Scorer::Trees),
+        ] {
+            let playbook = world(OFFERS, &format!("model: {model}"), 0.1);
+            let mut calibration_error = 0.0;
+            let mut predicted_sum = 0.0;
+            for n in 30_000..30_200 {
+                let (mut subject, known) = new_subject(&playbook, n);
+                subject.active = subject.active.clone().with_models(Arc::clone(&table));
+                assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(scorer));
+                for item in &subject.decide("app", Direction::Inbound).items {
+                    let offer = playbook.offer_ix(&item.offer).expect("an offer");
+                    calibration_error += (item.propensity - truth(offer, known)).abs();
+                    predicted_sum += 1.0;
+                }
+            }
+            assert!(
+                calibration_error / predicted_sum <= 0.03,
+                "{model}: told and true are {} apart",
+                calibration_error / predicted_sum
+            );
+        }
+    }
+
+    /// Inverse propensity weights of impressions sum to the number of decisions, for every offer regardless of its rank.
+    #[test]
+    fn every_offer_is_shown_with_its_logged_probability() {
+        const DECISIONS: usize = 6_000;
+        let playbook = world(30, "model: touchpoint", 1.0);
+        let table = learned(&playbook, 2_000, ChallengerResult::default(), TableSupplement::default());
+        let (mut subject, _) = new_subject(&playbook, 1);
+        subject.active = subject.active.clone().with_models(table);
+        let mut customer = subject.customer();
+        let decision_request = request("app", Direction::Inbound);
+        customer.refresh(&playbook, subject.now);
+        let mut stands_for = vec![0.0; playbook.offers.len()];
+        let mut spread = vec![0.0; playbook.offers.len()];
+        for n in 0..DECISIONS {
+            let moment = moment(&subject.active, subject.now, format!("d-{n}"));
+            let decision = decide(&customer, &playbook, &decision_request, &moment).decision;
+            let first = &decision.items[0];
+            let offer = playbook.offer_ix(&first.offer).expect("an offer");
+            stands_for[offer] += 1.0 / first.shown_probability;
+            spread[offer] = 1.0 / first.shown_probability;
+        }
+        for (offer, (seen, most)) in stands_for.iter().zip(spread).enumerate() {
+            assert!(*seen > 0.0, "offer {offer} was never reached");
+            let error = (most / DECISIONS as f64).sqrt();
+            assert!(
+                (seen / DECISIONS as f64 - 1.0).abs() < 4.5 * error,
+                "offer {offer}: {seen} of {DECISIONS}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
+        let playbook = world(OFFERS, "model: interactions", 1.0);
+        let table = learned(&playbook, 20_000, ChallengerResult::default(), TableSupplement::default());
+        assert_eq!(table.supplement.outcomes_by_offer.iter().sum::<u32>(), 20_000);
+        let of_others = |offer_outcome_count: Vec<u32>| {
+            let supplement =
+                TableSupplement { outcomes_by_offer: offer_outcome_count, ..TableSupplement::default() };
+            let (mut subject, _) = new_subject(&playbook, 1);
+            subject.active = subject
+                .active
+                .clone()
+                .with_models(Arc::new(InteractionTable::freeze(table.body.clone(), supplement)));
+            let mut customer = subject.customer();
+            let decision_request = request("app", Direction::Inbound);
+            customer.refresh(&playbook, subject.now);
+            let first = |n| {
+                let moment = moment(&subject.active, subject.now, format!("d-{n}"));
+                let items = decide(&customer, &playbook, &decision_request, &moment).decision.items;
+                (items[1..].iter().any(|item| item.priority > items[0].priority), items[0].shown_probability)
+            };
+            let firsts: Vec<(bool, f64)> = (0..500).map(first).collect();
+            (firsts.iter().filter(|(is_other, _)| *is_other).count(), firsts)
+        };
+        let earlier = of_others(vec![]);
+        let certain = of_others(vec![u32::MAX; OFFERS]);
+        let few = of_others(vec![1; OFFERS]);
+        assert_eq!(earlier, certain, "by inverse gaps alone");
+        assert!(few.0 > 2 * certain.0, "{} beside {}", few.0, certain.0);
+    }
 }

@@ -206,22 +206,6 @@ async fn overshot(seed: u64, faults_percent: u64, spoil: bool) -> bool {
 }
 
 #[actix::test]
-async fn no_crash_takeover_or_lost_answer_leads_to_more_contacts_than_units() {
-    for seed in 0..10 {
-        assert!(!overshot(seed, 15, false).await, "seed {seed}");
-    }
-}
-
-#[actix::test]
-async fn check_detects_a_unit_that_is_released_and_used() {
-    let mut seen = false;
-    for seed in 0..4 {
-        seen |= overshot(seed, 0, true).await;
-    }
-    assert!(seen);
-}
-
-#[actix::test]
 async fn without_crashes_every_unit_is_used_and_none_twice() {
     let mut world = World::new(7, 0).await;
     for _ in 0..20 {
@@ -260,4 +244,24 @@ async fn dry_run_reads_the_remaining_units_and_takes_none() {
     }
     assert_eq!(reached, LIMIT);
     assert!(!shows(CUSTOMERS - 1, &look).await, "nothing is left");
+}
+
+mod slow {
+    use super::*;
+
+    #[actix::test]
+    async fn no_crash_takeover_or_lost_answer_leads_to_more_contacts_than_units() {
+        for seed in 0..10 {
+            assert!(!overshot(seed, 15, false).await, "seed {seed}");
+        }
+    }
+
+    #[actix::test]
+    async fn check_detects_a_unit_that_is_released_and_used() {
+        let mut seen = false;
+        for seed in 0..4 {
+            seen |= overshot(seed, 0, true).await;
+        }
+        assert!(seen);
+    }
 }

@@ -108,22 +108,6 @@ impl Bench {
 }
 
 #[test]
-fn the_back_off_grows_with_each_eviction_and_is_forgotten_after_an_hour() {
-    let mut bench = Bench::new(3, 3);
-    for (backoff_s, healthy_s) in [(30, 0), (150, 0), (600, 0), (600, 3_600), (30, 0)] {
-        bench.health(2).store = StoreHealth::Unreachable;
-        assert_eq!(bench.run(2), "");
-        assert_eq!(bench.run(2), "n2 can't reach the store");
-        assert_eq!(bench.owned(2), 0);
-
-        *bench.health(2) = Health::default();
-        assert_eq!(bench.run(backoff_s - 1), "n2 can't reach the store");
-        assert_eq!(bench.run(2 + healthy_s), "");
-        assert!(bench.owned(2) >= 20);
-    }
-}
-
-#[test]
 fn a_tenth_is_evicted_one_at_a_time_and_a_recovered_member_makes_room() {
     let mut bench = Bench::new(20, 3);
     bench.completes_handovers = false;
@@ -252,4 +236,24 @@ fn release_0_3_reads_renewals_and_grants_and_is_read() {
         decode("a renewal", &old_renewal),
         Ok(Body::Renew { sent_at_ms: 5, health: Health::default() })
     );
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_back_off_grows_with_each_eviction_and_is_forgotten_after_an_hour() {
+        let mut bench = Bench::new(3, 3);
+        for (backoff_s, healthy_s) in [(30, 0), (150, 0), (600, 0), (600, 3_600), (30, 0)] {
+            bench.health(2).store = StoreHealth::Unreachable;
+            assert_eq!(bench.run(2), "");
+            assert_eq!(bench.run(2), "n2 can't reach the store");
+            assert_eq!(bench.owned(2), 0);
+
+            *bench.health(2) = Health::default();
+            assert_eq!(bench.run(backoff_s - 1), "n2 can't reach the store");
+            assert_eq!(bench.run(2 + healthy_s), "");
+            assert!(bench.owned(2) >= 20);
+        }
+    }
 }

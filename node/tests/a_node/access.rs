@@ -56,31 +56,6 @@ fn example_path(route: &Route) -> String {
 }
 
 #[test]
-fn every_route_admits_exactly_the_roles_with_its_right() {
-    let dir = tempfile::tempdir().unwrap();
-    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
-    // The partner is the one that `filled` paths name.
-    for role in ROLES.map(|role| if role == "partner" { "partner:x" } else { role }) {
-        let (_, secret) = token(&client, &json!({"name": role, "role": role}));
-        let known = Role::parse(role).unwrap();
-        for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
-            let reply =
-                call_with_token(&client, &secret, route.method.as_str(), &example_path(route), &Json::Null);
-            let is_refused = reply.status == 403 && code(&reply) == "forbidden";
-            let at = format!("{role}: {} {}: {}", route.method.as_str(), route.path, reply.status);
-            assert_ne!(reply.status, 401, "{at}");
-            assert_eq!(is_refused, !known.has_right(route.right), "{at}");
-            if is_refused {
-                let response_body = reply.json();
-                let detail = response_body["detail"].as_str().or(response_body["reason"].as_str()).unwrap();
-                assert!(detail.contains(route.right.as_str()) && detail.contains("admin"), "{at}: {detail}");
-            }
-        }
-    }
-    node.stop().unwrap();
-}
-
-#[test]
 fn a_role_that_presents_offers_may_record_opt_outs_but_no_grants() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
@@ -137,43 +112,6 @@ fn roles_have_the_expected_rights() {
     check("createToken", &["admin"]);
     let open = ROUTES.iter().filter(|route| route.right == Right::Health).map(|route| route.operation);
     assert_eq!(open.collect::<Vec<_>>(), ["health", "ready"], "they say nothing of anybody");
-}
-
-#[test]
-fn only_health_sign_in_and_signed_links_work_without_a_token() {
-    let dir = tempfile::tempdir().unwrap();
-    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
-    let check = |method: &str, path: &str, headers: &[(&str, &str)]| {
-        let reply = client.send(method, path, headers, b"");
-        let is_health =
-            ROUTES.iter().any(|route| route.right == Right::Health && example_path(route) == path);
-        assert_eq!(reply.status == 401, !is_health, "{method} {path} {headers:?}: {}", reply.status);
-        assert_eq!(reply.headers.contains_key("www-authenticate"), !is_health, "{method} {path}");
-    };
-    for route in ROUTES.iter() {
-        for method in ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"] {
-            check(method, &example_path(route), &[]);
-        }
-    }
-    for path in ["/", "/v1", "/v1/facts?follow=true", "/healthz/..", "//healthz", "/HEALTHZ"] {
-        check("GET", path, &[]);
-    }
-    for path in ["/console", "/console/customers/ann", "/console/tonight", "/console/playbook"] {
-        let reply = client.send("GET", path, &[], b"");
-        let leads_to = reply.headers.get("location").map_or("", String::as_str);
-        assert!(
-            reply.status == 303 && leads_to.starts_with("/console/sign-in"),
-            "{path}: {} {leads_to}",
-            reply.status
-        );
-    }
-    assert_eq!(client.send("GET", "/console/sign-in", &[], b"").status, 200);
-    assert_eq!(client.send("GET", "/l/made-up", &[], b"").status, 404);
-    check("GET", "/v1/cluster", &[("authorization", "Basic YWRtaW46YWRtaW4=")]);
-    check("GET", "/v1/cluster", &[("authorization", "Bearer ")]);
-    check("GET", "/v1/cluster", &[("authorization", "Bearer rapport_made_up")]);
-    assert_eq!(call_with_token(&client, ADMIN, "GET", "/v1/cluster", &Json::Null).json()["access"], "tokens");
-    node.stop().unwrap();
 }
 
 #[test]
@@ -418,4 +356,82 @@ fn a_stream_ends_with_the_token_that_began_it() {
         assert_ne!(error.kind(), std::io::ErrorKind::WouldBlock, "the stream goes on");
     });
     node.stop().unwrap();
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn every_route_admits_exactly_the_roles_with_its_right() {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
+        // The partner is the one that `filled` paths name.
+        for role in ROLES.map(|role| if role == "partner" { "partner:x" } else { role }) {
+            let (_, secret) = token(&client, &json!({"name": role, "role": role}));
+            let known = Role::parse(role).unwrap();
+            for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
+                let reply = call_with_token(
+                    &client,
+                    &secret,
+                    route.method.as_str(),
+                    &example_path(route),
+                    &Json::Null,
+                );
+                let is_refused = reply.status == 403 && code(&reply) == "forbidden";
+                let at = format!("{role}: {} {}: {}", route.method.as_str(), route.path, reply.status);
+                assert_ne!(reply.status, 401, "{at}");
+                assert_eq!(is_refused, !known.has_right(route.right), "{at}");
+                if is_refused {
+                    let response_body = reply.json();
+                    let detail =
+                        response_body["detail"].as_str().or(response_body["reason"].as_str()).unwrap();
+                    assert!(
+                        detail.contains(route.right.as_str()) && detail.contains("admin"),
+                        "{at}: {detail}"
+                    );
+                }
+            }
+        }
+        node.stop().unwrap();
+    }
+
+    #[test]
+    fn only_health_sign_in_and_signed_links_work_without_a_token() {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
+        let check = |method: &str, path: &str, headers: &[(&str, &str)]| {
+            let reply = client.send(method, path, headers, b"");
+            let is_health =
+                ROUTES.iter().any(|route| route.right == Right::Health && example_path(route) == path);
+            assert_eq!(reply.status == 401, !is_health, "{method} {path} {headers:?}: {}", reply.status);
+            assert_eq!(reply.headers.contains_key("www-authenticate"), !is_health, "{method} {path}");
+        };
+        for route in ROUTES.iter() {
+            for method in ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"] {
+                check(method, &example_path(route), &[]);
+            }
+        }
+        for path in ["/", "/v1", "/v1/facts?follow=true", "/healthz/..", "//healthz", "/HEALTHZ"] {
+            check("GET", path, &[]);
+        }
+        for path in ["/console", "/console/customers/ann", "/console/tonight", "/console/playbook"] {
+            let reply = client.send("GET", path, &[], b"");
+            let leads_to = reply.headers.get("location").map_or("", String::as_str);
+            assert!(
+                reply.status == 303 && leads_to.starts_with("/console/sign-in"),
+                "{path}: {} {leads_to}",
+                reply.status
+            );
+        }
+        assert_eq!(client.send("GET", "/console/sign-in", &[], b"").status, 200);
+        assert_eq!(client.send("GET", "/l/made-up", &[], b"").status, 404);
+        check("GET", "/v1/cluster", &[("authorization", "Basic YWRtaW46YWRtaW4=")]);
+        check("GET", "/v1/cluster", &[("authorization", "Bearer ")]);
+        check("GET", "/v1/cluster", &[("authorization", "Bearer rapport_made_up")]);
+        assert_eq!(
+            call_with_token(&client, ADMIN, "GET", "/v1/cluster", &Json::Null).json()["access"],
+            "tokens"
+        );
+        node.stop().unwrap();
+    }
 }

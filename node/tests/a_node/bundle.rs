@@ -1,9 +1,9 @@
 //! The support bundle has no secrets, customer data or pseudonyms.
 
-use super::access::{ADMIN, token};
-use super::pages::sources::sources;
-use super::{Json, json};
+use crate::access::{ADMIN, token};
 use crate::fixture::{Setup, empty_site};
+use crate::pages::sources::sources;
+use crate::{Json, json};
 use futures_util::FutureExt;
 use node::harness::test_options;
 use playbook::base::customer_id::CustomerId;
@@ -38,8 +38,7 @@ fn planted_secrets_and_a_customers_number_and_pseudonym_are_not_in_the_bundle() 
         token_file.display()
     );
     let setup = Setup::start(
-        empty_site(test_options().with_yaml(&options, "options").unwrap())
-            .with_playbook(crate::PLAYBOOK),
+        empty_site(test_options().with_yaml(&options, "options").unwrap()).with_playbook(crate::PLAYBOOK),
         2,
     );
     let client = &setup.clients[0];

@@ -1,6 +1,6 @@
 //! Reports, outcome counts and the learner's sample on whole nodes.
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use playbook::base::timestamp::HOUR_MS;

@@ -1,7 +1,7 @@
 //! Named drafts, and partners' proposals.
 
-use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use super::{Json, RawClient, Reply, json};
+use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
+use crate::{Json, RawClient, Reply, json};
 use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
@@ -358,7 +358,7 @@ fn a_playbook_with_megabytes_of_files_is_editable() {
 #[test]
 fn edits_and_drafts_keep_the_edition() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = super::start_with(dir.path(), &format!("edition: 2{PLAYBOOK}"));
+    let (node, client) = crate::start_with(dir.path(), &format!("edition: 2{PLAYBOOK}"));
     let edits = |action: &str, count: u32| {
         let entries = json!([{"on": "rejected", "count": count, "scope": "offer", "then": "1d"}]);
         let item = json!({"id": "suppress", "entries": entries});

@@ -2,8 +2,8 @@
 //!
 //! The crawler follows one link of each shape, and presses each button that it finds, also on the pages that the buttons lead to.
 
-use super::{Reply, json};
 use crate::fixture::{Setup, start};
+use crate::{Reply, json};
 use node_api::url::encode;
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};

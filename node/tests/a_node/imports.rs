@@ -3,8 +3,8 @@
 mod columns;
 mod folder_rows;
 
-use super::{Json, RawClient, json};
 use crate::fixture::{Setup, empty_site};
+use crate::{Json, RawClient, json};
 use node::harness::test_options;
 use node_runtime::store::kv::Document;
 use playbook::Timestamp;

@@ -1,6 +1,6 @@
 //! The incremental objective through the API: from decisions, a control group and outcomes to silence for those whom a message harms.
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;

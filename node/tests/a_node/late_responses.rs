@@ -1,6 +1,6 @@
 //! Accumulating models under late responses, delayed messages and edits.
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::ops::Range;

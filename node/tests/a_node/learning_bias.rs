@@ -1,6 +1,6 @@
 //! The learner's results depend neither on when a label reaches the log, nor on outcomes that a tier could not have known.
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;

@@ -1,6 +1,6 @@
 //! Learning from imported purchases and responses: the run, its publication to all nodes, and the life of its table.
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Nodes that can't compile the active playbook.
 
-use super::{Json, PLAYBOOK, RawClient, Reply, json};
 use crate::fixture::{Setup, start};
+use crate::{Json, PLAYBOOK, RawClient, Reply, json};
 use compiler::source::Source;
 use futures_util::FutureExt;
 use node::harness::test_options;
@@ -22,7 +22,7 @@ fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
     });
     assert!(!reports_failure(other, "n0"));
     assert_eq!(other.get("/readyz").status, 200);
-    super::health_check::wait_for_problem(publisher, "playbook", "n1", "is_minor()");
+    crate::health_check::wait_for_problem(publisher, "playbook", "n1", "is_minor()");
 
     roll_back(other, &first);
     wait_until("the report expires", || {

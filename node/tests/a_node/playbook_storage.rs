@@ -1,7 +1,7 @@
 //! The versions of a large playbook share their storage.
 
-use super::scans::wait;
-use super::{Json, RawClient, json};
+use crate::scans::wait;
+use crate::{Json, RawClient, json};
 use node::harness::{Site, TestCluster, test_options};
 use node_runtime::store::kv::{Document, Format};
 use playbook::Timestamp;

@@ -1,8 +1,8 @@
 //! Partitioned scans on one node and on several, and the indexes that spare a scan.
 
-use super::opt_outs::site::{OptOutFixture, ok};
-use super::{Json, PLAYBOOK, RawClient, json};
 use crate::fixture::{self, Setup};
+use crate::opt_outs::site::{OptOutFixture, ok};
+use crate::{Json, PLAYBOOK, RawClient, json};
 use actors::serving::shard::unsent_index;
 use node::harness::TestCluster;
 use playbook::base::customer_id::CustomerId;

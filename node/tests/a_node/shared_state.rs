@@ -1,8 +1,8 @@
 //! Stock, recent events and the audit in a cluster, with a count of its store requests.
 
-use super::access::{ADMIN, call_with_token, start_with_auth, token};
-use super::{Json, PLAYBOOK, RawClient, event, json};
+use crate::access::{ADMIN, call_with_token, start_with_auth, token};
 use crate::fixture::{Setup, site};
+use crate::{Json, PLAYBOOK, RawClient, event, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use storage::faulty::Operation;
 use storage::{QuotaStore, RowRange, RowStore};

@@ -3,7 +3,7 @@
 mod model;
 mod stored;
 
-use super::{Json, RawClient, json};
+use crate::{Json, RawClient, json};
 use node::harness::{Site, TestCluster, test_options};
 use node::{NodeOptions, TestClock};
 use node_api::url::encode;

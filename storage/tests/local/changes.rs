@@ -130,15 +130,6 @@ async fn play(steps: Vec<Step>, options: EmbeddedOptions) {
     assert_holds(&Embedded::open(dir.path(), options).unwrap(), &expected).await;
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
-
-    #[test]
-    fn last_save_is_read_after_any_compaction_erasure_or_crash(steps in steps(), bytes_max in 0..30_000_usize) {
-        tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(play(steps, options(bytes_max)));
-    }
-}
-
 #[tokio::test]
 async fn changes_are_kept_up_to_their_bound() {
     let (dir, _store) = busy(1 << 20, 200).await;
@@ -225,4 +216,17 @@ async fn reads_during_compaction_see_all_acknowledged_writes() {
         }
     };
     tokio::join!(write, read);
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(32))]
+
+        #[test]
+        fn last_save_is_read_after_any_compaction_erasure_or_crash(steps in steps(), bytes_max in 0..30_000_usize) {
+            tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(play(steps, options(bytes_max)));
+        }
+    }
 }

@@ -11,40 +11,11 @@ use cluster::{OperatorRequest, View};
 const RECOVERED_WITHIN_MS: u64 = 15_000;
 
 #[test]
-fn calls_succeed_within_fifteen_seconds_of_a_cut() {
-    for seed in 0..4 {
-        recover_from_a_cut(&scenario(seed));
-    }
-}
-
-#[test]
 #[ignore = "long"]
 fn calls_succeed_within_fifteen_seconds_of_a_cut_with_the_default_number_of_shards() {
     for seed in [0, 2] {
         recover_from_a_cut(&Scenario { shard_count: 16_384, ..scenario(seed) });
     }
-}
-
-#[test]
-fn an_eviction_outlasts_a_restart_and_an_election_and_ends_after_the_back_off() {
-    play(&scenario(1), async |world| {
-        let leader = world.leader().unwrap();
-        let sick = (leader + 1) % 3;
-        world.outages.insert(Outage::Store { node: sick });
-        world.pass(RECOVERED_WITHIN_MS).await;
-        world.outages.clear();
-
-        for node in [sick, leader] {
-            world.crash(node);
-            world.start(node);
-            world.pass(5_000).await;
-        }
-        world.pass(20_000).await;
-        assert_eq!(world.owned_by(sick), 0);
-
-        world.pass(20_000).await;
-        assert!(world.owned_by(sick) >= 20, "{}", world.describe_unhealed());
-    });
 }
 
 #[test]
@@ -86,16 +57,6 @@ fn a_learner_that_the_leader_cannot_reach_loses_its_shards() {
 #[test]
 fn no_shard_moves_while_the_store_is_down_or_has_no_quorum() {
     endure_each(&HARDSHIPS[..2], 20);
-}
-
-#[test]
-fn no_shard_moves_under_overload() {
-    endure_each(&HARDSHIPS[2..4], 20);
-}
-
-#[test]
-fn no_shard_moves_while_a_link_fails_every_other_second() {
-    endure_each(&HARDSHIPS[4..], 20);
 }
 
 #[test]
@@ -271,5 +232,48 @@ impl World<'_> {
             let diagnosis = Vec::from_iter(&self.view(node).reachability.sick);
             assert_eq!(diagnosis, [(&self.nodes[sick].name, sickness)], "seed {}", self.scenario.seed);
         }
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn calls_succeed_within_fifteen_seconds_of_a_cut() {
+        for seed in 0..4 {
+            recover_from_a_cut(&scenario(seed));
+        }
+    }
+
+    #[test]
+    fn an_eviction_outlasts_a_restart_and_an_election_and_ends_after_the_back_off() {
+        play(&scenario(1), async |world| {
+            let leader = world.leader().unwrap();
+            let sick = (leader + 1) % 3;
+            world.outages.insert(Outage::Store { node: sick });
+            world.pass(RECOVERED_WITHIN_MS).await;
+            world.outages.clear();
+
+            for node in [sick, leader] {
+                world.crash(node);
+                world.start(node);
+                world.pass(5_000).await;
+            }
+            world.pass(20_000).await;
+            assert_eq!(world.owned_by(sick), 0);
+
+            world.pass(20_000).await;
+            assert!(world.owned_by(sick) >= 20, "{}", world.describe_unhealed());
+        });
+    }
+
+    #[test]
+    fn no_shard_moves_under_overload() {
+        endure_each(&HARDSHIPS[2..4], 20);
+    }
+
+    #[test]
+    fn no_shard_moves_while_a_link_fails_every_other_second() {
+        endure_each(&HARDSHIPS[4..], 20);
     }
 }

@@ -10,11 +10,6 @@ use std::sync::atomic::Ordering;
 const ERROR_MS: i64 = 40 * 86_400_000;
 
 #[test]
-fn a_wrong_clock_exceeds_no_cap_after_a_jump_or_a_restart_and_under_a_freeze() {
-    [0, 3].into_iter().for_each(check);
-}
-
-#[test]
 #[ignore = "long"]
 fn a_wrong_clock_exceeds_no_cap_on_a_leader_or_in_a_larger_cluster() {
     [1, 2, 4, 5, 6, 7].into_iter().for_each(check);
@@ -158,4 +153,13 @@ fn verdict(world: &World, node: usize) -> ClockVerdict {
 fn owned_count(world: &World, node: usize) -> usize {
     let node = &world.nodes[node];
     node.process.as_ref().map_or(0, |process| process.view.state.placement.count_owned_by(&node.name))
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_wrong_clock_exceeds_no_cap_after_a_jump_or_a_restart_and_under_a_freeze() {
+        [0, 3].into_iter().for_each(check);
+    }
 }

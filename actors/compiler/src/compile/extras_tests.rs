@@ -199,57 +199,6 @@ fn content_uses_no_private_tag_and_is_selected_by_text() {
 }
 
 #[test]
-fn invalid_numbers_are_rejected_with_their_line() {
-    let check = |line: &str, expected: &str| {
-        let diagnostics = diagnostics_for(&format!("offers:\n  - {{id: a, value: {{clv: 1}}, {line}}}\n"));
-        assert!(
-            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
-            "{line}: {diagnostics:#?}"
-        );
-    };
-    check("lever: .nan", "offers.yaml:2: lever of offer a is out of range");
-    check("lever: .inf", "offers.yaml:2: lever of offer a is out of range");
-    check("price: 1e999", "offers.yaml:2: price of offer a is");
-    check(
-        "affinity: [{tag: age, weight: .nan, center: 1, scale: 1}]",
-        "offers.yaml:2: weight of an affinity",
-    );
-    check(
-        "affinity: [{tag: age, weight: 1, center: -.inf, scale: 1}]",
-        "offers.yaml:2: center of an affinity",
-    );
-    check("prior: {default: .nan}", "offers.yaml:2: default of offer a is out of range");
-    let formula = |formula: &str, expected: &str| {
-        let text = format!("offers:\n  - id: a\n    value: {{clv: 1, cash: \"{formula}\"}}\n");
-        let diagnostics = diagnostics_for(&text);
-        assert!(
-            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
-            "{formula}: {diagnostics:#?}"
-        );
-    };
-    formula("3 / 0", "offers.yaml:3: offer a, value in cash: a division by zero;");
-    formula("3 / (2 - 2)", "offers.yaml:3: offer a, value in cash: a division by zero;");
-    formula("t.age / (0 * 5)", "offers.yaml:3: offer a, value in cash: a division by zero;");
-    formula("1e308 * 10", "offers.yaml:3: offer a, value in cash: a number is out of range;");
-    formula("-(1e200 * 1e200) + t.age", "offers.yaml:3: offer a, value in cash: a number is out of range;");
-    let long = format!(
-        "offers:\n  - id: a\n    value: {{clv: 1}}\n    rules: {{eligible: \"{}\"}}\n",
-        "t.age > 1 || ".repeat(900_000) + "true"
-    );
-    assert!(long.len() > 10 << 20);
-    let diagnostics = diagnostics_for(&long);
-    assert!(
-        diagnostics.iter().any(|diagnostic| diagnostic.starts_with("offers.yaml:4: offer a, eligible:")),
-        "{:?}",
-        diagnostics.len()
-    );
-    assert!(
-        diagnostics.iter().all(|diagnostic| diagnostic.len() < 1_000),
-        "a diagnostic does not echo megabytes of source"
-    );
-}
-
-#[test]
 fn invalid_smpp_and_smtp_keys_are_reported() {
     let smpp = "kind: smpp, host: smsc.example, system_id: rapport, sender: 1234";
     let smtp = "kind: smtp, host: relay.example, from: \"Telco <news@telco.example>\"";
@@ -301,4 +250,63 @@ fn a_url_needs_a_valid_host_and_port() {
         [true; 4]
     );
     assert_eq!(["https://a.example?b=c", "http://[::1]:8080/send"].map(is_reported), [false; 2]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn invalid_numbers_are_rejected_with_their_line() {
+        let check = |line: &str, expected: &str| {
+            let diagnostics =
+                diagnostics_for(&format!("offers:\n  - {{id: a, value: {{clv: 1}}, {line}}}\n"));
+            assert!(
+                diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+                "{line}: {diagnostics:#?}"
+            );
+        };
+        check("lever: .nan", "offers.yaml:2: lever of offer a is out of range");
+        check("lever: .inf", "offers.yaml:2: lever of offer a is out of range");
+        check("price: 1e999", "offers.yaml:2: price of offer a is");
+        check(
+            "affinity: [{tag: age, weight: .nan, center: 1, scale: 1}]",
+            "offers.yaml:2: weight of an affinity",
+        );
+        check(
+            "affinity: [{tag: age, weight: 1, center: -.inf, scale: 1}]",
+            "offers.yaml:2: center of an affinity",
+        );
+        check("prior: {default: .nan}", "offers.yaml:2: default of offer a is out of range");
+        let formula = |formula: &str, expected: &str| {
+            let text = format!("offers:\n  - id: a\n    value: {{clv: 1, cash: \"{formula}\"}}\n");
+            let diagnostics = diagnostics_for(&text);
+            assert!(
+                diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+                "{formula}: {diagnostics:#?}"
+            );
+        };
+        formula("3 / 0", "offers.yaml:3: offer a, value in cash: a division by zero;");
+        formula("3 / (2 - 2)", "offers.yaml:3: offer a, value in cash: a division by zero;");
+        formula("t.age / (0 * 5)", "offers.yaml:3: offer a, value in cash: a division by zero;");
+        formula("1e308 * 10", "offers.yaml:3: offer a, value in cash: a number is out of range;");
+        formula(
+            "-(1e200 * 1e200) + t.age",
+            "offers.yaml:3: offer a, value in cash: a number is out of range;",
+        );
+        let long = format!(
+            "offers:\n  - id: a\n    value: {{clv: 1}}\n    rules: {{eligible: \"{}\"}}\n",
+            "t.age > 1 || ".repeat(900_000) + "true"
+        );
+        assert!(long.len() > 10 << 20);
+        let diagnostics = diagnostics_for(&long);
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.starts_with("offers.yaml:4: offer a, eligible:")),
+            "{:?}",
+            diagnostics.len()
+        );
+        assert!(
+            diagnostics.iter().all(|diagnostic| diagnostic.len() < 1_000),
+            "a diagnostic does not echo megabytes of source"
+        );
+    }
 }

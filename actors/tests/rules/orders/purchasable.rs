@@ -187,23 +187,27 @@ fn an_offer_is_withheld_while_its_order_is_in_doubt() {
 }
 
 #[test]
-fn a_plan_is_withheld_while_billing_is_behind() {
-    let plan = r#"billing: {kind: webhook, url: "http://billing/"}
-price_plans: [{id: own, unit: GB, volume: {formula: "4", step: 1, min: 1, max: 9}, price: {formula: "7", step: 1, min: 1}, lasts: 30d}]"#;
-    let mut ann = customer("order: sale, price_plan: own", "recheck: true", plan);
-    for _ in 0..64 {
-        let decision = ann.decide("app", Direction::Inbound);
-        accept(&mut ann, &decision, "pack");
-        let order_id = last(&ann).key;
-        report(&mut ann, &order_id, true, None);
-        ann.wait(MINUTE_MS);
-    }
-    check_withheld(&mut ann, "plan_not_issued");
-}
-
-#[test]
 fn an_exhausted_budget_only_refuses_the_acceptance() {
     let mut ann = customer("order: sale", r#"cost: "2", budget: {amount: 1}"#, "");
     let decision = ann.decide("app", Direction::Inbound);
     assert_eq!(accept(&mut ann, &decision, "pack").effects.metrics.refused_acceptances, ["order_budget"]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_plan_is_withheld_while_billing_is_behind() {
+        let plan = r#"billing: {kind: webhook, url: "http://billing/"}
+price_plans: [{id: own, unit: GB, volume: {formula: "4", step: 1, min: 1, max: 9}, price: {formula: "7", step: 1, min: 1}, lasts: 30d}]"#;
+        let mut ann = customer("order: sale, price_plan: own", "recheck: true", plan);
+        for _ in 0..64 {
+            let decision = ann.decide("app", Direction::Inbound);
+            accept(&mut ann, &decision, "pack");
+            let order_id = last(&ann).key;
+            report(&mut ann, &order_id, true, None);
+            ann.wait(MINUTE_MS);
+        }
+        check_withheld(&mut ann, "plan_not_issued");
+    }
 }

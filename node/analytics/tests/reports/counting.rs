@@ -236,32 +236,6 @@ fn purchase(n: i64, offer_count: i64) -> StoredFacts {
 }
 
 #[tokio::test]
-async fn many_offers_and_days_fit_one_round_and_only_a_full_delta_skips_the_pause() {
-    const PAUSE: Duration = Duration::from_secs(4);
-    for (offer_count, purchases, expected_pauses) in
-        [(500, 120, vec![PAUSE]), (2_400, 24, vec![Duration::ZERO, PAUSE])]
-    {
-        let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let store = Arc::clone(&faulty) as Arc<dyn Store>;
-        store.restore_facts((0..2_400).map(|n| purchase(n, offer_count)).collect()).await.unwrap();
-        let mut merger = begin(&store, time(0)).await.unwrap().unwrap();
-        let mut pauses = Vec::new();
-        while pauses.len() < 10
-            && let Some(mut submission) = read(&*store, 0, &playbook()).await
-        {
-            submission.submit(&*store, time(0)).await.unwrap();
-            assert_eq!(merger.merge(PAUSE, time(0)).await, Ok(MergeOutcome::Completed));
-            pauses.push(merger.pause());
-        }
-        assert_eq!(pauses, expected_pauses);
-        assert!(faulty.calls(Operation::WriteRows) < 50, "rows are written in batches");
-        let days = read_groups(&*store, "offer", "o100", &Span::default()).await.unwrap();
-        let events = days.values().map(|day| day["optimised"]["app"].tally("outcome:purchase").events);
-        assert_eq!(events.sum::<u64>(), purchases);
-    }
-}
-
-#[tokio::test]
 async fn a_merger_that_was_paused_in_a_round_changes_nothing_afterwards() {
     let inner: Arc<dyn Store> = Arc::new(Memory::default());
     let faulty = Arc::new(Faulty::new(Arc::clone(&inner)));
@@ -328,6 +302,36 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         assert_eq!(legacy_counts(&*inner, 63).await, Ok(Vec::new()));
         for (key, _) in &records {
             assert_eq!(inner.value(key).await, Ok(None), "{key}");
+        }
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test]
+    async fn many_offers_and_days_fit_one_round_and_only_a_full_delta_skips_the_pause() {
+        const PAUSE: Duration = Duration::from_secs(4);
+        for (offer_count, purchases, expected_pauses) in
+            [(500, 120, vec![PAUSE]), (2_400, 24, vec![Duration::ZERO, PAUSE])]
+        {
+            let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
+            let store = Arc::clone(&faulty) as Arc<dyn Store>;
+            store.restore_facts((0..2_400).map(|n| purchase(n, offer_count)).collect()).await.unwrap();
+            let mut merger = begin(&store, time(0)).await.unwrap().unwrap();
+            let mut pauses = Vec::new();
+            while pauses.len() < 10
+                && let Some(mut submission) = read(&*store, 0, &playbook()).await
+            {
+                submission.submit(&*store, time(0)).await.unwrap();
+                assert_eq!(merger.merge(PAUSE, time(0)).await, Ok(MergeOutcome::Completed));
+                pauses.push(merger.pause());
+            }
+            assert_eq!(pauses, expected_pauses);
+            assert!(faulty.calls(Operation::WriteRows) < 50, "rows are written in batches");
+            let days = read_groups(&*store, "offer", "o100", &Span::default()).await.unwrap();
+            let events = days.values().map(|day| day["optimised"]["app"].tally("outcome:purchase").events);
+            assert_eq!(events.sum::<u64>(), purchases);
         }
     }
 }

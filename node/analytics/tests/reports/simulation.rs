@@ -270,61 +270,72 @@ async fn check(runs: u32, spare: u32) {
 }
 
 #[tokio::test]
-async fn a_placebo_shows_no_effect_and_a_planted_one_is_found() {
-    check(3, 1).await;
-}
-
-#[tokio::test]
 #[ignore = "long"]
 async fn placebos_and_planted_effects_in_many_runs() {
     check(long_runs(), 0).await;
 }
 
-#[tokio::test]
-async fn breakdowns_add_up_and_equal_a_recount() {
-    let figures_of = |kpi: &KpiAnswer| {
-        let counts = [
-            kpi.decisions,
-            kpi.offered,
-            kpi.sent,
-            kpi.delivered,
-            kpi.opened,
-            kpi.clicked,
-            kpi.accepted,
-            kpi.rejected,
-        ];
-        let purchases = kpi.outcomes.get("purchase").map_or([0.0; 2], |it| [it.events as f64, it.amount]);
-        Vec::from_iter(
-            counts.map(|count| count as f64).into_iter().chain(purchases).chain([kpi.cost.unwrap_or(0.0)]),
-        )
-    };
-    for seed in 0..8 {
-        let mut world = World::new(seed, 5 + 5 * seed as u32, [0.5; 4]);
-        let days = world.tenant.days().await;
-        for by in KpisBy::ALL {
-            let (total, items) = compute_kpis(&days, by, None);
-            for (ix, expected) in figures_of(&total).into_iter().enumerate().filter(|_| by != KpisBy::Segment)
-            {
-                let sum: f64 = items.iter().map(|item| figures_of(item)[ix]).sum();
-                assert!(
-                    (sum - expected).abs() < 1e-6,
-                    "seed {seed}, by {by:?}, figure {ix}: {sum} of {expected}"
-                );
+mod slow {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_placebo_shows_no_effect_and_a_planted_one_is_found() {
+        check(3, 1).await;
+    }
+
+    #[tokio::test]
+    async fn breakdowns_add_up_and_equal_a_recount() {
+        let figures_of = |kpi: &KpiAnswer| {
+            let counts = [
+                kpi.decisions,
+                kpi.offered,
+                kpi.sent,
+                kpi.delivered,
+                kpi.opened,
+                kpi.clicked,
+                kpi.accepted,
+                kpi.rejected,
+            ];
+            let purchases = kpi.outcomes.get("purchase").map_or([0.0; 2], |it| [it.events as f64, it.amount]);
+            Vec::from_iter(
+                counts
+                    .map(|count| count as f64)
+                    .into_iter()
+                    .chain(purchases)
+                    .chain([kpi.cost.unwrap_or(0.0)]),
+            )
+        };
+        for seed in 0..8 {
+            let mut world = World::new(seed, 5 + 5 * seed as u32, [0.5; 4]);
+            let days = world.tenant.days().await;
+            for by in KpisBy::ALL {
+                let (total, items) = compute_kpis(&days, by, None);
+                for (ix, expected) in
+                    figures_of(&total).into_iter().enumerate().filter(|_| by != KpisBy::Segment)
+                {
+                    let sum: f64 = items.iter().map(|item| figures_of(item)[ix]).sum();
+                    assert!(
+                        (sum - expected).abs() < 1e-6,
+                        "seed {seed}, by {by:?}, figure {ix}: {sum} of {expected}"
+                    );
+                }
+                for (part, expected) in &world.recount {
+                    let Some(id) = part.strip_prefix(by.as_str()).map(|id| &id[1..]) else { continue };
+                    let found = items
+                        .iter()
+                        .find(|item| item.id == id)
+                        .map_or([0; 2], |item| [item.accepted, item.sent]);
+                    assert_eq!(found, *expected, "seed {seed}, {part}");
+                }
             }
-            for (part, expected) in &world.recount {
-                let Some(id) = part.strip_prefix(by.as_str()).map(|id| &id[1..]) else { continue };
-                let found =
-                    items.iter().find(|item| item.id == id).map_or([0; 2], |item| [item.accepted, item.sent]);
-                assert_eq!(found, *expected, "seed {seed}, {part}");
-            }
+            let programme = world.tenant.report(ReportKind::Experiment, "universal").await;
+            let customers: u64 = programme.groups.iter().map(|group| group.customers).sum();
+            assert_eq!(customers, 5 + 5 * seed, "seed {seed}: merged customers count once");
+            let cost: f64 = programme.groups.iter().map(|group| group.cost).sum();
+            assert!(
+                (cost - compute_kpis(&days, KpisBy::Day, None).0.cost.unwrap_or(0.0)).abs() < 1e-9,
+                "seed {seed}"
+            );
         }
-        let programme = world.tenant.report(ReportKind::Experiment, "universal").await;
-        let customers: u64 = programme.groups.iter().map(|group| group.customers).sum();
-        assert_eq!(customers, 5 + 5 * seed, "seed {seed}: merged customers count once");
-        let cost: f64 = programme.groups.iter().map(|group| group.cost).sum();
-        assert!(
-            (cost - compute_kpis(&days, KpisBy::Day, None).0.cost.unwrap_or(0.0)).abs() < 1e-9,
-            "seed {seed}"
-        );
     }
 }

@@ -110,13 +110,6 @@ fn discover_by_position(
 }
 
 #[test]
-fn noise_has_no_groups() {
-    let empty_runs = World::new(1_000, 24, 1).empty_runs_on_noise();
-    println!("{empty_runs} of 100 runs found nothing");
-    assert!(empty_runs >= 95);
-}
-
-#[test]
 #[ignore = "long"]
 fn noise_in_600_attributes_has_no_groups() {
     let empty_runs = World::new(4_000, 600, 2_000).empty_runs_on_noise();
@@ -197,5 +190,16 @@ fn p_values_are_exact() {
     for (seeds, ways) in [(4.0, 1.0), (3.0, 17.0), (0.0, 70.0)] {
         let p = p_value(SeedCount { total: 4.0, seeds }, SeedCount { total: 8.0, seeds: 4.0 });
         assert!((p - ways / 70.0).abs() < 1e-12, "{p}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn noise_has_no_groups() {
+        let empty_runs = World::new(1_000, 24, 1).empty_runs_on_noise();
+        println!("{empty_runs} of 100 runs found nothing");
+        assert!(empty_runs >= 95);
     }
 }

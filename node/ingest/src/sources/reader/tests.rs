@@ -66,54 +66,58 @@ fn read_until(count: usize, source: &EventSource, customers: &Arc<Customers>, st
     assert_eq!(applied, (0..count as i64).collect::<Vec<_>>(), "each once");
 }
 
-#[test]
-fn reader_resumes_where_the_previous_one_stopped() {
-    let brokers: MockCluster<'static, DefaultProducerContext> = MockCluster::new(1).expect("brokers");
-    brokers.create_topic("usage", 3, 1).expect("a topic");
-    let addresses = brokers.bootstrap_servers();
-    let mut config = rdkafka::ClientConfig::new();
-    let producer: ThreadedProducer<DefaultProducerContext> =
-        config.set("bootstrap.servers", &addresses).create().expect("a producer");
-    let write = |numbers: std::ops::Range<i64>| {
-        for n in numbers {
-            let key = format!("c{}", n % 7);
-            let value =
-                serde_json::json!({"specversion": "1.0", "type": "t", "subject": key, "data": {"n": n}})
-                    .to_string();
-            producer
-                .send(BaseRecord::to("usage").key(&key).payload(&value))
-                .map_err(|(error, _)| error)
-                .expect("sent");
-        }
-        producer.flush(Duration::from_secs(20)).expect("written");
-    };
-    let source = EventSource {
-        id: "usage".into(),
-        brokers: BrokerAccess { addresses: addresses.as_str().into(), tls: false, login: None },
-        topic: "usage".into(),
-        group: "rapport".into(),
-        destination: playbook::Destination::File { path: "".into() },
-        schema_registry: None,
-        reading: playbook::sources::RowReading {
-            rows: playbook::sources::SourceRows::Events,
-            filter: None,
-            mapping: playbook::Value::Null,
-        },
-        mapping: None,
-        dead_letter: None,
-        unknown_subjects: playbook::sources::UnknownSubjects::Create,
-    };
-    let customers = Arc::new(Customers::default());
-    let store = Arc::new(Memory::default());
-    customers.away_for.store(4, Ordering::Release);
-    write(0..50);
-    // What is no event holds up nobody.
-    producer
-        .send(BaseRecord::to("usage").key("c1").payload("no json"))
-        .map_err(|(error, _)| error)
-        .expect("sent");
-    write(50..60);
-    read_until(60, &source, &customers, &store);
-    write(60..70);
-    read_until(70, &source, &customers, &store);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn reader_resumes_where_the_previous_one_stopped() {
+        let brokers: MockCluster<'static, DefaultProducerContext> = MockCluster::new(1).expect("brokers");
+        brokers.create_topic("usage", 3, 1).expect("a topic");
+        let addresses = brokers.bootstrap_servers();
+        let mut config = rdkafka::ClientConfig::new();
+        let producer: ThreadedProducer<DefaultProducerContext> =
+            config.set("bootstrap.servers", &addresses).create().expect("a producer");
+        let write = |numbers: std::ops::Range<i64>| {
+            for n in numbers {
+                let key = format!("c{}", n % 7);
+                let value =
+                    serde_json::json!({"specversion": "1.0", "type": "t", "subject": key, "data": {"n": n}})
+                        .to_string();
+                producer
+                    .send(BaseRecord::to("usage").key(&key).payload(&value))
+                    .map_err(|(error, _)| error)
+                    .expect("sent");
+            }
+            producer.flush(Duration::from_secs(20)).expect("written");
+        };
+        let source = EventSource {
+            id: "usage".into(),
+            brokers: BrokerAccess { addresses: addresses.as_str().into(), tls: false, login: None },
+            topic: "usage".into(),
+            group: "rapport".into(),
+            destination: playbook::Destination::File { path: "".into() },
+            schema_registry: None,
+            reading: playbook::sources::RowReading {
+                rows: playbook::sources::SourceRows::Events,
+                filter: None,
+                mapping: playbook::Value::Null,
+            },
+            mapping: None,
+            dead_letter: None,
+            unknown_subjects: playbook::sources::UnknownSubjects::Create,
+        };
+        let customers = Arc::new(Customers::default());
+        let store = Arc::new(Memory::default());
+        customers.away_for.store(4, Ordering::Release);
+        write(0..50);
+        // What is no event holds up nobody.
+        producer
+            .send(BaseRecord::to("usage").key("c1").payload("no json"))
+            .map_err(|(error, _)| error)
+            .expect("sent");
+        write(50..60);
+        read_until(60, &source, &customers, &store);
+        write(60..70);
+        read_until(70, &source, &customers, &store);
+    }
 }

@@ -108,74 +108,9 @@ fn check_same(tags: &TagVector, model: &Model) {
 }
 
 proptest! {
-    /// Newer wins, at the same time the later word wins, older never: as in a map, whatever blocks the tags lie in.
-    #[test]
-    fn a_vector_is_a_map_in_which_newer_wins(steps in proptest::collection::vec(any_step(), 0..400)) {
-        let (mut tags, mut model) = (TagVector::default(), Model::new());
-        for step in steps {
-            match step {
-                Step::Write(number, value, ms, by) => {
-                    let source = format!("s{by}");
-                    let there = model.get(&number);
-                    let expected = match there {
-                        Some((_, as_of, _)) if *as_of > at(ms) => TagWrite::Ignored,
-                        Some((known, as_of, _)) if *known == value && *as_of == at(ms) => TagWrite::Ignored,
-                        Some((known, _, _)) if *known == value => TagWrite::Refreshed,
-                        _ => TagWrite::Changed,
-                    };
-                    let written = tags.write(TagNumber(number), value.clone(), at(ms), &source.as_str().into());
-                    prop_assert_eq!(written, expected);
-                    if expected != TagWrite::Ignored {
-                        model.insert(number, (value, at(ms), source));
-                    }
-                }
-                Step::Put(number, value, as_of, by) => {
-                    let source = format!("s{by}");
-                    tags.put(TagNumber(number), value.clone(), as_of, &source.as_str().into());
-                    model.insert(number, (value, as_of, source));
-                }
-                Step::Remove(number, ms) => {
-                    let goes = model.get(&number).is_some_and(|(_, as_of, _)| *as_of <= at(ms));
-                    prop_assert_eq!(tags.remove(TagNumber(number), at(ms)), goes);
-                    if goes {
-                        model.remove(&number);
-                    }
-                }
-                Step::SetApart(number) => tags.isolate(TagNumber(number)),
-                Step::Save => tags = saved(&tags),
-            }
-        }
-        check_same(&tags, &model);
-        if !model.is_empty() {
-            let again = read(&bytes_of(&tags)).expect("readable");
-            check_same(&again, &model);
-            prop_assert_eq!(again, tags);
-        }
-    }
-
     #[test]
     fn arbitrary_bytes_are_rejected_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
         let _ = read(&bytes);
-    }
-
-    #[test]
-    fn a_damaged_vector_never_panics(
-        tags in proptest::collection::vec((0..2_000u32, any_value(), any_time(), 0..5u8), 1..200),
-        place in any::<proptest::sample::Index>(), to: u8, cut in any::<proptest::sample::Index>()
-    ) {
-        let mut vector = TagVector::default();
-        for (number, value, as_of, source) in tags {
-            vector.put(TagNumber(number), value, as_of, &format!("s{source}").as_str().into());
-        }
-        let mut bytes = bytes_of(&vector);
-        prop_assert!(read(&bytes[..cut.index(bytes.len())]).is_err(), "a cut is always seen");
-        let ix = place.index(bytes.len());
-        bytes[ix] = to;
-        if let Ok(tags) = read(&bytes) {
-            let again = bytes_of(&tags);
-            // Compare bytes, since corruption can produce a NaN.
-            prop_assert_eq!(bytes_of(&read(&again).expect("what we write we read")), again);
-        }
     }
 }
 
@@ -335,4 +270,75 @@ fn a_scan_merges_time_dependent_values_and_skips_unwanted_blocks() {
     tags.for_each_wanted(|numbers| numbers.contains(&4), |entry| visited.push(entry.clone()));
     all.retain(|entry| entry.number.0 <= 2 * BLOCK_TAGS as u32 || entry.value == TagValue::Int(1));
     assert_eq!(visited, all);
+}
+
+mod slow {
+    use super::*;
+
+    proptest! {
+        /// Newer wins, at the same time the later word wins, older never: as in a map, whatever blocks the tags lie in.
+        #[test]
+        fn a_vector_is_a_map_in_which_newer_wins(steps in proptest::collection::vec(any_step(), 0..400)) {
+            let (mut tags, mut model) = (TagVector::default(), Model::new());
+            for step in steps {
+                match step {
+                    Step::Write(number, value, ms, by) => {
+                        let source = format!("s{by}");
+                        let there = model.get(&number);
+                        let expected = match there {
+                            Some((_, as_of, _)) if *as_of > at(ms) => TagWrite::Ignored,
+                            Some((known, as_of, _)) if *known == value && *as_of == at(ms) => TagWrite::Ignored,
+                            Some((known, _, _)) if *known == value => TagWrite::Refreshed,
+                            _ => TagWrite::Changed,
+                        };
+                        let written = tags.write(TagNumber(number), value.clone(), at(ms), &source.as_str().into());
+                        prop_assert_eq!(written, expected);
+                        if expected != TagWrite::Ignored {
+                            model.insert(number, (value, at(ms), source));
+                        }
+                    }
+                    Step::Put(number, value, as_of, by) => {
+                        let source = format!("s{by}");
+                        tags.put(TagNumber(number), value.clone(), as_of, &source.as_str().into());
+                        model.insert(number, (value, as_of, source));
+                    }
+                    Step::Remove(number, ms) => {
+                        let goes = model.get(&number).is_some_and(|(_, as_of, _)| *as_of <= at(ms));
+                        prop_assert_eq!(tags.remove(TagNumber(number), at(ms)), goes);
+                        if goes {
+                            model.remove(&number);
+                        }
+                    }
+                    Step::SetApart(number) => tags.isolate(TagNumber(number)),
+                    Step::Save => tags = saved(&tags),
+                }
+            }
+            check_same(&tags, &model);
+            if !model.is_empty() {
+                let again = read(&bytes_of(&tags)).expect("readable");
+                check_same(&again, &model);
+                prop_assert_eq!(again, tags);
+            }
+        }
+
+        #[test]
+        fn a_damaged_vector_never_panics(
+            tags in proptest::collection::vec((0..2_000u32, any_value(), any_time(), 0..5u8), 1..200),
+            place in any::<proptest::sample::Index>(), to: u8, cut in any::<proptest::sample::Index>()
+        ) {
+            let mut vector = TagVector::default();
+            for (number, value, as_of, source) in tags {
+                vector.put(TagNumber(number), value, as_of, &format!("s{source}").as_str().into());
+            }
+            let mut bytes = bytes_of(&vector);
+            prop_assert!(read(&bytes[..cut.index(bytes.len())]).is_err(), "a cut is always seen");
+            let ix = place.index(bytes.len());
+            bytes[ix] = to;
+            if let Ok(tags) = read(&bytes) {
+                let again = bytes_of(&tags);
+                // Compare bytes, since corruption can produce a NaN.
+                prop_assert_eq!(bytes_of(&read(&again).expect("what we write we read")), again);
+            }
+        }
+    }
 }
