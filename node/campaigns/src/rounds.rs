@@ -103,9 +103,16 @@ pub fn run_of(scan: &Scan) -> &str {
 async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
     let mut monitor = RunMonitor::new(core, name);
     let mut checked_at = (core.clock)();
+    let mut checked_round = 0;
     loop {
         let _consumed_notification = job.record_may_have_changed();
         let run = registry(core).get(name).await?;
+        if run.round != checked_round {
+            // Seen from before a late round, the plan that follows it would look like that of a wrong clock.
+            checked_at = (core.clock)();
+            checked_round = run.round;
+        }
+
         // Publish again, in case a request failed after updating the run.
         publish_deadline(core, &run).await?;
         if is_over(&run) {

@@ -4,6 +4,7 @@ use super::tenant::Tenant;
 use super::{DAY, with_customers};
 use crate::json;
 use playbook::Timestamp;
+use std::time::Duration;
 use tests::harness::until;
 
 const CUSTOMERS: usize = 3;
@@ -60,6 +61,21 @@ fn a_run_that_was_created_by_the_wrong_clock_continues() {
 
     for (time, rounds) in [(CORRECTED, 1), ("2031-03-11T13:00:01Z", 2), ("2031-03-12T13:00:01Z", 3)] {
         set_clock(&tenant, time);
+        expect_rounds(&tenant, rounds);
+    }
+    tenant.stop();
+}
+
+#[test]
+fn a_late_round_that_ends_when_the_next_is_due_is_not_repeated() {
+    let tenant = with_customers(DAY, CUSTOMERS);
+    tenant.begin("daily", &json!({"every": "day"}));
+    expect_rounds(&tenant, 1);
+
+    for rounds in 2..8 {
+        tenant.clock.advance(Duration::from_secs(2 * 86_400));
+        expect_rounds(&tenant, rounds);
+        tenant.catch_up();
         expect_rounds(&tenant, rounds);
     }
     tenant.stop();
