@@ -48,7 +48,7 @@ pub fn keyspace() -> (String, String) {
 }
 
 /// The settings of a node on a keyspace. It waits long, because the shared server stalls for seconds on a busy machine.
-pub fn on_keyspace<'a>(server: &'a str, keyspace: &'a str) -> [(&'static str, &'a str); 5] {
+pub fn on_keyspace<'a>(server: &'a str, keyspace: &'a str) -> [(&'static str, &'a str); 4] {
     [
         ("RAPPORT_STORE", "scylla"),
         ("RAPPORT_SCYLLA", server),

@@ -44,7 +44,7 @@ fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
 
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let replace = |from, to| {
-        assert!(runtime.block_on(site.store.compare_and_set("scheduled playbooks", from, to)).unwrap())
+        assert!(runtime.block_on(site.store.compare_and_set("scheduled playbooks", from, to)).unwrap());
     };
     replace(None, "{broken");
     assert!(cluster.catch_up().unwrap_err().starts_with("playbook_schedule: "));

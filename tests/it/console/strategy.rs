@@ -3,13 +3,11 @@
 use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
+use node::NodeOptions;
 use node::harness::{Site, TestCluster, test_options};
-use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
-use std::sync::Arc;
 use std::time::Duration;
-use storage::{Memory, Store};
 
 /// Premium has an expected CLV of 10 and Line of 8. In contracts Premium has no value, since nobody has `lines`.
 const PLAYBOOK: &str = r#"
@@ -51,7 +49,7 @@ fn start(customers: u32) -> (Client, TestCluster, Site) {
             accepted += 1;
         }
     }
-    clock.advance(Duration::from_secs(5 * 86_400));
+    site.clock.advance(Duration::from_secs(5 * 86_400));
     until("the log is read", || {
         let total = client.get("/v1/kpis").ok()["total"].take();
         (total["decisions"] == customers && total["accepted"] == accepted).then_some(())
