@@ -5,7 +5,7 @@
 
 use crate::state::IdHash;
 use playbook::Timestamp;
-use playbook::base::consent::ConsentRecord;
+use playbook::base::consent::{ConsentRecord, ConsentState};
 use std::ops::Range;
 
 /// The years 227 to 784, in which no database has its value for "no date".
@@ -20,6 +20,11 @@ pub fn marker(random: u64) -> Timestamp {
 /// Whether this is an opt-out that has neither a time nor a marker.
 pub fn needs_marker(record: &ConsentRecord) -> bool {
     record.state.is_opt_out() && record.at == ConsentRecord::undated()
+}
+
+/// Whether this is a grant without a time. It has no marker, so its retry can't be recognised.
+pub(crate) fn is_grant(record: &ConsentRecord) -> bool {
+    record.state == ConsentState::Granted && record.at == ConsentRecord::undated()
 }
 
 /// The id by which a retry of this opt-out is recognised, or `None` if it has no marker.

@@ -96,23 +96,33 @@ pub enum Command {
 
 impl Command {
     /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
-    /// timestamps or its place in a protocol.
+    /// timestamps or its place in a protocol. That must hold whatever other commands run between the attempts, except for an erasure.
     pub fn is_idempotent(&self) -> bool {
         match self {
-            Command::Events(_) | Command::Identity(_) | Command::PutConsents(_) => true,
+            Command::Events(_) => true,
+            // The alias may have been added again.
+            Command::Identity(step) => {
+                !matches!(**step, IdentityStep::RetireAlias { reassigned_at: None, .. })
+            }
+            // Each attempt would date the grant anew, perhaps after a denial.
+            Command::PutConsents(records) => !records.iter().any(undated::is_grant),
             Command::Decide(request) => request.request_id.is_some(),
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),
             Command::ImportRow(row) => row.as_of.is_some(),
-            Command::SetMembership(_) | Command::ImportResponse(_) | Command::ImportPurchases(_) => true,
+            // Only a commit keeps the later changes of a list.
+            Command::SetMembership(membership) => {
+                matches!(membership.change, audiences::MembershipChange::Commit(_))
+            }
+            Command::ImportResponse(_) | Command::ImportPurchases(_) => true,
             Command::DryRun(_)
             | Command::Clearance(_)
             | Command::View
             | Command::Export
             | Command::Plans
             | Command::Timer(_) => true,
-            // Keyed by offer, so a repeat changes nothing.
-            Command::PutOverride(_) | Command::RemoveOverride(_) => true,
+            // A retry would undo a later change of the override, or a later entry.
+            Command::PutOverride(_) | Command::RemoveOverride(_) | Command::LeaveJourney(_) => false,
             // Applying the fact twice is harmless.
             Command::Journal(_) | Command::LogErasureRequest(_) => true,
             // Deduplicated by message id.
@@ -123,8 +133,6 @@ impl Command {
             Command::MoveJourney(_) => true,
             // A retry finds that the customer has already entered.
             Command::EnterJourney(_) => true,
-            // A retry finds no instance left.
-            Command::LeaveJourney(_) => true,
             // A retry would find no abandoned message.
             Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
@@ -151,6 +159,13 @@ impl Command {
             ),
             _ => false,
         }
+    }
+
+    /// The opt-outs among the command's consents, which are always safe to retry. `None` if there are none.
+    pub fn opt_outs(&self) -> Option<Command> {
+        let Command::PutConsents(records) = self else { return None };
+        let opt_outs = Vec::from_iter(records.iter().filter(|record| record.state.is_opt_out()).cloned());
+        (!opt_outs.is_empty()).then_some(Command::PutConsents(opt_outs))
     }
 
     /// Gives each undated opt-out the marker of its request. Call this once, before the first attempt.

@@ -306,8 +306,13 @@ impl AdmittedCall<'_> {
                 };
 
                 let may_retry = error.is_safe_to_retry(&call.command) && !self.router.node.fails_fast();
+                let is_in_doubt = error.applied() == Applied::Maybe && !call.command.is_idempotent();
                 let error = error.after(self.applied.get());
                 if !may_retry {
+                    if is_in_doubt && let Some(opt_outs) = call.command.opt_outs() {
+                        let PeerCall { customer, via, .. } = call;
+                        self.call_owner(EntryRequest { customer, via, command: Arc::new(opt_outs) }).await?;
+                    }
                     return Err(error);
                 }
 
