@@ -161,6 +161,19 @@ impl Command {
         }
     }
 
+    /// Whether the command may be a step of an opt-out or an erasure.
+    pub fn may_protect_privacy(&self) -> bool {
+        match self {
+            Command::PutConsents(records) => records.iter().any(|record| record.state.is_opt_out()),
+            // A text reply may be STOP.
+            Command::ReceiveText(_) => true,
+            Command::Erase | Command::LogErasureRequest(_) | Command::Journal(_) | Command::Identity(_) => {
+                true
+            }
+            _ => false,
+        }
+    }
+
     /// The opt-outs among the command's consents, which are always safe to retry. `None` if there are none.
     pub fn opt_outs(&self) -> Option<Command> {
         let Command::PutConsents(records) = self else { return None };

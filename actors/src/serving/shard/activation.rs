@@ -7,6 +7,9 @@ use crate::serving::shard::QueuedCall;
 use playbook::base::customer_id::CustomerId;
 use std::collections::{HashMap, VecDeque};
 
+/// Places in a full queue that are kept for opt-outs and erasures.
+const PRIVACY_RESERVE: usize = 16;
+
 /// The call queue of each active customer.
 pub(crate) struct Activations {
     queues: HashMap<CustomerId, VecDeque<QueuedCall>>,
@@ -30,8 +33,11 @@ impl Activations {
 
     /// Appends a call to its customer's queue. If the customer was idle, returns the call to be run at once.
     pub fn enqueue(&mut self, queued: QueuedCall) -> EnqueueOutcome {
+        let reserve = if queued.call.command.may_protect_privacy() { PRIVACY_RESERVE } else { 0 };
         match self.queues.get_mut(&queued.call.customer) {
-            Some(queue) if queue.len() >= self.waiting_per_customer_max => EnqueueOutcome::Refused(queued),
+            Some(queue) if queue.len() >= self.waiting_per_customer_max + reserve => {
+                EnqueueOutcome::Refused(queued)
+            }
             Some(queue) => {
                 queue.push_back(queued);
                 EnqueueOutcome::Queued

@@ -55,18 +55,13 @@ pub(super) fn is_essential(command: &Command, playbook: Option<&Playbook>) -> bo
         })
     };
     match command {
-        Command::PutConsents(records) => records.iter().any(|record| record.state.is_opt_out()),
         Command::Decide(request) => request.run.is_none() && request.purpose.as_deref() == Some("regulatory"),
         Command::Events(events) => events.iter().any(|event| starts_regulatory_journey(&event.kind)),
-        // A text reply may be an opt-out.
-        Command::ReceiveText(_) | Command::Erase | Command::LogErasureRequest(_) | Command::Journal(_) => {
-            true
-        }
-        Command::Identity(_) | Command::Timer(_) | Command::ReportOrder(_) => true,
+        Command::Timer(_) | Command::ReportOrder(_) => true,
         Command::Relay(..) | Command::Clearance(_) | Command::ClaimAttempt(_) | Command::Dispatched(_) => {
             true
         }
-        _ => false,
+        _ => command.may_protect_privacy(),
     }
 }
 
