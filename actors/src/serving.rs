@@ -8,6 +8,7 @@ pub mod error;
 pub mod address_book;
 pub mod options;
 pub mod backlog;
+pub mod creation;
 pub mod metrics;
 pub mod load;
 pub mod slow_calls;

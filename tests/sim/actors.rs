@@ -8,6 +8,7 @@ use crate::scenario::{Defects, Scenario};
 use crate::stock::{self, Quotas};
 use crate::store::Client;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
@@ -118,7 +119,17 @@ impl EntryRouter for TimerRouter<'_> {
     async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
         let EntryRequest { customer, via, command } = request;
         let TimerRouter { region, deadline, priority } = *self;
-        region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
+        region
+            .call(CustomerCall {
+                customer,
+                via,
+                traceparent: None,
+                creation: Creation::Allowed,
+                command,
+                deadline,
+                priority,
+            })
+            .await
     }
 }
 
@@ -275,6 +286,7 @@ async fn serve(
             customer: id(call.key),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(command),
             deadline,
             priority: CallPriority::Interactive,

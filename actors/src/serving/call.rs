@@ -1,5 +1,6 @@
 //! Request and response types of a call to a customer.
 
+use crate::serving::creation::Creation;
 use engine::turn::{Command, Reply};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -14,6 +15,7 @@ pub struct CustomerCall {
     pub via: Option<AliasRoute>,
     /// Shared, because a call through an alias visits two entries.
     pub command: Arc<Command>,
+    pub creation: Creation,
     /// The W3C trace context: the parent of the turn's span, propagated to the turn's outbound messages.
     pub traceparent: Option<Name>,
     /// A turn that has not started by this time is skipped.

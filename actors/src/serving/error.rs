@@ -1,5 +1,6 @@
 //! Turn errors, classified by how the caller can recover.
 
+use crate::serving::creation::ErasureMark;
 use playbook::base::word::InternedStr;
 
 /// A turn that failed, or whose outcome is unknown.
@@ -28,6 +29,10 @@ pub enum TurnError {
     /// The stored customer is unreadable. Not retryable; needs an operator.
     #[error("the customer can't be read: {0}")]
     Corrupt(String),
+    /// Not applied: the call would create a customer who may have been erased since it began. Send it again with this mark, unless an
+    /// earlier attempt may have been applied. Since `ClusterVersion::V4`.
+    #[error("the customer may have been erased since the call began")]
+    MaybeErased(ErasureMark),
 }
 
 pub(crate) fn overloaded(queue: &'static str) -> TurnError {

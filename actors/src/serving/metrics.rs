@@ -134,8 +134,16 @@ pub(crate) struct TurnMetrics {
 }
 
 /// Values of the `outcome` label.
-const OUTCOMES: [&str; 7] =
-    ["done", "overloaded", "deadline_passed", "not_owner", "maybe_applied", "unavailable", "corrupt"];
+const OUTCOMES: [&str; 8] = [
+    "done",
+    "overloaded",
+    "deadline_passed",
+    "not_owner",
+    "maybe_applied",
+    "unavailable",
+    "corrupt",
+    "maybe_erased",
+];
 
 impl TurnMetrics {
     const fn new(command: &'static str) -> Self {
@@ -156,6 +164,7 @@ impl TurnMetrics {
             Some(TurnError::MaybeApplied(_)) => 4,
             Some(TurnError::Unavailable(_)) => 5,
             Some(TurnError::Corrupt(_)) => 6,
+            Some(TurnError::MaybeErased(_)) => 7,
         };
         let register_counter = || {
             let command = self.command;

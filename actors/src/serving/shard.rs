@@ -21,6 +21,7 @@ pub use due::due_row;
 
 use crate::serving::bulk_turns::BulkTurnPermit;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::serving::creation::Erasures;
 use crate::serving::error::TurnError;
 use crate::serving::region::CallPermit;
 use crate::serving::shared::SharedState;
@@ -96,6 +97,7 @@ pub(crate) struct Shard {
     activations: Mutex<Activations>,
     cache: Mutex<CustomerCache>,
     in_doubt: Mutex<InDoubt>,
+    erasures: Mutex<Erasures>,
 }
 
 fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -115,6 +117,7 @@ impl Shard {
             activations,
             cache: Mutex::default(),
             in_doubt: Mutex::default(),
+            erasures: Mutex::new(Erasures::new(epoch.0)),
         })
     }
 
@@ -208,7 +211,7 @@ impl Shard {
                 TurnError::Unavailable(format!("the previous turn failed: {detail}"))
             }
             TurnError::NotOwner { .. } | TurnError::Corrupt(_) => error.clone(),
-            TurnError::Overloaded { .. } | TurnError::DeadlinePassed => return,
+            TurnError::Overloaded { .. } | TurnError::DeadlinePassed | TurnError::MaybeErased(_) => return,
         };
         let waiting_calls = self.activations().take_all(customer);
         for queued in waiting_calls {

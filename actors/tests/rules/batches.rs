@@ -3,6 +3,7 @@
 use crate::fixture::id;
 use crate::turns::{Bench, bench, bench_with, unavailable, usage};
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use cluster::Epoch;
@@ -29,6 +30,7 @@ async fn record_all(
                 customer: id(customer),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,

@@ -5,6 +5,7 @@ use ::playbook::Playbook;
 use ::playbook::Timestamp;
 use ::playbook::base::value::Value;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest as EntryAsk, EntryRouter, add_alias};
 use actors::serving::options::RegionOptions;
@@ -158,6 +159,7 @@ impl Node {
             customer: id(customer),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(command),
             deadline,
             priority: CallPriority::Interactive,
@@ -200,6 +202,7 @@ impl EntryRouter for Everywhere<'_> {
                 customer,
                 via,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,
@@ -240,6 +243,7 @@ async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<CallRe
                 customer: id("ann"),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,
@@ -268,6 +272,7 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
                 customer: id("ann"),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,
@@ -314,6 +319,7 @@ async fn cancelled_handover_serves_parked_calls_locally() {
                 customer: id("ann"),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,
@@ -365,6 +371,7 @@ async fn call_that_precedes_the_ownership_update_waits_for_it() {
             customer: id("ann"),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command,
             deadline,
             priority: CallPriority::Interactive,
@@ -417,6 +424,7 @@ async fn all_served(node: &Node, customers: impl Iterator<Item = String>) -> boo
             customer: id(&name),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command,
             deadline,
             priority: CallPriority::Interactive,

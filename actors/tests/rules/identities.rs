@@ -5,6 +5,7 @@ use ::playbook::base::customer_id::CustomerId;
 use ::playbook::base::identity::{IdentityRedirect, LinkState};
 use ::playbook::base::value::Value;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{
     EntryRequest, EntryRouter, IdentityChange, add_alias, call, erase, remove_alias,
@@ -158,6 +159,7 @@ impl EntryRouter for World {
                 customer,
                 via,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command,
                 deadline,
                 priority: CallPriority::Interactive,

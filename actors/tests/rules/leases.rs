@@ -2,6 +2,7 @@
 
 use crate::fixture::{at, id, playbook_of, request};
 use actors::serving::call::{CallPriority, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::options::{RegionOptions, Uptime};
 use actors::serving::region::Region;
@@ -48,6 +49,7 @@ async fn decide(region: &Region, customer: u32) -> Result<bool, TurnError> {
         command: Arc::new(Command::Decide(Box::new(request("app", Direction::Inbound)))),
         via: None,
         traceparent: None,
+        creation: Creation::Allowed,
         deadline: Instant::now() + Duration::from_secs(2),
         priority: CallPriority::Interactive,
     };

@@ -3,6 +3,7 @@
 use crate::fixture::id;
 use crate::turns::{Bench, bench_with, usage};
 use actors::serving::call::{CallPriority, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::options::RegionOptions;
 use futures_util::future::{join, join_all};
 use std::fmt::{Debug, Write};
@@ -70,6 +71,7 @@ async fn calls_that_share_a_turn_all_count() {
             customer: id("ann"),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(usage(event)),
             deadline: Instant::now() + Duration::from_secs(10),
             priority: CallPriority::Bulk,

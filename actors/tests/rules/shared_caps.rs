@@ -3,6 +3,7 @@
 use crate::fixture::{Subject, grant, id, map, playbook_of, request};
 use crate::{answers, fixture};
 use actors::serving::call::{CallPriority, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
@@ -101,8 +102,15 @@ impl Town {
         let customer = id(&format!("customer {customer}"));
         let command = Arc::new(command);
         let urgency = CallPriority::Interactive;
-        let call =
-            CustomerCall { customer, command, via: None, traceparent: None, deadline, priority: urgency };
+        let call = CustomerCall {
+            customer,
+            command,
+            via: None,
+            traceparent: None,
+            creation: Creation::Allowed,
+            deadline,
+            priority: urgency,
+        };
         self.region.call(call).await.expect("answered").reply
     }
 

@@ -3,6 +3,7 @@
 use crate::fixture::id;
 use crate::turns::{Bench, bench_with, unavailable, usage};
 use actors::serving::call::{CallPriority, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use engine::inputs::event::EventOutcome::{self, Accepted, Duplicate};
@@ -35,6 +36,7 @@ fn body(ids: &str) -> CustomerCall {
         customer: id("ann"),
         via: None,
         traceparent: None,
+        creation: Creation::Allowed,
         command,
         deadline,
         priority: CallPriority::Bulk,

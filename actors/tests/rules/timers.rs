@@ -4,6 +4,7 @@ use crate::fixture::{at, id, playbook};
 use ::playbook::Playbook;
 use ::playbook::Timestamp;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::options::RegionOptions;
@@ -79,6 +80,7 @@ impl Bench {
             customer: id(customer),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(command),
             deadline,
             priority: CallPriority::Interactive,
@@ -197,7 +199,15 @@ impl EntryRouter for Alone<'_> {
         let deadline = Instant::now() + Duration::from_secs(10);
         self.0
             .region
-            .call(CustomerCall { customer, via, traceparent: None, command, deadline, priority: self.1 })
+            .call(CustomerCall {
+                customer,
+                via,
+                traceparent: None,
+                creation: Creation::Allowed,
+                command,
+                deadline,
+                priority: self.1,
+            })
             .await
     }
 }

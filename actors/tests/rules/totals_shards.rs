@@ -2,6 +2,7 @@
 
 use crate::fixture::{grant, id, playbook_with, request, response};
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
@@ -85,6 +86,7 @@ impl World {
                 command: Arc::new(command),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 deadline,
                 priority: CallPriority::Interactive,
             })

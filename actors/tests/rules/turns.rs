@@ -6,6 +6,7 @@ use ::playbook::base::value::Value;
 use ::playbook::{Playbook, Timestamp};
 use actix::Arbiter;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::{Region, run_turns_on_current_thread};
@@ -74,6 +75,7 @@ impl Bench {
                 customer: id(customer),
                 via: None,
                 traceparent: None,
+                creation: Creation::Allowed,
                 command: Arc::new(command),
                 deadline,
                 priority: CallPriority::Interactive,
@@ -220,6 +222,7 @@ async fn a_call_whose_deadline_has_passed_is_not_begun() {
             customer: id("ann"),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(usage("e1")),
             deadline,
             priority: CallPriority::Interactive,
@@ -298,6 +301,7 @@ async fn a_bulk_turn_starts_after_the_call_that_is_waiting() {
             customer: id("bob"),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(usage("e1")),
             deadline: Instant::now() + Duration::from_secs(10),
             priority: CallPriority::Bulk,

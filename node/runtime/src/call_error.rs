@@ -172,6 +172,10 @@ impl CallError {
             CallError::StoreUnavailable | CallError::Turn(TurnError::Unavailable(_)) => {
                 Advice { is_short_lived: false, ..UNAVAILABLE }
             }
+            CallError::Turn(TurnError::MaybeErased(_)) => Advice {
+                remedy: "Send the call again. Many erasures in one shard can delay its new customers.",
+                ..UNAVAILABLE
+            },
             CallError::Turn(TurnError::NotOwner { .. }) => Advice {
                 code: "not_owner",
                 retry_after_ms: None,

@@ -9,6 +9,7 @@
 
 pub mod router;
 pub mod id_normalisation;
+mod attempts;
 mod batch;
 pub mod relay;
 pub mod survey;

@@ -5,6 +5,7 @@
 use super::responses::RecordedResponse;
 use crate::harness::Home;
 use actors::serving::call::{CallPriority, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
 use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
@@ -119,6 +120,7 @@ async fn call(region: &Region, customer: &str, command: Command) -> (Reply, u64)
         customer: CustomerId::new(customer).unwrap(),
         via: None,
         traceparent: None,
+        creation: Creation::Allowed,
         command: Arc::new(command),
         deadline: Instant::now() + Duration::from_secs(60),
         priority: CallPriority::Interactive,

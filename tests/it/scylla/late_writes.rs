@@ -7,6 +7,7 @@ use super::keyspace;
 use crate::harness::cql_proxy::{CqlProxy, HeldRequest};
 use ::scylla::client::session_builder::SessionBuilder;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use actors::serving::history;
 use actors::serving::options::RegionOptions;
@@ -177,6 +178,7 @@ impl Owner {
             customer: customer.clone(),
             via: None,
             traceparent: None,
+            creation: Creation::Allowed,
             command: Arc::new(command.clone()),
             deadline: Instant::now() + TIMEOUT,
             priority: CallPriority::Interactive,

@@ -68,7 +68,7 @@ pub(super) async fn link<E: EntryRouter>(
     let IdentityReply::Recorded(pointer) = reply else { return Err(unexpected_reply().into()) };
     let customer = response.customer;
     let via = AliasRoute { alias: alias.clone(), link_number: pointer.link_number };
-    let alias_response = run_step(router, alias, IdentityStep::BecomeAlias(pointer)).await?;
+    let alias_response = run_step(router, alias, IdentityStep::BecomeAlias(pointer.clone())).await?;
     match alias_response.reply {
         Reply::Identity(IdentityReply::Done) => {}
         Reply::Refused(refusal) => {
@@ -82,11 +82,14 @@ pub(super) async fn link<E: EntryRouter>(
         Reply::Identity(IdentityReply::Done) => {
             Ok(Ok(AliasOutcome { response: confirmation, applied: true }))
         }
-        // Removed concurrently. If its entry was written after the removal, the first call through the alias clears it.
-        Reply::Identity(IdentityReply::NotFound) => Ok(Err(CommandError::new(
-            "alias_removed",
-            "the alias was removed while it was being added; add it again if it is still wanted",
-        ))),
+        // Removed or erased concurrently, perhaps before its entry was written.
+        Reply::Identity(IdentityReply::NotFound) => {
+            run_step(router, alias, IdentityStep::EndAlias(pointer)).await?;
+            Ok(Err(CommandError::new(
+                "alias_removed",
+                "the alias was removed while it was being added; add it again if it is still wanted",
+            )))
+        }
         _ => Err(unexpected_reply().into()),
     }
 }

@@ -7,6 +7,7 @@
 //! Service timers go before bulk timers, which keep a minimum share of the rate. Each class has its own slots.
 
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
 use crate::serving::identity::{EntryRequest, EntryRouter};
 use crate::serving::metrics;
@@ -293,6 +294,16 @@ impl EntryRouter for LocalRouter<'_> {
         let EntryRequest { customer, via, command } = request;
         let deadline = self.deadline;
         let priority = self.priority;
-        self.region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
+        self.region
+            .call(CustomerCall {
+                customer,
+                via,
+                traceparent: None,
+                creation: Creation::Allowed,
+                command,
+                deadline,
+                priority,
+            })
+            .await
     }
 }

@@ -128,6 +128,8 @@ impl Shard {
         call: &CustomerCall,
         active: &ActiveCustomer,
     ) -> Result<CallResponse, TurnError> {
+        self.erasures.lock().record();
+
         let key = customer_key(&call.customer);
         let span = TraceSpan::for_store_request("store erase", call.traceparent.as_ref());
         let request = self.shared.store_for(call.priority).erase(&key, self.fence(), active.revision());

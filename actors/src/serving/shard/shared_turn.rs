@@ -4,6 +4,7 @@
 //! count revisions. For the queue, see [`super::activation`].
 
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
 use crate::serving::shard::{QueuedCall, Shard};
 use engine::inputs::event::Event;
@@ -71,6 +72,8 @@ fn join_calls(first: &CustomerCall, following: Vec<SharedCall>) -> Option<(Custo
     let call = CustomerCall {
         customer: first.customer.clone(),
         via: None,
+        // The reply is then a refusal, and each call is judged separately.
+        creation: Creation::Never,
         traceparent: None,
         command: Arc::new(Command::Events(calls.iter().flat_map(SharedCall::events).cloned().collect())),
         deadline: calls.iter().map(|call| call.deadline).fold(first.deadline, Ord::min),

@@ -4,6 +4,7 @@
 //! owner or a late write could replace.
 
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
@@ -295,6 +296,20 @@ impl Shard {
             TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
         })?;
 
+        if active.stored.is_none() && matches!(update, EntryUpdate::Save(_)) {
+            match call.creation {
+                Creation::Allowed => {}
+                Creation::Never => {
+                    return Ok((
+                        Outcome::refused("unknown_customer", "no customer has this id"),
+                        EntryUpdate::Unchanged,
+                    ));
+                }
+                Creation::UnlessErasedSince(seen) => {
+                    self.erasures.lock().check_none_since(seen).map_err(TurnError::MaybeErased)?;
+                }
+            }
+        }
         if let EntryUpdate::Save(snapshot) = &update
             && snapshot.len() > bytes_max(&call.command)
         {

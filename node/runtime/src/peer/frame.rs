@@ -6,7 +6,8 @@
 
 use crate::call_error::CallError;
 use crate::routing::Priority;
-use actors::serving::call::CallResponse;
+use actors::serving::call::{CallResponse, CustomerCall};
+use actors::serving::creation::Creation;
 use bytes::Bytes;
 pub use cluster::command::PROTOCOL;
 use cluster::{Epoch, NodeId};
@@ -17,6 +18,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::AliasRoute;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Maximum nesting depth, enough for any JSON event data.
 const DEPTH_MAX: u16 = 512;
@@ -108,6 +110,24 @@ pub struct PeerCall {
     /// The W3C trace context of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traceparent: Option<playbook::Name>,
+    /// Since `ClusterVersion::V4`. A scan sends it before that too: an older owner ignores it.
+    #[serde(default, skip_serializing_if = "Creation::is_allowed")]
+    pub creation: Creation,
+}
+
+impl PeerCall {
+    pub(crate) fn into_local(self, deadline: Instant, priority: Priority) -> CustomerCall {
+        let PeerCall { customer, via, command, traceparent, creation } = self;
+        CustomerCall {
+            customer,
+            via,
+            command,
+            creation,
+            traceparent,
+            deadline,
+            priority: priority.store_priority(),
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

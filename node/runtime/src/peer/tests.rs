@@ -9,6 +9,7 @@ use super::{PeerError, PeerHandler, PeerLimits, Peers};
 use crate::call_error::CallError;
 use crate::routing::Priority;
 use actors::serving::call::CallResponse;
+use actors::serving::creation::Creation;
 use actors::serving::error::TurnError;
 use bytes::Bytes;
 use cluster::id::ClusterId;
@@ -47,6 +48,7 @@ pub(super) fn call(text: &str) -> PeerCall {
     let at = Some(Timestamp::from_ms(7));
     let event = Event { id: "e1".into(), source: "/t".into(), kind: "k".into(), at, data };
     PeerCall {
+        creation: Creation::Allowed,
         customer: customer("ann"),
         via: None,
         traceparent: None,
@@ -121,6 +123,7 @@ fn wire_names_are_stable() {
     let check =
         |frame: Frame, expected: Json| assert_eq!(serde_json::to_value(&frame).expect("JSON"), expected);
     let view = PeerCall {
+        creation: Creation::Allowed,
         customer: customer("ann"),
         via: None,
         traceparent: None,

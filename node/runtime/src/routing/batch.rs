@@ -3,13 +3,14 @@
 //! Each call is admitted, served or rejected like a single call. Calls that can't be served in the batch (an alias, a moving shard, an
 //! unreachable node) are retried individually.
 
+use super::attempts::Hop;
 use super::id_normalisation::{IdSearch, is_unknown_id, lookup_command, playbook_with_id_kinds};
 use super::router::{AdmittedCall, Router};
 use crate::call_error::CallError;
 use crate::peer::PeerError;
 use crate::peer::frame::{CallOutcome, PeerCall, RoutedCall};
 use crate::{metrics, random};
-use actors::serving::call::{CallResponse, CustomerCall};
+use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use cluster::{Epoch, NodeId};
 use engine::turn::{Command, Reply};
@@ -48,6 +49,12 @@ impl<'a> BatchCall<'a> {
     ) -> Self {
         command.mark_undated_opt_outs(random::nonce);
         BatchCall { ix, admitted, customer, command: Arc::new(command) }
+    }
+
+    fn begin_attempt(&self, epoch: Epoch, hop: Hop) -> PeerCall {
+        let command = Arc::clone(&self.command);
+        let creation = self.admitted.attempts.begin(&command, epoch, hop);
+        PeerCall { customer: self.customer.clone(), via: None, traceparent: None, command, creation }
     }
 }
 
@@ -132,7 +139,7 @@ impl Router {
         let mut single_calls = Vec::new();
         for (call, response) in join_all(requests).await.into_iter().flatten() {
             if let Some(result) = &response {
-                call.admitted.record_attempt(&call.command, result.as_ref());
+                call.admitted.attempts.end(&call.command, result.as_ref());
             }
             match response {
                 None | Some(Ok(CallResponse { reply: Reply::Redirect(_), .. })) => single_calls.push(call),
@@ -153,11 +160,8 @@ impl Router {
         let Some((first, _)) = batch.first() else { return Vec::new() };
         let region = Arc::clone(&first.admitted.region);
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
-            let customer = call.customer.clone();
-            let command = Arc::clone(&call.command);
-            let deadline = call.admitted.deadline;
-            let priority = call.admitted.priority.store_priority();
-            (CustomerCall { customer, via: None, traceparent: None, command, deadline, priority }, *epoch)
+            let attempt = call.begin_attempt(*epoch, Hop::Local);
+            (attempt.into_local(call.admitted.deadline, call.admitted.priority), *epoch)
         };
         let calls = batch.iter().map(customer_call).collect();
         let responses = region.serve_batch(calls, last_deadline(&batch), self.deadline).await;
@@ -172,13 +176,7 @@ impl Router {
         };
         metrics::count_forwarded_calls(batch.len());
         let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
-            let customer = call.customer.clone();
-            let command = Arc::clone(&call.command);
-            RoutedCall::new(
-                PeerCall { customer, via: None, traceparent: None, command },
-                *epoch,
-                call.admitted.priority,
-            )
+            RoutedCall::new(call.begin_attempt(*epoch, Hop::Forwarded), *epoch, call.admitted.priority)
         };
         let calls = batch.iter().map(routed_call).collect();
         match peers.send_batch(&address, node, calls, last_deadline(&batch)).await {

@@ -7,8 +7,8 @@ use super::router::Router;
 use crate::call_error::CallError;
 use crate::jobs::Jobs;
 use crate::peer::PeerHandler;
-use crate::peer::frame::{CallOutcome, Frame, OwnerHint, PeerCall, RoutedCall};
-use actors::serving::call::{CallResponse, CustomerCall};
+use crate::peer::frame::{CallOutcome, Frame, OwnerHint, RoutedCall};
+use actors::serving::call::CallResponse;
 use cluster::Epoch;
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
@@ -113,11 +113,8 @@ impl Router {
             // Peers batch calls only for bulk loads.
             _ => Priority::Batch,
         };
-        let with_deadline = |RoutedCall { epoch, call, .. }| {
-            let PeerCall { customer, via, traceparent, command } = call;
-            let priority = priority.store_priority();
-            (CustomerCall { customer, via, traceparent, command, deadline, priority }, Epoch(epoch))
-        };
+        let with_deadline =
+            |RoutedCall { epoch, call, .. }| (call.into_local(deadline, priority), Epoch(epoch));
         match <[RoutedCall; 1]>::try_from(calls) {
             Ok([routed]) => {
                 if self.shedder.should_refuse(priority) && !self.is_essential(&routed.call.command) {

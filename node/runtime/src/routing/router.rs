@@ -6,6 +6,7 @@
 //! Once an attempt or a turn of a call may have been applied, every later error of that call says so.
 
 use super::admission::{Admission, AdmissionPermit, Priority, is_essential};
+use super::attempts::{Attempts, Hop};
 use super::batch::missing_response;
 use super::local::LocalRegion;
 use super::node_state::NodeState;
@@ -13,23 +14,22 @@ use super::relay::RelayedWork;
 use super::route_timer::RouteTimer;
 use super::shedding::{IN_FLIGHT_MIN_PER_THREAD, LoadShedder};
 use super::survey::Reports;
-use crate::call_error::{Applied, CallError};
+use crate::call_error::CallError;
 use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
 use crate::peer::{PeerError, Peers};
-use crate::{effects, metrics, random};
-use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::{metrics, random};
+use actors::serving::call::{CallPriority, CallResponse};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::region::timers::TIMER_TIMEOUT;
 use actors::serving::slow_calls::SlowCalls;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
-use engine::turn::{Command, Reply};
+use engine::turn::Command;
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -192,7 +192,7 @@ impl Router {
             region,
             deadline,
             priority,
-            applied: Cell::new(Applied::No),
+            attempts: Attempts::default(),
             _permit: Some(permit),
         })
     }
@@ -237,13 +237,13 @@ impl Router {
             region: Arc::clone(region),
             deadline: Instant::now() + TIMER_TIMEOUT,
             priority: if priority == CallPriority::Bulk { Priority::Batch } else { Priority::Care },
-            applied: Cell::new(Applied::No),
+            attempts: Attempts::default(),
             _permit: None,
         }
     }
 
     /// The owner of the call's shard in this node's view, unless `hint` has a later epoch.
-    fn find_owner(&self, call: &PeerCall, hint: Option<OwnerHint>) -> Route {
+    fn find_owner(&self, call: &EntryRequest, hint: Option<OwnerHint>) -> Route {
         let owner = self.node.ownership().route(call.customer.hash64());
         match hint {
             Some(OwnerHint { node, epoch }) if epoch > owner.epoch.0 => {
@@ -260,8 +260,7 @@ pub struct AdmittedCall<'a> {
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
     pub(super) priority: Priority,
-    /// Whether an attempt or a turn so far may have changed anything.
-    applied: Cell<Applied>,
+    pub(super) attempts: Attempts,
     /// `None` for timers, which have their own limits.
     _permit: Option<AdmissionPermit>,
 }
@@ -277,17 +276,14 @@ impl EntryRouter for AdmittedCall<'_> {
     }
 
     fn to_error(&self, error: TurnError) -> CallError {
-        CallError::from(error).after(self.applied.get())
+        CallError::from(error).after(self.attempts.applied())
     }
 }
 
 impl AdmittedCall<'_> {
     /// Calls the owner of one entry, retrying until the deadline where that is safe.
-    fn call_owner(&self, request: EntryRequest) -> LocalBoxFuture<'_, Result<CallResponse, CallError>> {
+    fn call_owner(&self, call: EntryRequest) -> LocalBoxFuture<'_, Result<CallResponse, CallError>> {
         Box::pin(async move {
-            let EntryRequest { customer, via, command } = request;
-            let traceparent = TRACEPARENT.try_with(Name::clone).ok();
-            let call = PeerCall { customer, via, traceparent, command };
             let mut owner = self.router.find_owner(&call, None);
             let mut delay = RETRY_DELAY_MIN;
             let mut timer = RouteTimer::start(&self.router.slow_calls, self.priority);
@@ -299,19 +295,21 @@ impl AdmittedCall<'_> {
                 } else {
                     Box::pin(self.call_remote(call.clone(), &owner)).await
                 };
-                self.record_attempt(&call.command, attempt.as_ref().map_err(|(error, _)| error));
+                self.attempts.end(&call.command, attempt.as_ref().map_err(|(error, _)| error));
                 let (error, hint) = match attempt {
                     Ok(response) => return Ok(response),
                     Err(failure) => failure,
                 };
 
-                let may_retry = error.is_safe_to_retry(&call.command) && !self.router.node.fails_fast();
-                let is_in_doubt = error.applied() == Applied::Maybe && !call.command.is_idempotent();
-                let error = error.after(self.applied.get());
+                let may_retry =
+                    self.attempts.may_retry(&call.command, &error) && !self.router.node.fails_fast();
+                let error = error.after(self.attempts.applied());
                 if !may_retry {
-                    if is_in_doubt && let Some(opt_outs) = call.command.opt_outs() {
-                        let PeerCall { customer, via, .. } = call;
-                        self.call_owner(EntryRequest { customer, via, command: Arc::new(opt_outs) }).await?;
+                    if self.attempts.is_in_doubt()
+                        && let Some(opt_outs) = call.command.opt_outs()
+                        && opt_outs != *call.command
+                    {
+                        self.call_owner(EntryRequest { command: Arc::new(opt_outs), ..call }).await?;
                     }
                     return Err(error);
                 }
@@ -338,41 +336,25 @@ impl AdmittedCall<'_> {
         })
     }
 
-    /// Records an attempt that may have changed something, for the later errors of this call and of its request.
-    pub(super) fn record_attempt(&self, command: &Command, result: Result<&CallResponse, &CallError>) {
-        let may_be_applied = match result {
-            Ok(response) => {
-                !matches!(response.reply, Reply::Redirect(_) | Reply::DecisionNotRemembered { .. })
-            }
-            Err(error) => error.applied() == Applied::Maybe,
-        };
-        if may_be_applied && !command.is_read_only() {
-            self.applied.set(Applied::Maybe);
-            effects::record();
-        }
-    }
-
     pub(super) fn node(&self) -> &NodeState {
         &self.router.node
     }
 
-    async fn call_local(&self, call: PeerCall, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
-        let PeerCall { customer, via, traceparent, command } = call;
-        let call = CustomerCall {
-            customer,
-            via,
-            traceparent,
-            command,
-            deadline: self.deadline,
-            priority: self.priority.store_priority(),
-        };
+    fn begin_attempt(&self, request: EntryRequest, epoch: Epoch, hop: Hop) -> PeerCall {
+        let EntryRequest { customer, via, command } = request;
+        let creation = self.attempts.begin(&command, epoch, hop);
+        PeerCall { customer, via, command, creation, traceparent: TRACEPARENT.try_with(Name::clone).ok() }
+    }
+
+    async fn call_local(&self, request: EntryRequest, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
+        let call = self.begin_attempt(request, epoch, Hop::Local).into_local(self.deadline, self.priority);
 
         let _timed = self.router.shedder.start_call(self.priority);
         let result = self.region.serve_call(call, epoch, self.router.deadline).await;
         result.map_err(|error| (error, None))
     }
 
-    async fn call_remote(&self, mut call: PeerCall, owner: &Route) -> Result<CallResponse, FailedAttempt> {
+    async fn call_remote(&self, request: EntryRequest, owner: &Route) -> Result<CallResponse, FailedAttempt> {
         let shard = owner.shard.0;
         let unreachable = |detail: String| (CallError::OwnerUnreachable { shard, detail }, None);
         let Some(peers) = self.router.peers.get() else {
@@ -383,6 +365,7 @@ impl AdmittedCall<'_> {
         };
 
         metrics::count_forwarded_calls(1);
+        let mut call = self.begin_attempt(request, owner.epoch, Hop::Forwarded);
         let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
         span.record("rapport.owner", tracing::field::display(&owner.node));
         let call = RoutedCall::new(call, owner.epoch, self.priority);

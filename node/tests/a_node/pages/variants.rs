@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 fn fields() -> Json {
     json!({
         "node": "n2", "to": "n3", "address": "10.0.0.2:7080", "phase": "Lost", "release": "X", "needed": "Y",
-        "shard": 99, "count": 64, "theirs": 8, "ours": 7, "seen": 40, "version": 41,
+        "shard": 99, "count": 64, "theirs": 8, "ours": 7, "seen": 40, "version": 41, "epoch": 3,
         "what": "the node's calls in flight", "retry_after_ms": 1000, "detail": "connection refused",
     })
 }
