@@ -2,6 +2,7 @@
 
 use crate::fixture::{at, grant, id, playbook_of};
 use crate::timers::{Alone, Bench};
+use actors::serving::backlog::Lane;
 use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{MessageSink, RegionOptions};
 use cluster::Epoch;
@@ -201,7 +202,7 @@ async fn deferred_messages_wait_for_a_busy_channel_and_others_pass_them() {
         sink_queue
             .lock()
             .expect("not poisoned")
-            .extend((**channel == *"sms").then(|| backlog.enter(channel)));
+            .extend((**channel == *"sms").then(|| backlog.enter(channel, Lane::Marketing)));
     });
     night.defer("ann", "sms", None).await;
     night.copy("ann", DEFERRED - 1).await;
@@ -210,7 +211,7 @@ async fn deferred_messages_wait_for_a_busy_channel_and_others_pass_them() {
         sleep(Duration::from_secs(10)).await;
         let early = night.dispatched();
         assert!(early.len() <= 100 && early.contains(&"zoe".to_owned()), "{early:?}");
-        assert!(!night.backlog.busy_for(&"sms".into()).is_zero());
+        assert!(!night.backlog.busy_for(&"sms".into(), Lane::Marketing).is_zero());
         while night.dispatched().len() <= DEFERRED {
             queue.lock().expect("not poisoned").clear();
             sleep(Duration::from_millis(100)).await;

@@ -11,6 +11,7 @@ use super::ranking;
 use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
+use actors::serving::backlog::Lane;
 use actors::serving::rate_limiter::RateLimiter;
 use engine::policy::holds;
 use engine::rendering::links::NO_LINKS_URL;
@@ -266,7 +267,10 @@ impl<'a> Worker<'a> {
     /// by discarding a turn. The local backlog is a close approximation, and is free to check.
     async fn wait_for_capacity(&self, delay: &dyn Fn() -> Duration) -> JobResult<bool> {
         let backlog = &self.core.state::<Gateway>().sink.backlog;
-        while !backlog.busy_for(&self.run().spec.channel).is_zero() {
+        while !backlog
+            .busy_for(&self.run().spec.channel, Lane::of_purpose(&self.run().spec.purpose))
+            .is_zero()
+        {
             if !self.pause(BUSY_CHECK_INTERVAL).await? {
                 return Ok(false);
             }

@@ -21,7 +21,7 @@ pub(crate) mod test_send;
 
 use crate::metrics;
 use crate::vouchers::VoucherPools;
-use actors::serving::backlog::{Backlog, BacklogEntry};
+use actors::serving::backlog::{Backlog, BacklogEntry, Lane};
 use actors::serving::options::{Clock, MessageSink};
 use channel_queue::ChannelQueue;
 use engine::effects::outbound::OutboundMessage;
@@ -134,7 +134,7 @@ impl Gateway {
         let backlog = Arc::<Backlog>::default();
         let sink_backlog = Arc::clone(&backlog);
         let mut sink = MessageSink::new(move |message, epoch| {
-            let backlog_entry = Some(Arc::new(sink_backlog.enter(&message.channel)));
+            let backlog_entry = Some(Arc::new(sink_backlog.enter(&message.channel, Lane::of(&message))));
             let queued = QueuedMessage {
                 message,
                 epoch,

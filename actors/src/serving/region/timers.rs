@@ -6,6 +6,7 @@
 //!
 //! Service timers go before bulk timers, which keep a minimum share of the rate. Each class has its own slots.
 
+use crate::serving::backlog::Lane;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
@@ -190,7 +191,8 @@ impl Region {
         }
         let has_slot =
             |class: &TimerClass| started.in_flight[*class as usize] < options.timers_in_flight_max.max(1);
-        let has_room = |channel: &Name| options.dispatcher.backlog.busy_for(channel).is_zero();
+        let has_room =
+            |channel: &Name| options.dispatcher.backlog.busy_for(channel, Lane::Marketing).is_zero();
         let take = |class| Some((class, self.timers(class).take_next(now_ms, has_room)?));
         let (class, row) = classes.into_iter().filter(has_slot).find_map(take)?;
         started.total += 1;

@@ -3,6 +3,7 @@
 //! Start reading here. The reply is sent only after the [commit](super::commit), so it never reflects state that a crash, a former
 //! owner or a late write could replace.
 
+use crate::serving::backlog::Lane;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
@@ -172,7 +173,9 @@ impl Shard {
     ) -> Result<CallResponse, TurnError> {
         self.check_ownership()?;
         self.shared.options.dispatcher.enqueue(message.clone(), epoch);
-        let busy_ms = self.shared.options.dispatcher.backlog.busy_for(&message.channel).as_millis() as u64;
+        let busy_ms =
+            self.shared.options.dispatcher.backlog.busy_for(&message.channel, Lane::of(message)).as_millis()
+                as u64;
         Ok(self.build_response(call, Reply::Relayed { busy_ms }, 0))
     }
 
@@ -328,7 +331,11 @@ impl Shard {
     fn waits_for_channel(&self, call: &CustomerCall, outcome: &Outcome) -> bool {
         let backlog = &self.shared.options.dispatcher.backlog;
         let find_busy = || {
-            outcome.effects.dispatches.iter().find(|message| !backlog.busy_for(&message.channel).is_zero())
+            outcome
+                .effects
+                .dispatches
+                .iter()
+                .find(|message| !backlog.busy_for(&message.channel, Lane::of(message)).is_zero())
         };
         match &*call.command {
             Command::Decide(request) => request.run.is_some() && find_busy().is_some(),

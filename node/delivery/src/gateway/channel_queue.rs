@@ -16,6 +16,7 @@ use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::CodeRequest;
 use actix_web::rt;
+use actors::serving::backlog::Lane;
 use actors::serving::error::TurnError;
 use actors::serving::span::{SpanKind, TraceSpan};
 use engine::effects::outbound::OutboundMessage;
@@ -323,7 +324,7 @@ impl QueueWorker {
         let reply = router.call(&key, relay, call_priority(message)).await.map(|response| response.reply);
         if let Ok(Reply::Relayed { busy_ms }) = &reply {
             let backlog = &self.context.core.state::<Gateway>().sink.backlog;
-            backlog.pause(&self.channel, Duration::from_millis(*busy_ms));
+            backlog.pause(&self.channel, Lane::of(message), Duration::from_millis(*busy_ms));
         }
         match reply {
             // If the message did not arrive, the customer's timer dispatches it again.

@@ -3,7 +3,7 @@
 //! Each level has its own capacity, so a campaign can neither delay nor crowd out a service message.
 
 use super::QueuedMessage;
-use engine::state::profile::consent::is_service;
+use actors::serving::backlog::Lane;
 use tokio::sync::mpsc;
 
 /// The sending half of the queue.
@@ -52,11 +52,7 @@ impl MessageQueue {
 
 /// Service messages, billing instructions, orders and test messages go first, because somebody is waiting for them.
 fn is_high_priority(queued: &QueuedMessage) -> bool {
-    let message = &queued.message;
-    is_service(&message.purpose)
-        || message.instruction.is_some()
-        || message.order.is_some()
-        || queued.test_send.is_some()
+    Lane::of(&queued.message) == Lane::Service || queued.test_send.is_some()
 }
 
 #[cfg(test)]
