@@ -19,7 +19,7 @@ pub const FORMAT: u16 = 1;
 pub enum Command {
     /// Admits a node that is new, restarted, or back after being declared lost.
     Admit(Admission),
-    /// A joining member has caught up and can take shards.
+    /// A joining member has caught up and loaded its playbook, and can take shards.
     Ready { node: NodeId, incarnation: Incarnation },
     /// A member's lease has expired.
     Lost { node: NodeId, incarnation: Incarnation },

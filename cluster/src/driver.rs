@@ -103,6 +103,7 @@ impl Driver {
         now_ms: u64,
     ) -> Result<Driver, OpenError> {
         let identity = NodeRecord::start(&options, &mut *disk)?;
+        let health = options.first_health.clone();
         let mut driver = Driver {
             state: Arc::new(State::placeholder(options.shard_count)),
             lease: Arc::new(Lease::until(0, options.timings.margin_ms).with_clock(&options.clock)),
@@ -120,7 +121,7 @@ impl Driver {
             requests: PendingRequests::default(),
             detector: FailureDetector::default(),
             clocks: ClockComparison::default(),
-            health: Health::default(),
+            health,
             loopback: VecDeque::new(),
             effects: Effects::default(),
             published: None,
@@ -202,6 +203,9 @@ impl Driver {
 
     /// Sets the health that this member's lease renewals report. The driver judges the clock itself.
     pub fn set_health(&mut self, health: Health) {
+        if health.playbook != self.health.playbook {
+            self.follower.renew_at_ms = 0;
+        }
         self.health = health;
     }
 
@@ -459,11 +463,11 @@ impl Driver {
             return;
         }
         self.join_state = match self.local_member().map(|member| member.phase) {
-            Some(Phase::Active | Phase::Draining) => JoinState::Member,
+            Some(Phase::Joining | Phase::Active | Phase::Draining) => JoinState::Member,
             // The quorum may depend on this node while it is still a voter.
             Some(Phase::Left) if self.is_voter() => JoinState::Joining,
             Some(Phase::Left) => JoinState::Refused(Refusal::Removed { node: self.options.node.clone() }),
-            Some(Phase::Joining | Phase::Lost) | None => JoinState::Joining,
+            Some(Phase::Lost) | None => JoinState::Joining,
         };
         if matches!(self.join_state, JoinState::Refused(_)) {
             self.lease.revoke();

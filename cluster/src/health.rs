@@ -24,6 +24,9 @@ pub struct Health {
     pub store: StoreHealth,
     /// The members that it can't connect to.
     pub unreachable: BTreeSet<NodeId>,
+    /// Since `ClusterVersion::V4`, and sent before it too: an older leader ignores it.
+    #[serde(default, skip_serializing_if = "PlaybookHealth::is_current")]
+    pub playbook: PlaybookHealth,
 }
 
 impl Health {
@@ -43,6 +46,24 @@ pub enum StoreHealth {
     Unreachable,
 }
 
+/// Whether a member has the cluster's playbook. Since `ClusterVersion::V4`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PlaybookHealth {
+    /// Also if the cluster has none.
+    #[default]
+    Current,
+    /// It has not finished its start, and can serve nobody.
+    Loading,
+    /// It still has an earlier one.
+    Behind,
+}
+
+impl PlaybookHealth {
+    pub fn is_current(&self) -> bool {
+        *self == PlaybookHealth::Current
+    }
+}
+
 /// Why a member can't serve its shards. Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Sickness {
@@ -52,6 +73,8 @@ pub enum Sickness {
     Link {
         peer: NodeId,
     },
+    /// It lacks the playbook that most members have. Since `ClusterVersion::V4`.
+    Playbook,
 }
 
 impl Sickness {
@@ -60,6 +83,7 @@ impl Sickness {
             Sickness::Clock => "clock",
             Sickness::Store => "store",
             Sickness::Link { .. } => "link",
+            Sickness::Playbook => "playbook",
         }
     }
 
@@ -69,6 +93,7 @@ impl Sickness {
             Sickness::Clock => "Synchronise its clock",
             Sickness::Store => "Check the network between it and the servers of --scylla",
             Sickness::Link { .. } => "Check the network and the certificates between their peer addresses",
+            Sickness::Playbook => "Look for the cause in its log",
         }
     }
 
@@ -76,7 +101,7 @@ impl Sickness {
     pub fn peer(&self) -> Option<&NodeId> {
         match self {
             Sickness::Link { peer } => Some(peer),
-            Sickness::Clock | Sickness::Store => None,
+            _ => None,
         }
     }
 }
@@ -88,6 +113,7 @@ impl fmt::Display for Sickness {
             Sickness::Clock => f.write_str("has a wrong clock"),
             Sickness::Store => f.write_str("can't reach the store"),
             Sickness::Link { peer } => write!(f, "is cut off from {peer}"),
+            Sickness::Playbook => f.write_str("has not loaded the active playbook"),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A member's lifecycle phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Phase {
-    /// Admitted, but not caught up yet.
+    /// Admitted, but it has not caught up or loaded its playbook yet.
     Joining,
     /// Owns shards and accepts more.
     Active,

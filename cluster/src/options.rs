@@ -1,6 +1,7 @@
 //! Cluster configuration.
 
 use crate::clock::MemberClock;
+use crate::health::Health;
 use crate::id::{ClusterId, Epoch, NodeId, ShardCount};
 use crate::lease::LeaseConfig;
 use crate::placement::policy::Policy;
@@ -39,6 +40,8 @@ pub struct MemberOptions {
     pub join: Vec<String>,
     /// Whether a node that was removed or lost its disk joins as a new member, in place of the old one.
     pub auto_rejoin: bool,
+    /// What its renewals say until the node first reports its health.
+    pub first_health: Health,
     /// A unique random number, used as the id of a new directory.
     pub random: u64,
     /// The wall clock, which the member compares with the others'.

@@ -3,6 +3,9 @@
 use crate::state::Refusal;
 use serde::{Deserialize, Serialize};
 
+/// The number of `ClusterVersion::V4`, which this crate can't name. Since `ClusterVersion::V4`.
+pub(crate) const V4: u16 = 4;
+
 /// The release of a node, or the one that a cluster was last finalised at.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {

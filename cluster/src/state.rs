@@ -14,7 +14,7 @@ use crate::health::Eviction;
 use crate::id::{ClusterId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
-use crate::release::Release;
+use crate::release::{Release, V4};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -262,8 +262,10 @@ impl State {
             let (Some(owner), Some(to)) = (owner, placement.handovers().get(shard).cloned()) else {
                 continue;
             };
-            // If the target has gone down meanwhile, the owner keeps the shard.
-            let is_target_up = self.members.get(&to).is_some_and(|member| member.phase.is_up());
+            // If the target has gone down or is starting again, the owner keeps the shard.
+            let is_target_up = self.members.get(&to).is_some_and(|member| {
+                member.phase.is_up() && (member.phase != Phase::Joining || self.finalized.version < V4)
+            });
             let next_owner = if end == HandoverEnd::Moved && is_target_up { to } else { owner.node };
             changed |= placement.assign(*shard, &next_owner);
         }

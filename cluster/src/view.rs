@@ -112,6 +112,11 @@ impl View {
         }
     }
 
+    /// Whether this node is admitted, but may not own shards yet.
+    pub fn is_joining(&self) -> bool {
+        self.state.members.get(&self.node).is_some_and(|member| member.phase == Phase::Joining)
+    }
+
     /// The peer that this node was evicted for. It must get no requests meanwhile, since it can't forward them all.
     pub fn cut_off_from(&self) -> Option<&NodeId> {
         self.state.members.get(&self.node)?.eviction.reason.as_ref()?.peer()

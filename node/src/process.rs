@@ -183,6 +183,9 @@ impl Node {
         let core = Arc::new(core);
         core.serve_reports(WorkKind::Health, health_check::report);
         core.serve_reports(WorkKind::Diagnostics, bundle::diagnostics);
+        if let Some(member) = &member {
+            member.release_shards_until_loaded(&core);
+        }
         node_store.retry_at_start(&core.options, &wait, async || start_authentication(&core).await).await?;
         gate.open(&core);
 
@@ -194,10 +197,6 @@ impl Node {
 
         node_store.mark_started();
         core.node.mark_started();
-        info!(
-            node = %ownership.node(), %address, shards = ownership.shard_count().get(),
-            ready = core.node.check_ready().is_ok(), "started"
-        );
 
         if let Some(member) = &member {
             member.serve_peers(&core, &node_store);
@@ -218,6 +217,14 @@ impl Node {
         start_core_jobs(&core);
         FEATURES.iter().for_each(|feature| (feature.start_jobs)(&core));
         notify_jobs_on_changes(&core);
+
+        if let Some(member) = &member {
+            member.wait_until_active(&core.node).await;
+        }
+        info!(
+            node = %ownership.node(), %address, shards = ownership.shard_count().get(),
+            ready = core.node.check_ready().is_ok(), "started"
+        );
         Ok(Node { address, core, store: node_store, server, member })
     }
 

@@ -7,6 +7,7 @@ use actors::serving::options::Uptime;
 use cluster::clock::{MemberClock, WallMs};
 use cluster::driver::Driver;
 use cluster::handoff::changes;
+use cluster::health::Health;
 use cluster::placement::policy::Policy;
 use cluster::{
     JoinState, Lease, MemberOptions, NodeId, OwnershipChange, Placement, Refusal, ShardCount, View,
@@ -123,6 +124,7 @@ impl Node {
             address: number.to_string(),
             zone: scenario.zones[number % scenario.zones.len()].to_owned(),
             auto_rejoin: scenario.auto_rejoin,
+            first_health: Health::default(),
             join: if number == 0 && self.disks == 1 && (self.starts == 1 || !scenario.auto_rejoin) {
                 Vec::new()
             } else {

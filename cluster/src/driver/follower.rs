@@ -27,7 +27,7 @@ pub(super) struct FollowerState {
     /// The leader's address, from a redirect.
     leader_hint: Option<String>,
     /// The time of the next renewal. `renewed_with` is the leader that got the last one.
-    renew_at_ms: u64,
+    pub renew_at_ms: u64,
     renewed_with: Option<PeerId>,
     /// Pending grants: the request time, and the index to apply first.
     pending_grants: Vec<(u64, u64)>,

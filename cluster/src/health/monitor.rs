@@ -2,10 +2,11 @@
 //!
 //! A new leader starts without reports and timers, so an election only ever delays a decision.
 
-use super::{EVICTIONS_SINCE, Eviction, Health, Sickness, StoreHealth};
+use super::{EVICTIONS_SINCE, Eviction, Health, PlaybookHealth, Sickness, StoreHealth};
 use crate::command::Command;
 use crate::id::NodeId;
-use crate::membership::Member;
+use crate::membership::{Member, Phase};
+use crate::release::V4;
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,6 +85,16 @@ impl Monitor {
             self.store_outage_until_ms = now_ms + STORE_RECOVERY_MS;
         }
         let is_store_up = 2 * served_count >= running_count && now_ms >= self.store_outage_until_ms;
+        let loaded_count = reports.values().filter(|health| health.playbook.is_current()).count();
+        let is_playbook_due = 2 * loaded_count >= running_count && state.finalized.version >= V4;
+        // A member without shards may take its time to start.
+        let is_late = |node: &NodeId, health: &Health| match health.playbook {
+            PlaybookHealth::Current => false,
+            PlaybookHealth::Loading => {
+                state.members.get(node).is_some_and(|member| member.phase == Phase::Active)
+            }
+            PlaybookHealth::Behind => true,
+        };
 
         let mut sick = BTreeMap::new();
         for (node, health) in &reports {
@@ -91,6 +102,8 @@ impl Monitor {
                 sick.insert(*node, Sickness::Clock);
             } else if health.store == StoreHealth::Unreachable && is_store_up {
                 sick.insert(*node, Sickness::Store);
+            } else if is_playbook_due && is_late(node, health) {
+                sick.insert(*node, Sickness::Playbook);
             }
         }
         blame_broken_links(state, &self.leader, &reports, &mut sick);
@@ -98,7 +111,7 @@ impl Monitor {
         let previous = std::mem::take(&mut self.conditions);
         for (node, health) in reports {
             let sickness = sick.remove(node);
-            if sickness.is_none() && health.store != StoreHealth::Healthy {
+            if sickness.is_none() && (health.store != StoreHealth::Healthy || !health.playbook.is_current()) {
                 continue;
             }
             let continued =

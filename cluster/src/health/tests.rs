@@ -222,8 +222,12 @@ fn release_0_3_reads_renewals_and_grants_and_is_read() {
         Granted { incarnation: u64, sent_at_ms: u64, applied: u64 },
     }
 
-    let health =
-        Health { has_wrong_clock: true, store: StoreHealth::Unreachable, unreachable: [node(2)].into() };
+    let health = Health {
+        has_wrong_clock: true,
+        store: StoreHealth::Unreachable,
+        unreachable: [node(2)].into(),
+        playbook: PlaybookHealth::Loading,
+    };
     let renewal = encode(&Body::Renew { sent_at_ms: 5, health });
     assert_eq!(decode("a renewal", &renewal), Ok(OldBody::Renew { sent_at_ms: 5 }));
 

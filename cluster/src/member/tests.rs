@@ -42,6 +42,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         request_timeout_ms: 5_000,
     };
     MemberOptions {
+        first_health: Health::default(),
         cluster: ClusterId(7),
         first_epoch: Epoch(1),
         release: crate::Release::first(),

@@ -5,6 +5,7 @@ use crate::command::OperatorRequest;
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::membership::{Member, Phase};
 use crate::placement::Pause;
+use crate::release::V4;
 use std::sync::Arc;
 
 /// A generous limit, since a playbook id is a hash in text form.
@@ -56,6 +57,7 @@ impl State {
         match self.member(node)?.phase {
             Phase::Draining => return Ok(false),
             Phase::Active => {}
+            Phase::Joining if self.finalized.version >= V4 => {}
             phase => return Err(Refusal::NotUp { node: node.clone(), phase }),
         }
         if self.frozen {

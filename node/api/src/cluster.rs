@@ -91,7 +91,7 @@ pub struct MemberAnswer {
 /// Why a member is evicted or can't serve.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberHealthAnswer {
-    /// `clock`, `store` or `link`.
+    /// `clock`, `store`, `link`, `playbook` or `lease`.
     #[schemars(with = "SicknessWord")]
     pub reason: EnumStr,
     /// For `link`: the member at its other end.

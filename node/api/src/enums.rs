@@ -94,7 +94,7 @@ string_enums! {
     /// A member's lifecycle phase.
     PhaseWord: "joining", "active", "draining", "left", "lost";
     /// Why a member can't serve.
-    SicknessWord: "clock", "store", "link";
+    SicknessWord: "clock", "store", "link", "playbook", "lease";
     /// The result of a health probe.
     StatusWord: "ok", "ready";
 }

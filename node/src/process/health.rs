@@ -21,6 +21,7 @@ pub(super) async fn report(node: &NodeState, peers: &Peers) -> JobResult {
         node.ownership().report_health(Health {
             store: node.store_health(),
             unreachable,
+            playbook: node.playbook_health(),
             ..Health::default()
         });
         sleep(REPORT_INTERVAL).await;

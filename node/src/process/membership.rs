@@ -8,7 +8,7 @@ use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
 use cluster::clock::{ClockVerdict, MemberClock};
 use cluster::command::OperatorRequest;
-use cluster::health::StoreHealth;
+use cluster::health::{Health, PlaybookHealth, StoreHealth};
 use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
 use cluster::options::DisabledSafetyRules;
@@ -52,9 +52,9 @@ const MEMBER_FILE: &str = "member.msgpack";
 const FRAME_BYTES_MIN: usize = 16 << 20;
 /// How often a joining node reports why it is not admitted yet, while the view is unchanged.
 const ADMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a start waits for the first comparison of clocks, and how often it checks. It is usually complete before the admission.
-const CLOCK_WAIT_MAX: Duration = Duration::from_secs(10);
-const CLOCK_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How long a start waits for the first comparison of clocks or for the phase `active`, and how often it checks.
+const START_WAIT_MAX: Duration = Duration::from_secs(10);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A stopping node keeps serving for at least this long, so that load balancers notice that it is not ready.
 const UNREADY_MIN: Duration = Duration::from_secs(1);
 /// A node that is unreachable for this long is not expected to take shards. Longer than a reconnect takes.
@@ -149,6 +149,7 @@ impl Membership {
             zone: options.zone.clone().unwrap_or_default(),
             join: claim.join,
             auto_rejoin: options.auto_rejoin,
+            first_health: Health { playbook: PlaybookHealth::Loading, ..Health::default() },
             random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
             clock: member_clock,
             timings: environment.timings,
@@ -176,10 +177,10 @@ impl Membership {
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
         self.await_admission(store.scylla().map(|store| KeyspaceWatch::new(store, self.cluster)), wait)
             .await?;
-        let deadline = Instant::now() + CLOCK_WAIT_MAX;
+        let deadline = Instant::now() + START_WAIT_MAX;
         while self.handle.lease().clock_status().verdict == ClockVerdict::Pending && Instant::now() < deadline
         {
-            sleep(CLOCK_POLL_INTERVAL).await;
+            sleep(START_POLL_INTERVAL).await;
         }
 
         let Some(store) = store.scylla() else { return Ok(()) };
@@ -259,17 +260,32 @@ impl Membership {
         }
     }
 
+    /// Lets the cluster take away the shards that this node has kept through a restart, however long its start takes.
+    pub fn release_shards_until_loaded(&self, core: &Arc<Core>) {
+        let changed = self.subscribe();
+        core.on_every_node(
+            Job::continuous("unserved_shards").stops(StopPhase::Last),
+            async move |core, _| {
+                release_unserved_shards(&core.node, &changed).await;
+                Ok(())
+            },
+        );
+    }
+
+    /// Waits briefly until the cluster knows that this node has loaded, so that it is usually ready when its start returns.
+    pub async fn wait_until_active(&self, node: &NodeState) {
+        let deadline = Instant::now() + START_WAIT_MAX;
+        while self.handle.view().is_joining() && node.check_loaded().is_ok() && Instant::now() < deadline {
+            sleep(START_POLL_INTERVAL).await;
+        }
+    }
+
     /// Serves calls of other nodes, follows the agreed playbook, and watches the store.
     pub fn serve_peers(&self, core: &Arc<Core>, store: &NodeStore) {
         self.peer_calls.set_router(Arc::clone(&core.router));
         core.router.set_peers(Arc::clone(&self.peers));
         core.node.require_lease();
         let job = |name| Job::continuous(name).stops(StopPhase::Last);
-        let changed = self.subscribe();
-        core.on_every_node(job("unserved_shards"), async move |core, _| {
-            release_unserved_shards(&core.node, &changed).await;
-            Ok(())
-        });
         let changed = self.subscribe();
         core.on_every_node(job("cluster_playbook"), async move |core, _| {
             follow_playbook(core, &changed).await

@@ -3,7 +3,7 @@
 use super::Driver;
 use crate::command::Command;
 use crate::handle::RequestApplied;
-use crate::health::Health;
+use crate::health::{Health, PlaybookHealth};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, Replica};
@@ -45,12 +45,13 @@ impl Driver {
         if is_cut_off || !leader_state.leases.on_renewal(&node, incarnation, self.now_ms) {
             return;
         }
+        let has_loaded = health.playbook != PlaybookHealth::Loading;
         leader_state.monitor.record(node.clone(), health, self.now_ms);
         let is_unrelated = |waiting: &ConfirmationRequest| !matches!(waiting, ConfirmationRequest::Renewal { node: renewing_node, .. } if *renewing_node == node);
         leader_state.to_confirm.retain(is_unrelated);
         let renewal = ConfirmationRequest::Renewal { node: node.clone(), incarnation, address, sent_at_ms };
         leader_state.to_confirm.push(renewal);
-        if phase == Phase::Joining {
+        if phase == Phase::Joining && has_loaded {
             // A renewal proves that it has applied the log up to its own admission.
             self.propose(&Command::Ready { node, incarnation });
         }

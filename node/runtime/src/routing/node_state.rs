@@ -8,7 +8,7 @@ use actors::serving::options::Uptime;
 use actors::serving::region::{Region, ResidentCounts};
 use cluster::Placement;
 use cluster::clock::ClockStatus;
-use cluster::health::StoreHealth;
+use cluster::health::{PlaybookHealth, StoreHealth};
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{JoinState, View};
@@ -176,6 +176,8 @@ impl NodeState {
             return Err(NotReady::StoreRejectsWrites(reason.clone()));
         }
         match (self.region(), is_set(&self.has_started), &view.state.playbook) {
+            // A rolling restart must not stop the next node before this one can take its shards.
+            (Some(_), ..) if view.is_joining() => Err(NotReady::Joining),
             (Some(_), ..) => Ok(()),
             (None, false, _) => Err(NotReady::Starting),
             (None, true, playbook_id) => Err(match self.playbook_failure() {
@@ -194,6 +196,10 @@ impl NodeState {
         };
         let has_playbook = self.region.read().is_some();
         if has_playbook || started_without_playbook() { Ok(()) } else { self.check_ready() }
+    }
+
+    pub fn playbook_health(&self) -> PlaybookHealth {
+        if self.check_loaded().is_err() { PlaybookHealth::Loading } else { PlaybookHealth::Current }
     }
 
     /// Marks startup as complete, so that a missing playbook no longer means that it is still loading.
