@@ -317,6 +317,10 @@ impl Driver {
     }
 
     fn apply(&mut self, command: &Command, context: &[u8]) {
+        if let (Command::Lost { node, incarnation }, Some(leader_state)) = (command, &mut self.leader_state) {
+            leader_state.monitor.record_lapse(&self.state, node, *incarnation);
+        }
+
         let outcome = Arc::make_mut(&mut self.state).apply(command);
         match command {
             Command::Admit(admission) if outcome.is_ok() => {

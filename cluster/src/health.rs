@@ -2,6 +2,7 @@
 //!
 //! An evicted member stays in the cluster, but hands over its shards and accepts none. For the leader's decisions, see [`Monitor`].
 
+mod lapses;
 mod monitor;
 #[cfg(test)]
 mod tests;
@@ -75,6 +76,8 @@ pub enum Sickness {
     },
     /// It lacks the playbook that most members have. Since `ClusterVersion::V4`.
     Playbook,
+    /// Its lease has expired repeatedly. Since `ClusterVersion::V4`.
+    Lease,
 }
 
 impl Sickness {
@@ -84,6 +87,7 @@ impl Sickness {
             Sickness::Store => "store",
             Sickness::Link { .. } => "link",
             Sickness::Playbook => "playbook",
+            Sickness::Lease => "lease",
         }
     }
 
@@ -94,6 +98,7 @@ impl Sickness {
             Sickness::Store => "Check the network between it and the servers of --scylla",
             Sickness::Link { .. } => "Check the network and the certificates between their peer addresses",
             Sickness::Playbook => "Look for the cause in its log",
+            Sickness::Lease => "Check its machine for stalls, and its network for short outages",
         }
     }
 
@@ -114,6 +119,7 @@ impl fmt::Display for Sickness {
             Sickness::Store => f.write_str("can't reach the store"),
             Sickness::Link { peer } => write!(f, "is cut off from {peer}"),
             Sickness::Playbook => f.write_str("has not loaded the active playbook"),
+            Sickness::Lease => f.write_str("keeps losing its lease"),
         }
     }
 }

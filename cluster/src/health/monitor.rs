@@ -2,9 +2,10 @@
 //!
 //! A new leader starts without reports and timers, so an election only ever delays a decision.
 
+use super::lapses::Lapses;
 use super::{EVICTIONS_SINCE, Eviction, Health, PlaybookHealth, Sickness, StoreHealth};
 use crate::command::Command;
-use crate::id::NodeId;
+use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Phase};
 use crate::release::V4;
 use crate::state::State;
@@ -29,6 +30,7 @@ pub struct Monitor {
     reports: BTreeMap<NodeId, (Health, u64)>,
     /// Omits members that are neither sick nor known to be healthy.
     conditions: BTreeMap<NodeId, Condition>,
+    lapses: Lapses,
     store_outage_until_ms: u64,
     now_ms: u64,
 }
@@ -50,6 +52,7 @@ impl Monitor {
             report_age_max_ms,
             reports: BTreeMap::new(),
             conditions: BTreeMap::new(),
+            lapses: Lapses::default(),
             store_outage_until_ms: 0,
             now_ms: 0,
         }
@@ -63,6 +66,37 @@ impl Monitor {
     pub fn forget(&mut self, node: &NodeId) {
         self.reports.remove(node);
         self.conditions.remove(node);
+    }
+
+    /// Records that a member is about to be declared lost. One that drains was probably stopped.
+    pub fn record_lapse(&mut self, state: &State, node: &NodeId, incarnation: Incarnation) {
+        if state
+            .members
+            .get(node)
+            .is_some_and(|member| matches!(member.phase, Phase::Joining | Phase::Active))
+        {
+            self.lapses.record(node, incarnation, self.now_ms);
+        }
+    }
+
+    /// The eviction of a member that is back after repeated lapses, to be proposed before it may take shards.
+    pub fn decide_on_return(
+        &self,
+        state: &State,
+        node: &NodeId,
+        incarnation: Incarnation,
+    ) -> Option<Command> {
+        let is_due = state.finalized.version >= V4
+            && self.lapses.is_repeated(node, incarnation)
+            && !self.are_lapses_common(state)
+            && !state.members.is_evicted(node)
+            && is_below_limit(state);
+        is_due.then(|| Command::Evict { node: node.clone(), reason: Sickness::Lease })
+    }
+
+    /// Whether more members lose their leases than may be evicted, as under overload.
+    fn are_lapses_common(&self, state: &State) -> bool {
+        self.lapses.recent_count(self.now_ms) > evictions_max(state)
     }
 
     /// The time of the last [`Monitor::diagnose`].
@@ -148,7 +182,8 @@ impl Monitor {
             let backoff_ms =
                 if is_place_needed { Eviction::BACKOFF_MIN_MS } else { member.eviction.backoff_ms() };
 
-            if member.eviction.is_active() && (healthy_ms >= backoff_ms || is_last_resort) {
+            let is_excused = member.eviction.reason == Some(Sickness::Lease) && self.are_lapses_common(state);
+            if member.eviction.is_active() && (healthy_ms >= backoff_ms || is_last_resort || is_excused) {
                 return Some(Command::Reinstate { node: node.clone() });
             }
             if healthy_ms >= FORGET_AFTER_MS {
@@ -234,7 +269,11 @@ fn running(state: &State) -> impl Iterator<Item = (&NodeId, &Member)> {
 
 fn is_below_limit(state: &State) -> bool {
     let evicted_count = running(state).filter(|(_, member)| member.eviction.is_active()).count();
-    evicted_count < (running(state).count() / MEMBERS_PER_EVICTION).max(1)
+    evicted_count < evictions_max(state)
+}
+
+fn evictions_max(state: &State) -> usize {
+    (running(state).count() / MEMBERS_PER_EVICTION).max(1)
 }
 
 /// Whether an evicted member still owns shards that can move.

@@ -1,5 +1,6 @@
 //! Scripted partial outages under the callers' load, with the timings of a real cluster. Each run ends with a check of its history.
 
+use super::faults::Fault;
 use super::health::{Outage, both_ways};
 use super::{Event, ProcessEvent, World, in_paused_time};
 use crate::scenario::{Defects, Faults, MS, Scenario};
@@ -63,6 +64,33 @@ fn no_shard_moves_while_the_store_is_down_or_has_no_quorum() {
 #[ignore = "long"]
 fn no_shard_moves_in_ten_minutes_of_any_of_these() {
     endure_each(&HARDSHIPS, 600);
+}
+
+#[test]
+fn a_stalling_member_moves_no_shard_more_than_four_times() {
+    endure_stalls(1, 4);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_stalling_leader_or_follower_moves_no_shard_more_than_four_times_in_ten_minutes() {
+    (0..6).for_each(|seed| endure_stalls(seed, 40));
+}
+
+/// One node stalls for 4 s in every 15.
+fn endure_stalls(seed: u64, stall_count: usize) {
+    play(&Scenario { cluster_version: 4, pause_max_ms: 6_000, ..scenario(seed) }, async |world| {
+        let node = (world.leader().unwrap() + seed as usize) % 3;
+        let epochs = world.epochs();
+        for _ in 0..stall_count {
+            world.inject(Fault::StandStill { node, for_us: 4_000 * MS });
+            world.pass(15_000).await;
+        }
+        assert!(world.moves_max(&epochs) <= 4, "seed {seed}: {} moves", world.moves_max(&epochs));
+
+        world.pass(25_000).await;
+        assert!(world.owned_by(node) >= 20, "{}", world.describe_unhealed());
+    });
 }
 
 fn scenario(seed: u64) -> Scenario {
@@ -265,6 +293,23 @@ mod slow {
             world.pass(20_000).await;
             assert!(world.owned_by(sick) >= 20, "{}", world.describe_unhealed());
         });
+    }
+
+    #[test]
+    fn stalls_that_many_members_share_keep_nobody_out() {
+        play(
+            &Scenario { cluster_version: 4, node_count: 5, pause_max_ms: 6_000, ..scenario(1) },
+            async |world| {
+                let leader = world.leader().unwrap();
+                for _ in 0..3 {
+                    for node in [(leader + 1) % 5, (leader + 2) % 5] {
+                        world.inject(Fault::StandStill { node, for_us: 4_000 * MS });
+                    }
+                    world.pass(10_000).await;
+                }
+                assert_eq!((world.lost.len(), world.report.evictions), (2, 0));
+            },
+        );
     }
 
     #[test]

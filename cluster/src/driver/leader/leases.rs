@@ -52,6 +52,10 @@ impl Driver {
         let renewal = ConfirmationRequest::Renewal { node: node.clone(), incarnation, address, sent_at_ms };
         leader_state.to_confirm.push(renewal);
         if phase == Phase::Joining && has_loaded {
+            if let Some(eviction) = leader_state.monitor.decide_on_return(&self.state, &node, incarnation) {
+                tracing::warn!(%node, "evicting a member that keeps losing its lease");
+                self.propose(&eviction);
+            }
             // A renewal proves that it has applied the log up to its own admission.
             self.propose(&Command::Ready { node, incarnation });
         }
