@@ -40,6 +40,9 @@ pub struct State {
     /// The cluster version, and the release that raised it.
     #[serde(default = "Release::first")]
     pub finalized: Release,
+    /// Counts the changes of `playbook`, and fences turns as an epoch does. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activation: Option<u64>,
 }
 
 impl State {
@@ -58,6 +61,7 @@ impl State {
             finalized: founder.release.clone(),
             frozen: false,
             playbook: None,
+            activation: None,
         }
     }
 
@@ -74,6 +78,7 @@ impl State {
             finalized: Release::first(),
             frozen: false,
             playbook: None,
+            activation: None,
         }
     }
 

@@ -92,6 +92,7 @@ impl View {
             voters: [peer].into(),
             frozen: false,
             playbook: None,
+            activation: None,
             finalized: Release::first(),
         };
         View {

@@ -1,6 +1,6 @@
 //! A node that can't compile the active playbook.
 //!
-//! A running node keeps its previous playbook: if most nodes gave up their shards, the rest could not carry the load. A node that
+//! A running node keeps its previous playbook, and only a few are evicted: if most nodes gave up their shards, the rest could not carry the load. A node that
 //! starts has none, so it gets no shards, and drains those that it has kept. Both stay in the cluster, and accept a rollback.
 
 use cluster::command::OperatorRequest;

@@ -152,6 +152,9 @@ impl State {
         }
         let changed = self.playbook.as_deref() != Some(id);
         self.playbook = Some(id.to_owned());
+        if changed && self.finalized.version >= V4 {
+            *self.activation.get_or_insert(0) += 1;
+        }
         Ok(changed)
     }
 

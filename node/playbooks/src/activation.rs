@@ -7,14 +7,15 @@
 use super::catalogue_versions::authored_id;
 use super::compiling::check_build;
 use super::phases::with_playbook;
-use super::{PlaybookError, Playbooks, ScheduledPlaybook};
+use super::{PlaybookError, Playbooks, ScheduledPlaybook, members};
 use cluster::command::OperatorRequest;
 use cluster::state::Refusal;
 use cluster::view::JoinState;
 use learning::OutcomeCountsTable;
 use learning::active::PlaybookState;
-use node_runtime::routing::NodeState;
 use node_runtime::routing::cluster_change::change_cluster;
+use node_runtime::routing::{NodeState, Router};
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use storage::{Activation, StoreError};
@@ -24,8 +25,8 @@ use tracing::warn;
 const ATTEMPTS_MAX: usize = 10;
 
 impl Playbooks {
-    /// Activates a stored playbook across the cluster. It is active on this node on return. `scheduled` is its schedule entry, if
-    /// any.
+    /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one. `scheduled` is its
+    /// schedule entry, if any.
     ///
     /// # Errors
     /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
@@ -33,10 +34,9 @@ impl Playbooks {
     pub async fn activate(
         &self,
         id: &str,
-        node: &NodeState,
+        router: &Router,
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
-        let _guard = self.change_lock.lock().await;
         let id = authored_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
@@ -44,6 +44,27 @@ impl Playbooks {
         if self.store.playbook(id).await?.is_none() {
             crate::stored::write(&*self.store, self.load_row(id).await?).await?;
         }
+
+        if router.peers().is_some() && ClusterVersion::V4.is_active() {
+            let history = self.store.activations().await?;
+            // A rollback waits for nobody.
+            if history.iter().all(|earlier| earlier.playbook_id != id) {
+                members::compile_everywhere(router, id).await?;
+            }
+        }
+        self.commit_and_switch(&next, router.node(), scheduled).await?;
+        members::wait_until_known(router).await;
+        Ok(())
+    }
+
+    async fn commit_and_switch(
+        &self,
+        next: &Playbook,
+        node: &NodeState,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
+        let _guard = self.change_lock.lock().await;
+        let id = &*next.id;
         let with_catalogue = self.with_catalogue(id).await?;
         let active = node.playbook().map(|active| active.playbook);
         if node.ownership().is_standalone() {
@@ -55,7 +76,7 @@ impl Playbooks {
             let phases = self.checkpoint_phases(active.as_deref()).await?;
             let check_and_choose = async |history: &[Activation]| {
                 let last = history.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, &next, history, scheduled).await.map(|()| Some(id.to_owned()))
+                self.check_succession(last, next, history, scheduled).await.map(|()| Some(id.to_owned()))
             };
             let history = self.record_activation(check_and_choose).await?;
             let at = history.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
@@ -68,7 +89,7 @@ impl Playbooks {
         }
         self.archive.record_change(active.as_ref(), &with_catalogue).await?;
         self.checkpoint_phases(active.as_deref()).await?;
-        self.commit_in_cluster(&next, node.ownership(), scheduled).await?;
+        self.commit_in_cluster(next, node.ownership(), scheduled).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
         if let Err(error) = self.record_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not record the playbook's activation yet");
@@ -130,6 +151,8 @@ impl Playbooks {
         outcome_counts: Option<Arc<OutcomeCountsTable>>,
     ) -> Result<Option<String>, PlaybookError> {
         let _guard = self.change_lock.lock().await;
+        // Read first, so that the playbook is at least as new.
+        let activation = node.fence.agreed();
         let Some(id) = self.last_committed(node.ownership()).await? else { return Ok(None) };
         let history = self.store.activations().await?;
         let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&history));
@@ -138,6 +161,7 @@ impl Playbooks {
             Some(outcome_counts) => active.with_outcome_counts(outcome_counts),
             None => active,
         });
+        node.fence.advance_to(activation);
         Ok(Some(id))
     }
 
@@ -155,7 +179,8 @@ impl Playbooks {
     }
 
     async fn activate_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
-        // Read the history first, so that it has no activation later than the agreed one.
+        // Read both first, so that neither is later than the agreed playbook.
+        let activation = node.fence.agreed();
         let mut history = self.store.activations().await?;
         let Some(agreed) = node.ownership().view().state.playbook.clone() else { return Ok(()) };
         let playbook = self.with_catalogue(&agreed).await?;
@@ -168,6 +193,7 @@ impl Playbooks {
             phases,
             ..PlaybookState::new(playbook, self.learning_since(&history))
         });
+        node.fence.advance_to(activation);
         Ok(())
     }
 

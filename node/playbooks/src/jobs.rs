@@ -33,7 +33,7 @@ pub(crate) fn start(core: &Arc<Core>) {
             if job.record_may_have_changed() {
                 scheduled = playbooks.scheduled().await?;
             }
-            while let Some(id) = playbooks.activate_due(&scheduled, &core.node).await? {
+            while let Some(id) = playbooks.activate_due(&scheduled, &core.router).await? {
                 activation_preflight::request(core, &id).await;
                 scheduled = playbooks.scheduled().await?;
             }
@@ -78,4 +78,5 @@ pub(crate) fn start(core: &Arc<Core>) {
         }
     });
     normalized_aliases::start_job(core);
+    crate::members::start_job(core);
 }

@@ -15,6 +15,7 @@ mod destinations;
 pub mod endpoints;
 mod text_limit;
 mod activation;
+mod members;
 mod schedule;
 mod succession;
 pub mod approvals;
@@ -167,6 +168,11 @@ pub enum PlaybookError {
     /// A source, a feed or TLS to Kafka needs a feature that this build lacks; nothing was changed.
     #[error("{0}")]
     SourceNotBuilt(String),
+    /// Another member can't compile the playbook; nothing was activated.
+    #[error(
+        "not activated, because {node} can't compile it: {error}. Install the same build on all nodes, or change the playbook"
+    )]
+    MemberFailed { node: cluster::NodeId, error: String },
     /// The cluster definitely rejected the activation. Follow the advice in the message, then retry.
     #[error("not activated, and the active playbook is unchanged: {0}")]
     Refused(Refusal),
@@ -208,7 +214,9 @@ pub struct Playbooks {
     overrides: Overrides,
     /// The option `decision_inputs_days`.
     inputs_days: u32,
-    /// Serialises changes.
+    /// Serialises uploads, which take seconds, and must not delay an activation.
+    upload_lock: tokio::sync::Mutex<()>,
+    /// Serialises changes of the active playbook.
     change_lock: tokio::sync::Mutex<()>,
     /// An LRU cache, most recently used first.
     cache: Mutex<VecDeque<Arc<Playbook>>>,
@@ -225,6 +233,7 @@ impl Playbooks {
             inputs_days: u32::MAX,
             store,
             clock,
+            upload_lock: tokio::sync::Mutex::default(),
             change_lock: tokio::sync::Mutex::default(),
             cache: Mutex::default(),
         }
@@ -334,7 +343,7 @@ impl Playbooks {
 
     /// Like [`Self::accept`], for a version that may never be activated. Stores only the chunks that no other version has.
     async fn accept_draft(&self, uploaded: UploadedFiles) -> Result<AcceptedPlaybook, PlaybookError> {
-        let _guard = self.change_lock.lock().await;
+        let _guard = self.upload_lock.lock().await;
         let accepted = self.compile_with_tag_numbers(uploaded.files.clone()).await?;
         self.store_uploaded_files(&accepted, uploaded).await?;
         self.insert_cached(Arc::clone(&accepted.playbook));

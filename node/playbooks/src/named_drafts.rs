@@ -11,7 +11,7 @@ use crate::uploaded_files::UploadedFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
 use node_api::limits::elide_middle;
 use node_api::playbook_edit::{EditAction, ItemEdit};
-use node_runtime::routing::NodeState;
+use node_runtime::routing::Router;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -144,11 +144,11 @@ impl Playbooks {
     pub(crate) async fn publish_draft(
         &self,
         draft: &Draft,
-        node: &NodeState,
+        router: &Router,
     ) -> Result<String, PlaybookError> {
         let mut attempts = 1;
         let version = loop {
-            let base = self.last_committed(node.ownership()).await?.unwrap_or_default();
+            let base = self.last_committed(router.node().ownership()).await?.unwrap_or_default();
             let uploaded =
                 UploadedFiles { files: self.draft_files(draft, &base).await?, base_id: Some(base.clone()) };
             if uploaded.files == self.require_files(&base).await? {
@@ -156,7 +156,7 @@ impl Playbooks {
             }
             let version = self.accept(uploaded).await?.playbook.id.to_string();
             self.carry_over(&draft.version, &version, &base).await?;
-            match self.activate(&version, node, None).await {
+            match self.activate(&version, router, None).await {
                 Err(PlaybookError::OutdatedBase { .. }) if attempts < ATTEMPTS_MAX => attempts += 1,
                 // Only approvals of the draft's own version count, so the error names that one.
                 Err(PlaybookError::NotApproved { missing, .. }) => {

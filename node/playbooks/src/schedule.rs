@@ -11,7 +11,7 @@ use super::compiling::{check_build, run_blocking};
 use super::difference::{UndoCriterion, undone_changes};
 use super::{PlaybookError, Playbooks};
 use node_runtime::jobs;
-use node_runtime::routing::NodeState;
+use node_runtime::routing::{NodeState, Router};
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -126,7 +126,7 @@ impl Playbooks {
     pub async fn activate_due(
         &self,
         scheduled: &[ScheduledPlaybook],
-        node: &NodeState,
+        router: &Router,
     ) -> Result<Option<String>, PlaybookError> {
         let now = (self.clock)();
         let soon = now.plus_ms(PRECOMPILE_LEAD_MS);
@@ -137,10 +137,10 @@ impl Playbooks {
                 continue;
             }
             // The list may be a minute old.
-            if !jobs::is_owner(JOB, node.ownership()) || !self.scheduled().await?.contains(&due) {
+            if !jobs::is_owner(JOB, router.node().ownership()) || !self.scheduled().await?.contains(&due) {
                 continue;
             }
-            match self.activate_scheduled(&due, node).await {
+            match self.activate_scheduled(&due, router).await {
                 Ok(id) => {
                     info!(playbook = id, at = %due.at, "activated a scheduled playbook");
                     return Ok(Some(id));
@@ -167,7 +167,7 @@ impl Playbooks {
     async fn activate_scheduled(
         &self,
         due: &ScheduledPlaybook,
-        node: &NodeState,
+        router: &Router,
     ) -> Result<String, PlaybookError> {
         if let Some(draft) = &due.draft {
             let draft = self.draft(draft).await?;
@@ -175,9 +175,9 @@ impl Playbooks {
                 let detail = "the draft was changed after it was scheduled";
                 return Err(Problem::conflict("draft_conflict", detail).into());
             }
-            return Box::pin(self.publish_draft(&draft, node)).await;
+            return Box::pin(self.publish_draft(&draft, router)).await;
         }
-        let active = self.last_committed(node.ownership()).await?;
+        let active = self.last_committed(router.node().ownership()).await?;
         let mut to_rebase = Vec::new();
         for other in self.scheduled().await? {
             match &active {
@@ -185,7 +185,7 @@ impl Playbooks {
                 _ => to_rebase.push(other),
             }
         }
-        self.activate(&due.id, node, Some(due)).await?;
+        self.activate(&due.id, router, Some(due)).await?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|entry| entry.id != due.id);
             list.iter_mut()

@@ -46,6 +46,9 @@ pub enum CallError {
         /// The connection error.
         detail: String,
     },
+    /// Certainly not applied: a node has not activated the latest playbook yet. Send the call again. Since `ClusterVersion::V4`.
+    #[error("a node is still activating the latest playbook")]
+    Activating,
 }
 
 /// How the router, the caller and the operator should handle an error.
@@ -148,6 +151,10 @@ impl CallError {
                 retry_after_ms: Some(5_000),
                 caller_action: "nothing was applied",
                 remedy: "The node is starting. `GET /readyz` says what it waits for.",
+                ..UNAVAILABLE
+            },
+            CallError::Activating => Advice {
+                remedy: "That takes a few seconds at most. `rapport cluster check` names a node that stays behind.",
                 ..UNAVAILABLE
             },
             CallError::Stopping => Advice {

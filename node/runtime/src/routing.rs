@@ -10,6 +10,7 @@
 pub mod router;
 pub mod id_normalisation;
 mod attempts;
+pub mod activation_fence;
 mod batch;
 pub mod relay;
 pub mod survey;

@@ -408,8 +408,9 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
         let state = Arc::clone(&handle.view().state);
         if let Some(agreed_id) = state.playbook.as_deref() {
             let active = core.node.playbook().map(|active| active.playbook);
-            let is_new = active.as_ref().is_none_or(|playbook| authored_id(&playbook.id) != agreed_id);
-            // A node that missed both an activation and its rollback has the right playbook, but outdated phases.
+            let is_new = core.node.fence.is_behind()
+                || active.as_ref().is_none_or(|playbook| authored_id(&playbook.id) != agreed_id);
+            // Without the fence, a node that missed both an activation and its rollback has the right playbook, but outdated phases.
             let may_lack_phases = is_view_stable
                 && followed_version != Some(state.version)
                 && active.is_some_and(|playbook| {
@@ -432,7 +433,9 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
             }
         }
         // Also compare periodically: the playbook may have been unreadable the first time.
-        is_view_stable = timeout(PLAYBOOK_CHECK_INTERVAL, changed.notified()).await.is_err();
+        let is_urgent = core.node.fence.is_behind() && core.node.playbook_failure().is_none();
+        let pause = if is_urgent { STORE_RECHECK_PAUSE } else { PLAYBOOK_CHECK_INTERVAL };
+        is_view_stable = timeout(pause, changed.notified()).await.is_err();
     }
 }
 

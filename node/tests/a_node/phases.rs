@@ -184,7 +184,7 @@ fn customers_of_a_node_that_activates_late_enter_the_new_phase() {
     let hold = Fault::HoldBefore(gate.clone());
     let store = cluster.handles[1].clone().unwrap();
     store.set_fault_policy(move |call| match call.operation {
-        Operation::Playbook => hold.clone(),
+        Operation::Activations => hold.clone(),
         _ => Fault::Pass,
     });
     site.clock.advance(Duration::from_secs(60));

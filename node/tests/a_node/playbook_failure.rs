@@ -8,13 +8,27 @@ use node::harness::test_options;
 use playbook::Dictionary;
 use playbook::base::msgpack;
 use std::time::Duration;
+use storage::faulty::{Fault, Operation};
 use storage::{PlaybookRow, PlaybookStore};
 use tests::harness::wait_until;
+
+#[test]
+fn a_member_that_cannot_compile_a_playbook_prevents_its_publication() {
+    let setup = start(2);
+    let first = status(setup.client())["playbook"].take();
+    let refusal = publish(setup.client(), &store_unreadable(&setup)).json();
+    let detail = refusal["detail"].as_str().unwrap();
+    assert!(detail.contains("n1 can't compile") && detail.contains("is_minor()"), "{refusal}");
+    assert_eq!(status(setup.client())["agreed"]["agreed_playbook"], first);
+    setup.cluster.stop().unwrap();
+}
 
 #[test]
 fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
     tests::isolate!();
     let setup = start(2);
+    // Otherwise it would be evicted.
+    assert_ok(&setup.client().json("POST", "/v1/cluster/freeze", &json!({})));
     let first = activate_unreadable(&setup);
     let [publisher, other] = &setup.clients[..] else { panic!("two nodes") };
     wait_until("both nodes report it", || {
@@ -38,9 +52,9 @@ fn a_restarted_member_owns_no_shards_until_the_rollback() {
     let mut setup = start(3);
     let first = activate_unreadable(&setup);
     let client = restart(&mut setup, 2);
-    wait_until("it has drained", || {
+    wait_until("it waits without shards", || {
         let status = status(&client);
-        status["agreed"]["members"][2]["phase"] == "draining" && status["owned_shards"] == 0
+        status["agreed"]["members"][2]["phase"] == "joining" && status["owned_shards"] == 0
     });
     assert!(reports_failure(&client, "n2"));
     assert_eq!(client.get("/readyz").status, 503);
@@ -70,9 +84,19 @@ fn a_standalone_node_starts_and_accepts_a_rollback_or_a_corrected_playbook() {
     }
 }
 
-/// Activates a playbook that only `n0` has compiled: its stored form calls an unknown function. Returns the id of the one before.
+/// Activates a playbook that only `n0` has compiled, while the others can't read it. Returns the id of the one before.
 fn activate_unreadable(setup: &Setup) -> String {
     let first = status(&setup.clients[0])["playbook"].as_str().unwrap().to_owned();
+    let text = store_unreadable(setup);
+    for number in 1..setup.clients.len() {
+        setup.store_of(number).queue(Operation::Playbook, Fault::Busy);
+    }
+    assert_ok(&publish(&setup.clients[0], &text));
+    first
+}
+
+/// Returns the text of a playbook whose stored form calls an unknown function.
+fn store_unreadable(setup: &Setup) -> String {
     let text = format!("{PLAYBOOK}pauses: [{{id: minors, when: 't.age < 18'}}]\n");
     let compiled =
         compiler::compile::compile(&[("all.yaml".into(), text.clone())], &Dictionary::default()).unwrap();
@@ -84,8 +108,7 @@ fn activate_unreadable(setup: &Setup) -> String {
         body: msgpack::to_vec_named(&source).into(),
     };
     setup.site.store.put_playbook(row).now_or_never().unwrap().unwrap();
-    assert_ok(&publish(&setup.clients[0], &text));
-    first
+    text
 }
 
 fn restart(setup: &mut Setup, number: usize) -> RawClient {

@@ -185,9 +185,13 @@ pub async fn authorize_and_handle(
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("the server registers the core");
 
-    let allowed = require(&caller, route.right)
+    let mut allowed = require(&caller, route.right)
         .and_then(|()| require_loaded(&core, route))
         .and_then(|()| freeze::check_route(&core, route, request.request()));
+    if allowed.is_ok() && core.node.fence.is_behind() && waits_for_activation(route, request.request()) {
+        let timeout = Duration::from_millis(core.options.deadline_ms);
+        allowed = Box::pin(core.node.fence.wait(timeout)).await.map_err(Problem::from);
+    }
     let admitted = match allowed {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         denied => denied,
@@ -219,6 +223,21 @@ fn require_loaded(core: &Core, route: &Route) -> Result<(), Problem> {
         Health | Describe | Metrics | Operate | Access | Audit | Hold | Decide => Ok(()),
         _ if PLAYBOOK_REPAIR_PATHS.contains(&route.path) && core.node.playbook_failure().is_some() => Ok(()),
         _ => Ok(core.node.check_loaded()?),
+    }
+}
+
+/// Whether the handler must not read an outdated playbook. Opt-outs, erasures, pauses, rollbacks and operators never wait. The turns of
+/// such routes are fenced by the router, as is a decision, which has a timeout of its own.
+fn waits_for_activation(route: &Route, request: &HttpRequest) -> bool {
+    use Right::{
+        Access, Audit, Consents, Decide, Describe, Erase, Health, Hold, LoadConsents, Metrics, Operate,
+        OptOut, Reply, Respond,
+    };
+    match route.right {
+        Health | Describe | Metrics | Operate | Access | Audit | Hold | Decide => false,
+        Consents | OptOut | LoadConsents | Reply | Respond | Erase => false,
+        _ if matches!(request.match_info().get("verb"), Some("pause" | "cancel")) => false,
+        _ => !PLAYBOOK_REPAIR_PATHS.contains(&route.path),
     }
 }
 

@@ -314,7 +314,7 @@ pub async fn publish(
     let core = core.clone();
     let published = draft.clone();
     let task = rt::spawn(node_runtime::effects::track(async move {
-        let result = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.node)).await;
+        let result = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.router)).await;
         let version = result.map_err(|error| Problem::from(error).after_effects())?;
         after_activation(&core, &version).await;
         Ok::<_, Problem>(version)

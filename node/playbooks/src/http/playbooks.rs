@@ -258,7 +258,7 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
     let core = core.clone();
     let id = id.to_string();
     let task = rt::spawn(async move {
-        core.state::<Playbooks>().activate(&id, &core.node, None).await?;
+        core.state::<Playbooks>().activate(&id, &core.router, None).await?;
         let preflight = after_activation(&core, &id).await;
         Ok::<_, Problem>(ActivationReport {
             preflight,

@@ -11,6 +11,7 @@ impl From<PlaybookError> for Problem {
         match error {
             PlaybookError::Invalid(diagnostics) => Problem::invalid("invalid_playbook", text)
                 .with_diagnostics(diagnostics.iter().map(MistakeAnswer::from_diagnostic).collect()),
+            PlaybookError::MemberFailed { .. } => Problem::invalid("invalid_playbook", text),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::SaltUsed(_) => Problem::invalid("salt_used", text),
             PlaybookError::OutdatedBase { .. }

@@ -92,11 +92,14 @@ pub struct RoutedCall {
     /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<Priority>,
+    /// The latest activation that the sender knows of. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activation: Option<u64>,
 }
 
 impl RoutedCall {
     pub fn new(call: PeerCall, epoch: Epoch, priority: Priority) -> Self {
-        RoutedCall { epoch: epoch.0, call, priority: Some(priority) }
+        RoutedCall { epoch: epoch.0, call, priority: Some(priority), activation: None }
     }
 }
 

@@ -133,7 +133,7 @@ fn wire_names_are_stable() {
         Frame::Request {
             id: 1,
             timeout_ms: 2,
-            calls: vec![RoutedCall { epoch: 3, call: view, priority: None }],
+            calls: vec![RoutedCall { epoch: 3, call: view, priority: None, activation: None }],
         },
         json!({"Ask": {"id": 1, "left_ms": 2, "calls": [
             {"epoch": 3, "asked": {"customer": "ann", "via": null, "command": "View"}}

@@ -157,6 +157,10 @@ impl Router {
     }
 
     async fn call_local<'a>(&self, batch: NodeBatch<'a>) -> Vec<BatchResponse<'a>> {
+        if self.node.fence.holds_back(None) {
+            return retry_individually(batch);
+        }
+
         let Some((first, _)) = batch.first() else { return Vec::new() };
         let region = Arc::clone(&first.admitted.region);
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
@@ -169,14 +173,14 @@ impl Router {
     }
 
     async fn call_remote<'a>(&self, node: &NodeId, batch: NodeBatch<'a>) -> Vec<BatchResponse<'a>> {
-        let retry_individually =
-            |batch: NodeBatch<'a>| batch.into_iter().map(|(call, _)| (call, None)).collect();
         let (Some(peers), Some(address)) = (self.peers.get(), self.node.ownership().address(node)) else {
             return retry_individually(batch);
         };
         metrics::count_forwarded_calls(batch.len());
-        let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
-            RoutedCall::new(call.begin_attempt(*epoch, Hop::Forwarded), *epoch, call.admitted.priority)
+        let activation = self.node.fence.agreed();
+        let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| RoutedCall {
+            activation,
+            ..RoutedCall::new(call.begin_attempt(*epoch, Hop::Forwarded), *epoch, call.admitted.priority)
         };
         let calls = batch.iter().map(routed_call).collect();
         match peers.send_batch(&address, node, calls, last_deadline(&batch)).await {
@@ -196,6 +200,10 @@ impl Router {
             }
         }
     }
+}
+
+fn retry_individually(batch: NodeBatch<'_>) -> Vec<BatchResponse<'_>> {
+    batch.into_iter().map(|(call, _)| (call, None)).collect()
 }
 
 pub(super) fn missing_response() -> CallError {

@@ -103,7 +103,10 @@ impl Router {
         calls: Vec<RoutedCall>,
         deadline: Instant,
     ) -> Vec<Result<CallResponse, CallError>> {
-        let region = match self.node.require_region() {
+        // The calls of a refused batch are sent again one by one.
+        let fenced =
+            || calls.iter().try_for_each(|routed| self.node.fence.check(&routed.call, routed.activation));
+        let region = match self.node.require_region().and_then(|region| fenced().map(|()| region)) {
             Ok(region) => region,
             Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
         };

@@ -1,5 +1,6 @@
 //! This node's state: the active playbook, holds, readiness and shutdown.
 
+use super::activation_fence::ActivationFence;
 use super::local::LocalRegion;
 use super::readiness::NotReady;
 use crate::call_error::CallError;
@@ -35,6 +36,7 @@ pub type StartRegion = Box<dyn Fn(ActivePlaybook) -> Region + Send + Sync>;
 /// The state of this node. Customers are served from the first playbook on, until
 /// [`NodeState::refuse_calls`].
 pub struct NodeState {
+    pub fence: ActivationFence,
     ownership: cluster::Handle,
     uptime: Uptime,
     start_region: StartRegion,
@@ -56,6 +58,7 @@ impl NodeState {
     /// A node without a playbook. `uptime` is the clock of this node's lease.
     pub fn new(ownership: cluster::Handle, uptime: Uptime, start_region: StartRegion) -> Self {
         NodeState {
+            fence: ActivationFence::new(ownership.clone()),
             ownership,
             uptime,
             start_region,
@@ -178,6 +181,7 @@ impl NodeState {
         match (self.region(), is_set(&self.has_started), &view.state.playbook) {
             // A rolling restart must not stop the next node before this one can take its shards.
             (Some(_), ..) if view.is_joining() => Err(NotReady::Joining),
+            (Some(_), ..) if self.fence.has_given_way() => Err(NotReady::PlaybookBehind),
             (Some(_), ..) => Ok(()),
             (None, false, _) => Err(NotReady::Starting),
             (None, true, playbook_id) => Err(match self.playbook_failure() {
@@ -199,7 +203,13 @@ impl NodeState {
     }
 
     pub fn playbook_health(&self) -> PlaybookHealth {
-        if self.check_loaded().is_err() { PlaybookHealth::Loading } else { PlaybookHealth::Current }
+        if self.check_loaded().is_err() {
+            PlaybookHealth::Loading
+        } else if self.fence.is_behind() {
+            PlaybookHealth::Behind
+        } else {
+            PlaybookHealth::Current
+        }
     }
 
     /// Marks startup as complete, so that a missing playbook no longer means that it is still loading.

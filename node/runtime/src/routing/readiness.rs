@@ -77,6 +77,8 @@ pub enum NotReady {
          long, the log says why"
     )]
     PlaybookPending(String),
+    #[error("this node was evicted, and has not activated the latest playbook yet: the log says why")]
+    PlaybookBehind,
     /// It started while a playbook was active that it can't compile.
     #[error("{0}")]
     PlaybookFailed(String),
@@ -89,6 +91,7 @@ impl NotReady {
     /// The error that calls get in this state.
     pub fn call_error(&self) -> CallError {
         match self {
+            NotReady::PlaybookBehind => CallError::Activating,
             NotReady::Stopping => CallError::Stopping,
             NotReady::Refused(_)
             | NotReady::Ended(_)

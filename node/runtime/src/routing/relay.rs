@@ -27,6 +27,10 @@ pub enum WorkKind {
     Health,
     Diagnostics,
     ShardLoad,
+    /// A report of the latest activation that a member knows of. Since `ClusterVersion::V4`.
+    Activation,
+    /// The id of a playbook that is about to be activated. Since `ClusterVersion::V4`.
+    Compile,
 }
 
 impl Router {
@@ -60,6 +64,10 @@ impl Router {
         }
 
         self.node.check_ready().ok()?;
+        // The sender then parses the rows itself, with the right playbook.
+        if kind == WorkKind::Import as u8 && self.node.fence.is_behind() {
+            return None;
+        }
         let (sender, result) = oneshot::channel();
         self.relay_queues.lock().get(&kind)?.try_send((work, sender)).ok()?;
         Some(Box::pin(async move { result.await.ok() }))

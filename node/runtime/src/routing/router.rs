@@ -347,7 +347,9 @@ impl AdmittedCall<'_> {
     }
 
     async fn call_local(&self, request: EntryRequest, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
-        let call = self.begin_attempt(request, epoch, Hop::Local).into_local(self.deadline, self.priority);
+        let call = self.begin_attempt(request, epoch, Hop::Local);
+        self.node().fence.check(&call, None).map_err(|error| (error, None))?;
+        let call = call.into_local(self.deadline, self.priority);
 
         let _timed = self.router.shedder.start_call(self.priority);
         let result = self.region.serve_call(call, epoch, self.router.deadline).await;
@@ -368,7 +370,10 @@ impl AdmittedCall<'_> {
         let mut call = self.begin_attempt(request, owner.epoch, Hop::Forwarded);
         let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
         span.record("rapport.owner", tracing::field::display(&owner.node));
-        let call = RoutedCall::new(call, owner.epoch, self.priority);
+        let call = RoutedCall {
+            activation: self.node().fence.agreed(),
+            ..RoutedCall::new(call, owner.epoch, self.priority)
+        };
         let sent = peers.send_call(&address, &owner.node, call, self.deadline).await;
 
         let result: Result<CallResponse, FailedAttempt> = match sent {
