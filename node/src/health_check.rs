@@ -16,6 +16,8 @@ use std::collections::BTreeSet;
 
 /// As in the alert `RapportConsumerBehind`.
 const CONSUMER_LAG_MAX_MS: u64 = 120_000;
+/// A healthy store takes a few milliseconds, and a turn makes several requests.
+const STORE_LATENCY_MAX_MS: u128 = 500;
 
 /// `GET /v1/cluster/health`
 pub(crate) async fn check(core: web::Data<Core>) -> JsonResponse<ClusterHealthAnswer> {
@@ -91,6 +93,13 @@ impl Findings {
             self.problem("playbook", None, &detail);
         }
 
+        if core.node.store_latency().as_millis() > STORE_LATENCY_MAX_MS {
+            let detail = format!(
+                "this node's writes to the store take over {STORE_LATENCY_MAX_MS} ms. Check the servers of --scylla and the network \
+                 to them; if only this node is affected, drain it"
+            );
+            self.problem("slow_store", None, &detail);
+        }
         if let Some(failure) = journal_check::own_warning(core) {
             self.problem("journal", None, &failure);
         }
@@ -172,6 +181,7 @@ impl Findings {
 /// The checks of the node that asks.
 impl Findings {
     fn check_replicated_state(&mut self, state: &AgreedAnswer) {
+        let present = state.members.iter().filter(|member| member.phase != "left");
         if !state.majority {
             let detail = format!(
                 "only {} of {} voters answer, so no shard gets a new owner. Repair the network, or start the others with their data \
@@ -179,6 +189,12 @@ impl Findings {
                 state.voters_answering, state.voters
             );
             self.problem("no_majority", None, &detail);
+        } else if present.clone().count() > 1 && state.voters_answering <= state.voters / 2 + 1 {
+            let detail = format!(
+                "the cluster stops if it loses a voter: {} of {} answer. Start those that are down, and run at least three nodes",
+                state.voters_answering, state.voters
+            );
+            self.warning("no_spare_voter", None, &detail);
         }
         for member in &state.members {
             if let Some(health) = &member.health {
@@ -189,7 +205,6 @@ impl Findings {
             self.warning("frozen", None, "rebalancing is frozen; `rapport cluster thaw` resumes it");
         }
 
-        let present = state.members.iter().filter(|member| member.phase != "left");
         let time_zones = BTreeSet::from_iter(present.filter_map(|member| member.time_zones.as_deref()));
         if time_zones.len() > 1 {
             let detail = format!(

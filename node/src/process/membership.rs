@@ -470,6 +470,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
             store.write_heartbeat(&node).await
         };
         let timed_out = |_| storage::StoreError::MaybeApplied("the heartbeat timed out".into());
+        let started_at = Instant::now();
         let result = timeout(STORE_CHECK_INTERVAL, probe).await.map_err(timed_out).flatten();
 
         let was_healthy = state.store_health() == StoreHealth::Healthy;
@@ -480,6 +481,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
                 }
                 has_failed = false;
                 recorded_epoch = epoch;
+                state.record_heartbeat_time(started_at.elapsed());
                 state.set_store_health(StoreHealth::Healthy);
             }
             Err(_) if !has_failed => {

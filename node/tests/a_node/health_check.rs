@@ -51,6 +51,17 @@ fn a_node_without_its_store_is_named_everywhere_and_can_still_ask() {
 }
 
 #[test]
+fn a_cluster_that_can_lose_no_voter_is_warned_until_it_has_three_members() {
+    let mut setup = start(2);
+    let is_warned = |health: &Json| health["warnings"].to_string().contains("no_spare_voter");
+    assert!(is_warned(&setup.client().get("/v1/cluster/health").ok()));
+
+    setup.add_node();
+    wait_for_health(setup.client(), |health| !is_warned(health));
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
 fn both_sides_of_a_partition_name_it() {
     let setup = start_with_failover(3);
     let address = TestCluster::peer_address(2);

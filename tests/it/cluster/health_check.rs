@@ -2,6 +2,7 @@
 
 use super::fleet::{Fleet, signal};
 use super::upgrade_opt_outs::start_mixed_cluster;
+use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::{CommandOutput, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};
 
@@ -55,6 +56,22 @@ fn a_member_from_the_previous_release_checks_and_is_checked() {
             (bundle(fleet.home(ix), fleet.node(ix))["missing"] == json!([])).then_some(())
         });
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_member_with_a_slow_store_is_named() {
+    tests::needs!("cql");
+    let mut fleet = Fleet::new(&["n1", "n2"]);
+    let proxy = CqlProxy::start(fleet.store().0);
+    assert!(fleet.take(1).terminate().success());
+    fleet.start_with(1, &[("RAPPORT_SCYLLA", &proxy.address)]);
+    fleet.settle();
+
+    proxy.slow(900);
+    until_check(fleet.node(0), 1, &["PROBLEM slow_store: n2"]);
+    proxy.slow(0);
+    until_check(fleet.node(0), 0, &["no problems"]);
 }
 
 fn check(node: &Node) -> CommandOutput {

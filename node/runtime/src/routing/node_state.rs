@@ -27,6 +27,7 @@ use playbook::{TagNumber, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -45,6 +46,8 @@ pub struct NodeState {
     has_started: AtomicBool,
     needs_lease: AtomicBool,
     store_health: RwLock<StoreHealth>,
+    /// How long the latest heartbeats took.
+    heartbeat_times: RwLock<[Duration; 3]>,
     has_lost_claim: AtomicBool,
     /// The reason that the store rejects writes, if it does.
     store_failure: RwLock<Option<String>>,
@@ -67,6 +70,7 @@ impl NodeState {
             has_started: AtomicBool::new(false),
             needs_lease: AtomicBool::new(false),
             store_health: RwLock::default(),
+            heartbeat_times: RwLock::default(),
             has_lost_claim: AtomicBool::new(false),
             store_failure: RwLock::default(),
             playbook_failure: RwLock::default(),
@@ -240,6 +244,17 @@ impl NodeState {
     /// Like [`Self::set_store_health`], for a caller that does not know the cause of a failure.
     pub fn set_store_reachable(&self, is_reachable: bool) {
         self.set_store_health(if is_reachable { StoreHealth::Healthy } else { StoreHealth::Failing });
+    }
+
+    pub fn record_heartbeat_time(&self, time: Duration) {
+        let mut times = self.heartbeat_times.write();
+        times.rotate_right(1);
+        times[0] = time;
+    }
+
+    /// The time of the fastest recent heartbeat, so that a single slow one does not count.
+    pub fn store_latency(&self) -> Duration {
+        self.heartbeat_times.read().iter().copied().min().unwrap_or_default()
     }
 
     /// How this node's clock compares with the other members'.
