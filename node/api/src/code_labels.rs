@@ -27,6 +27,7 @@ pub fn reason(code: &str) -> String {
         "consent" => "no consent",
         "no_address" => "no address on this channel",
         "no_links_url" => "no address for unsubscribe links is set",
+        "unknown_customer" => "the customer is unknown or was erased",
         "blocklisted" => "the address is on a blocklist",
         "blocklist_stale" => "a blocklist is out of date",
         "blocklist_unavailable" => "the blocklists could not be read",

@@ -39,6 +39,9 @@ pub struct ScanAnswer {
     pub parts: usize,
     /// The number of finished parts.
     pub parts_done: usize,
+    /// What became of the customers whom it has selected for a change, by code, such as `entered`. A campaign's are in its run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub outcomes: BTreeMap<String, u64>,
 }
 
 /// The state of a partitioned scan.

@@ -12,7 +12,7 @@ use engine::turn::{Command, Reply};
 use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
-use node_runtime::routing::{Priority, Router};
+use node_runtime::routing::Router;
 use node_web::customer_rows::storage_key;
 use playbook::Timestamp;
 use playbook::base::decision_request::DecisionRequest;
@@ -95,7 +95,7 @@ impl Evaluator {
             Some(entry) => Command::EnterJourney(Box::new(entry)),
             None => Command::Decide(Box::new(request)),
         };
-        let response = match self.router.call(customer, command, Priority::Batch).await {
+        let response = match self.router.call_scanned(customer, command).await {
             Err(error) if error.needs_operator() => {
                 return Ok(EvaluationOutcome::Failed(rejected(error.code(), error.to_string())));
             }
@@ -121,6 +121,10 @@ impl Evaluator {
                 // Its row may have been purged by age.
                 let unknown = || EvaluationOutcome::Withheld("decided_before".to_owned());
                 earlier.map_or_else(unknown, |logged| EvaluationOutcome::from_logged(&logged))
+            }
+            // Erased since its page was read, so its id must not be stored among the rejects.
+            Reply::Refused(refusal) if refusal.code == "unknown_customer" => {
+                EvaluationOutcome::Withheld(refusal.code.to_owned())
             }
             Reply::Refused(refusal) => EvaluationOutcome::Refused(rejected(refusal.code, refusal.detail)),
             _ => EvaluationOutcome::Failed(rejected(
@@ -220,7 +224,7 @@ mod tests {
     use super::*;
     use crate::run::{RunSettings, RunSpec};
     use actors::serving::options::Clock;
-    use node_runtime::routing::test_node;
+    use node_runtime::routing::{Priority, test_node};
     use playbook::base::consent::{ConsentRecord, ConsentState};
     use playbook::base::customer_id::CustomerId;
     use playbook::base::timestamp::DAY_MS;

@@ -15,7 +15,7 @@ use actors::serving::backlog::Lane;
 use actors::serving::rate_limiter::RateLimiter;
 use engine::policy::holds;
 use engine::rendering::links::NO_LINKS_URL;
-use engine::sending::campaign::{CHANNEL_BUSY, OVER_BUDGET};
+use engine::sending::campaign::OVER_BUDGET;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::PlaybookState;
@@ -26,6 +26,7 @@ use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use node_web::masks::TagAccess;
 use node_web::masks::runs::private_tags;
+use node_web::scan::writing::{NoOutcome, WritingScan};
 use node_web::scan::{PartPage, ScanCounters, ScanKind, ScanPart, lists};
 use playbook::base::timestamp::DAY_MS;
 use std::cell::RefCell;
@@ -49,8 +50,6 @@ const PAGE_SECONDS: f64 = 2.0;
 pub(crate) const PAGE_ROWS_MAX: usize = 1_000;
 /// How much idle time between pages the rate limiter makes up for. A larger burst would delay other decisions.
 const CATCH_UP: Duration = Duration::from_millis(100);
-/// The first and the longest pause before a customer is tried again.
-const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// How often a pause checks whether the run may still go on.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a run checks whether its busy channel has room again.
@@ -79,7 +78,11 @@ fn start_part<'a>(core: &'a Core, part: &'a mut ScanPart) -> LocalBoxFuture<'a, 
 /// Runs one part of the scan. A failure is stored in the run, so that `campaign show` can display it.
 async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let name = run_of(part.scan()).to_owned();
-    let outcome = async { Worker::new(core, part, &name).await?.work(part).await }.await;
+    let outcome = async {
+        let worker = Worker::new(core, part, &name).await?;
+        part.write_all(&worker).await
+    }
+    .await;
     if let Err(error) = &outcome {
         let message = error.to_string();
         let now = (core.clock)();
@@ -100,58 +103,193 @@ struct Worker<'a> {
     /// The run as last read from the store.
     run: RefCell<Arc<CampaignRun>>,
     evaluator: Evaluator,
+    limiter: RateLimiter,
+    started_at: Instant,
+    page: RefCell<PageState>,
 }
 
-impl<'a> Worker<'a> {
-    async fn new(core: &'a Core, part: &ScanPart, name: &str) -> JobResult<Self> {
-        let key = SecretKey::new(secret_key::CAMPAIGNS).get(&*core.store).await?.into();
-        let evaluator = Evaluator { router: Arc::clone(&core.router), store: Arc::clone(&core.store), key };
-        let run = RefCell::new(Arc::new(registry(core).peek(name).await?));
-        Ok(Worker { core, job: part.job().clone(), run, evaluator })
-    }
+/// What a worker keeps from reading a page until it is counted.
+struct PageState {
+    started_at: Instant,
+    node_share: f64,
+    /// Members per scanned customer.
+    density: f64,
+    dedup: Deduplication,
+    counters: ScanCounters,
+}
 
-    async fn work(&self, part: &mut ScanPart) -> JobResult {
-        let limiter = RateLimiter::new(CATCH_UP);
-        let started = Instant::now();
-        // Skip the first rate limiter slot, so that the nodes do not all evaluate their first customer at the same moment.
-        let _first = limiter.reserve(Duration::ZERO, self.rate(part.node_share()));
-        if let Some(unread) = &self.run().unread {
-            part.restrict_to(unread);
-        }
-        let mut density = 1.0;
+impl WritingScan for Worker<'_> {
+    type Item = Selection;
+    /// `None` for a customer who needs no turn.
+    type Outcome = Option<EvaluationOutcome>;
+
+    async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Selection>>> {
         loop {
             let step = self.step().await?;
             let run = self.run();
             if run.scan_id().is_none_or(|id| id != part.scan().id) {
-                return Ok(());
+                return Ok(None);
             }
             match step {
-                RunStep::Over => return self.count_interrupted_page(part).await,
+                RunStep::Over => return self.count_interrupted_page(part).await.map(|()| None),
                 RunStep::End(_) => {
                     drop(self.run.replace(Arc::new(rounds::end_if_due(self.core, &run.run).await?)));
                 }
                 RunStep::Wait(_) => self.job.idle().await,
-                RunStep::Evaluate => {
-                    let share = part.node_share();
-                    let page_started = Instant::now();
-                    let target_members =
-                        (self.rate(share) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
-                    let rows = ((target_members / density) as usize).min(PAGE_ROWS_MAX);
-                    let Some(page) = self.read(part, rows).await? else { return Ok(()) };
-                    let members: Vec<&Member> = page.items.iter().filter_map(member).collect();
-                    density = (members.len() as f64 + 1.0) / (page.scanned as f64 + 1.0);
-                    let (dedup, mut counters) = self.deduplication(part);
-                    let delay = || limiter.reserve(started.elapsed(), self.rate(share));
-                    if let Some(outcomes) = self.evaluate_all(&members, dedup, &delay).await? {
-                        counters.insert(
-                            BUSY_MS.into(),
-                            (page_started.elapsed().as_millis() as f64 * share) as u64,
-                        );
-                        self.commit(part, page, &outcomes, counters).await?;
-                    }
-                }
+                RunStep::Evaluate => return self.begin_page(part).await,
             }
         }
+    }
+
+    /// Waits for channel capacity and then for the rate limiter. The node that owns the customer also enforces the backlog limit, but only
+    /// by discarding a turn. The local backlog is a close approximation, and is free to check.
+    async fn pace(&self, selection: &Selection) -> JobResult<bool> {
+        if member(selection).is_none() {
+            return Ok(true);
+        }
+
+        let backlog = &self.core.state::<Gateway>().sink.backlog;
+        let spec = &self.run().spec;
+        while !backlog.busy_for(&spec.channel, Lane::of_purpose(&spec.purpose)).is_zero() {
+            if !self.pause(BUSY_CHECK_INTERVAL).await? {
+                return Ok(false);
+            }
+        }
+        let rate = self.rate(self.page.borrow().node_share);
+        self.pause(self.limiter.reserve(self.started_at.elapsed(), rate)).await
+    }
+
+    async fn attempt(&self, selection: &Selection, waited: Duration) -> Result<Self::Outcome, NoOutcome> {
+        let Some(member) = member(selection) else { return Ok(None) };
+        let run = self.run();
+        let dedup = self.page.borrow().dedup;
+        let outcome = self.evaluator.evaluate(&run, member, dedup).await?;
+        let EvaluationOutcome::Refused(refusal) = &outcome else { return Ok(Some(outcome)) };
+
+        match refusal.code.as_str() {
+            OVER_BUDGET if member.is_marginal => Ok(Some(EvaluationOutcome::Withheld(BELOW_CUTOFF.into()))),
+            OVER_BUDGET if waited >= self.lease_return_delay(&run) => {
+                self.end_by_budget(&run).await.map_err(NoOutcome::Failure)?;
+                Err(NoOutcome::Later)
+            }
+            OVER_BUDGET | holds::CODE => Err(NoOutcome::Later),
+            "outbox_full" if waited < OUTBOX_TIMEOUT => Err(NoOutcome::Later),
+            NO_LINKS_URL | "no_adapter" | "unknown_channel" | "unknown_journey" => {
+                Err(NoOutcome::Failure(refusal.detail.clone().into()))
+            }
+            _ => Ok(Some(outcome)),
+        }
+    }
+
+    /// Sleeps, but returns false as soon as the run may not go on.
+    async fn pause(&self, delay: Duration) -> JobResult<bool> {
+        let until = Instant::now() + delay;
+        while self.step().await? == RunStep::Evaluate {
+            let remaining = until.saturating_duration_since(Instant::now());
+            if remaining.is_zero() {
+                return Ok(true);
+            }
+            sleep(remaining.min(CHECK_INTERVAL)).await;
+        }
+        Ok(false)
+    }
+
+    async fn count(
+        &self,
+        page: &PartPage<Selection>,
+        outcomes: Vec<Self::Outcome>,
+    ) -> JobResult<ScanCounters> {
+        let outcomes = Vec::from_iter(outcomes.into_iter().flatten());
+        let run = self.run();
+        if let Some(failure) = common_failure(&outcomes) {
+            return Err(format!(
+                "the decision failed for all {} customers: {}",
+                outcomes.len(),
+                failure.detail
+            )
+            .into());
+        }
+        let rejected: Vec<CampaignReject> =
+            outcomes.iter().filter_map(EvaluationOutcome::rejected).cloned().collect();
+        rejects::add(self.core, &run.run, &rejected).await?;
+
+        let mut counters = self.page.borrow().counters.clone();
+        let PageState { started_at, node_share, .. } = *self.page.borrow();
+        counters.insert(BUSY_MS.into(), (started_at.elapsed().as_millis() as f64 * node_share) as u64);
+        let mut counts = RunCounts { scanned: page.scanned as u64, ..RunCounts::default() };
+        outcomes.iter().for_each(|outcome| outcome.add_to(&mut counts));
+        for selection in &page.items {
+            match selection {
+                Selection::NoConsent => counts.without_consent += 1,
+                Selection::Skipped(code) => EvaluationOutcome::Withheld(code.clone()).add_to(&mut counts),
+                Selection::Ranked(forecast) => {
+                    ranking::record(&mut counters, forecast.priority.clone().unwrap_or(0.0), forecast.parts);
+                }
+                Selection::Member(_) => {}
+            }
+        }
+        if run.pass.is_some_and(|pass| !pass.is_ranking) {
+            counters.extend(counts.into_counters());
+        } else {
+            counters.retain(|name, _| ![BUSY_MS, RECHECK_UNTIL].contains(&name.as_str()));
+        }
+
+        if run.failure.is_some() {
+            let clear = |run: &mut CampaignRun| {
+                run.failure = None;
+                Ok(())
+            };
+            self.run.replace(Arc::new(registry(self.core).update(&run.run, clear).await?));
+        }
+        Ok(counters)
+    }
+}
+
+impl<'a> Worker<'a> {
+    async fn new(core: &'a Core, part: &mut ScanPart, name: &str) -> JobResult<Self> {
+        let key = SecretKey::new(secret_key::CAMPAIGNS).get(&*core.store).await?.into();
+        let evaluator = Evaluator { router: Arc::clone(&core.router), store: Arc::clone(&core.store), key };
+        let run = RefCell::new(Arc::new(registry(core).peek(name).await?));
+        if let Some(unread) = &run.borrow().unread {
+            part.restrict_to(unread);
+        }
+
+        let started_at = Instant::now();
+        let node_share = part.node_share();
+        let page = RefCell::new(PageState {
+            started_at,
+            node_share,
+            density: 1.0,
+            dedup: Deduplication::Reliable,
+            counters: ScanCounters::new(),
+        });
+        let worker = Worker {
+            core,
+            job: part.job().clone(),
+            run,
+            evaluator,
+            limiter: RateLimiter::new(CATCH_UP),
+            started_at,
+            page,
+        };
+        // Skip the first rate limiter slot, so that the nodes do not all evaluate their first customer at the same moment.
+        let _first = worker.limiter.reserve(Duration::ZERO, worker.rate(node_share));
+        Ok(worker)
+    }
+
+    /// Reads about as many members as the rate allows in [`PAGE_SECONDS`].
+    async fn begin_page(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Selection>>> {
+        let started_at = Instant::now();
+        let node_share = part.node_share();
+        let target_members = (self.rate(node_share) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
+        let rows = ((target_members / self.page.borrow().density) as usize).min(PAGE_ROWS_MAX);
+        let Some(page) = self.select(part, rows).await? else { return Ok(None) };
+
+        let member_count = page.items.iter().filter_map(member).count();
+        let density = (member_count as f64 + 1.0) / (page.scanned as f64 + 1.0);
+        let (dedup, counters) = self.deduplication(part);
+        self.page.replace(PageState { started_at, node_share, density, dedup, counters });
+        Ok(Some(page))
     }
 
     /// After the run has ended, counts the customers past the checkpoint who were evaluated, and records the others' tokens as unread.
@@ -198,7 +336,7 @@ impl<'a> Worker<'a> {
         Ok(())
     }
 
-    async fn read(&self, part: &mut ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
+    async fn select(&self, part: &mut ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
         let active = self.core.node.require_playbook()?;
         let rule = validate_spec(&self.run().spec, &active.playbook)?;
         crate::approval::check_content(&self.run(), &active.playbook)?;
@@ -245,74 +383,6 @@ impl<'a> Worker<'a> {
         )
     }
 
-    /// Evaluates each customer after its `delay`. `None`: the run has stopped before all had an outcome.
-    async fn evaluate_all(
-        &self,
-        members: &[&Member],
-        dedup: Deduplication,
-        delay: &dyn Fn() -> Duration,
-    ) -> JobResult<Option<Vec<EvaluationOutcome>>> {
-        let throttled = stream::iter(members).then(|member| async move {
-            self.wait_for_capacity(delay).await.map(|may_proceed| (may_proceed, *member))
-        });
-        let allowed = throttled.try_take_while(|(may_proceed, _)| std::future::ready(Ok(*may_proceed)));
-        let evaluations =
-            allowed.map_ok(|(_, member)| self.evaluate(member, dedup)).try_buffered(IN_FLIGHT_MAX);
-        let outcomes: Vec<Option<EvaluationOutcome>> = evaluations.try_collect().await?;
-        Ok(Some(outcomes.into_iter().flatten().collect::<Vec<_>>())
-            .filter(|completed| completed.len() == members.len()))
-    }
-
-    /// Waits for channel capacity and then for the rate limiter. The node that owns the customer also enforces the backlog limit, but only
-    /// by discarding a turn. The local backlog is a close approximation, and is free to check.
-    async fn wait_for_capacity(&self, delay: &dyn Fn() -> Duration) -> JobResult<bool> {
-        let backlog = &self.core.state::<Gateway>().sink.backlog;
-        while !backlog
-            .busy_for(&self.run().spec.channel, Lane::of_purpose(&self.run().spec.purpose))
-            .is_zero()
-        {
-            if !self.pause(BUSY_CHECK_INTERVAL).await? {
-                return Ok(false);
-            }
-        }
-        self.pause(delay()).await
-    }
-
-    /// Evaluates a customer, retrying transient failures. Returns `None` if the run has stopped meanwhile.
-    async fn evaluate(&self, member: &Member, dedup: Deduplication) -> JobResult<Option<EvaluationOutcome>> {
-        let started = Instant::now();
-        let mut pause = RETRY_AFTER.0;
-        loop {
-            let run = self.run();
-            match self.evaluator.evaluate(&run, member, dedup).await {
-                Err(error) => {
-                    tracing::debug!(run = run.run, %error, "retrying a customer of a campaign run");
-                }
-                Ok(EvaluationOutcome::Refused(refusal)) => match refusal.code.as_str() {
-                    OVER_BUDGET if member.is_marginal => {
-                        return Ok(Some(EvaluationOutcome::Withheld(BELOW_CUTOFF.into())));
-                    }
-                    OVER_BUDGET if started.elapsed() >= self.lease_return_delay(&run) => {
-                        self.end_by_budget(&run).await?;
-                    }
-                    OVER_BUDGET | holds::CODE => {}
-                    // Reset the backoff, or the channel's queue would drain and leave it idle.
-                    CHANNEL_BUSY => pause = RETRY_AFTER.0,
-                    "outbox_full" if started.elapsed() < OUTBOX_TIMEOUT => {}
-                    NO_LINKS_URL | "no_adapter" | "unknown_channel" | "unknown_journey" => {
-                        return Err(refusal.detail.into());
-                    }
-                    _ => return Ok(Some(EvaluationOutcome::Refused(refusal))),
-                },
-                Ok(outcome) => return Ok(Some(outcome)),
-            }
-            if !self.pause(pause).await? {
-                return Ok(None);
-            }
-            pause = (pause * 2).min(RETRY_AFTER.1);
-        }
-    }
-
     fn lease_return_delay(&self, run: &CampaignRun) -> Duration {
         let is_single_node = self.core.node.ownership().is_standalone();
         match run.settings.budget {
@@ -336,66 +406,6 @@ impl<'a> Worker<'a> {
             self.run.replace(Arc::new(rounds::update_run(self.core, &observed.run, &end).await?));
         }
         Ok(())
-    }
-
-    async fn commit(
-        &self,
-        part: &mut ScanPart,
-        page: PartPage<Selection>,
-        outcomes: &[EvaluationOutcome],
-        mut counters: ScanCounters,
-    ) -> JobResult {
-        let run = self.run();
-        if let Some(failure) = common_failure(outcomes) {
-            return Err(format!(
-                "the decision failed for all {} customers: {}",
-                outcomes.len(),
-                failure.detail
-            )
-            .into());
-        }
-        let rejected: Vec<CampaignReject> =
-            outcomes.iter().filter_map(EvaluationOutcome::rejected).cloned().collect();
-        rejects::add(self.core, &run.run, &rejected).await?;
-        let mut counts = RunCounts { scanned: page.scanned as u64, ..RunCounts::default() };
-        outcomes.iter().for_each(|outcome| outcome.add_to(&mut counts));
-        for selection in page.items {
-            match selection {
-                Selection::NoConsent => counts.without_consent += 1,
-                Selection::Skipped(code) => EvaluationOutcome::Withheld(code).add_to(&mut counts),
-                Selection::Ranked(forecast) => {
-                    ranking::record(&mut counters, forecast.priority.unwrap_or(0.0), forecast.parts);
-                }
-                Selection::Member(_) => {}
-            }
-        }
-        if run.pass.is_some_and(|pass| !pass.is_ranking) {
-            counters.extend(counts.into_counters());
-        } else {
-            counters.retain(|name, _| ![BUSY_MS, RECHECK_UNTIL].contains(&name.as_str()));
-        }
-        part.commit(page.end, &counters).await?;
-        if run.failure.is_some() {
-            let clear = |run: &mut CampaignRun| {
-                run.failure = None;
-                Ok(())
-            };
-            self.run.replace(Arc::new(registry(self.core).update(&run.run, clear).await?));
-        }
-        Ok(())
-    }
-
-    /// Sleeps, but returns false as soon as the run may not go on.
-    async fn pause(&self, delay: Duration) -> JobResult<bool> {
-        let until = Instant::now() + delay;
-        while self.step().await? == RunStep::Evaluate {
-            let remaining = until.saturating_duration_since(Instant::now());
-            if remaining.is_zero() {
-                return Ok(true);
-            }
-            sleep(remaining.min(CHECK_INTERVAL)).await;
-        }
-        Ok(false)
     }
 
     /// The run's next step. Reloads the run only after a change notification.

@@ -22,13 +22,15 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::request::Body;
 use node_web::scan::lists::committed_load;
-use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
 use node_web::{Core, path_parameter};
 use playbook::Name;
 use playbook::audiences::{Audience, AudienceLabel};
 use playbook::base::customer_id::CustomerId;
 use serde_json::json;
 use std::collections::VecDeque;
+use std::time::Duration;
 
 path_parameter!(AudiencePath, "id", "the audience's id");
 path_parameter!(LoadPath, "load", "the load");
@@ -160,22 +162,58 @@ pub async fn show_load(
 }
 
 async fn sweep(core: &Core, part: &mut ScanPart) -> JobResult {
-    let (audience, load): (Name, i64) = serde_json::from_value(part.scan().params.clone())?;
-    let playbook = core.node.require_playbook()?.playbook;
-    let Some(tag) = playbook.audiences.get(&audience).and_then(Audience::list_tag) else { return Ok(()) };
-    part.restrict_to_lists(vec![tag]);
-    let change = MembershipChange::Commit(load);
-    let affected = move |customer: Customer| {
-        let stored = customer.list_load(tag);
-        (change.apply(stored) != stored).then(|| (customer.customer_id().clone(), stored > Some(0)))
-    };
-    while let Some(page) = part.read(PAGE_ROWS, affected).await? {
-        let removed = page.items.iter().filter(|(_, is_member)| *is_member).count() as u64;
-        let changes = page.items.into_iter().map(|(customer, _)| (customer, change)).collect();
-        apply(core, &audience, changes).await.map_err(|problem| problem.to_string())?;
-        part.commit(page.end, &ScanCounters::from([(REMOVED.to_owned(), removed)])).await?;
+    let (audience, load) = serde_json::from_value(part.scan().params.clone())?;
+    part.write_all(&Sweep { core, commit: Membership { audience, change: MembershipChange::Commit(load) } })
+        .await
+}
+
+struct Sweep<'a> {
+    core: &'a Core,
+    commit: Membership,
+}
+
+impl WritingScan for Sweep<'_> {
+    /// With the outcome that the commit has for the customer.
+    type Item = (CustomerId, &'static str);
+    type Outcome = String;
+
+    const CONCURRENCY: usize = 256;
+
+    async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Self::Item>>> {
+        let playbook = self.core.node.require_playbook()?.playbook;
+        let Some(tag) = playbook.audiences.get(&self.commit.audience).and_then(Audience::list_tag) else {
+            return Ok(None);
+        };
+        part.restrict_to_lists(vec![tag]);
+
+        let change = self.commit.change;
+        let affected = move |customer: Customer| {
+            let stored = customer.list_load(tag);
+            let outcome = if stored > Some(0) { REMOVED } else { "updated" };
+            (change.apply(stored) != stored).then(|| (customer.customer_id().clone(), outcome))
+        };
+        part.read(PAGE_ROWS, affected).await
     }
-    Ok(())
+
+    async fn attempt(&self, (customer, outcome): &Self::Item, _: Duration) -> Result<String, NoOutcome> {
+        let response =
+            self.core.router.call_scanned(customer, Command::SetMembership(self.commit.clone())).await;
+        match response.map(|response| response.reply) {
+            Ok(Reply::Membership { matched: true, .. }) => Ok((*outcome).to_owned()),
+            Ok(Reply::Membership { .. }) => Ok("unknown_customer".to_owned()),
+            Ok(Reply::Refused(refusal)) if refusal.code != "unknown_audience" => Ok(refusal.code.to_owned()),
+            // The owner may not have the list's playbook yet.
+            Ok(other) => Err(NoOutcome::Failure(reply::into_problem(other).into())),
+            Err(error) => outcome_of_error(error),
+        }
+    }
+
+    async fn count(&self, _: &PartPage<Self::Item>, outcomes: Vec<String>) -> JobResult<ScanCounters> {
+        if !outcomes.is_empty() {
+            list_sizes::invalidate(self.core).await?;
+        }
+        Ok(count_outcomes(outcomes))
+    }
 }
 
 /// Fails if any change did; all are safe to repeat.

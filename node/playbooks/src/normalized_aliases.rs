@@ -7,7 +7,6 @@
 
 use actors::serving::identity::import_alias;
 use engine::state::Customer;
-use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::{Job, JobResult};
@@ -16,7 +15,8 @@ use node_runtime::routing::id_normalisation::normalised_id;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::access::token::new_id;
-use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::base::customer_id::CustomerId;
 use playbook::{AliasKind, Playbook};
 use serde::{Deserialize, Serialize};
@@ -24,12 +24,10 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
-use tracing::{info, warn};
+use tracing::info;
 
 /// Customers read at once.
 const PAGE_ROWS: usize = 512;
-/// Aliases added concurrently. Kept low to leave write capacity for other work.
-const LINK_CONCURRENCY: usize = 16;
 /// How often to check whether the declared id kinds have changed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an activation waits for the scan: enough for about 100,000 customers.
@@ -43,7 +41,7 @@ const LINKED_COUNTER: &str = "linked";
 pub(crate) const SCAN: ScanKind = ScanKind {
     name: "alias_spellings",
     is_read_only: false,
-    run: |core, part| Box::pin(link_part(core, part)),
+    run: |core, part| Box::pin(async move { part.write_all(&Link(core)).await }),
     on_end: Some(|core, scan| Box::pin(record_completion(core, scan))),
 };
 
@@ -103,28 +101,44 @@ async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
     Ok(())
 }
 
-async fn link_part(core: &Core, part: &mut ScanPart) -> JobResult {
-    loop {
-        let playbook = core.node.require_playbook()?.playbook;
-        if json!(declared_kinds(&playbook)) != part.scan().params {
+struct Link<'a>(&'a Core);
+
+impl WritingScan for Link<'_> {
+    /// A customer and one of its normalised ids.
+    type Item = (CustomerId, CustomerId);
+    type Outcome = String;
+
+    /// Kept low to leave write capacity for other work.
+    const CONCURRENCY: usize = 16;
+
+    async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Self::Item>>> {
+        let mut playbook = self.0.node.require_playbook()?.playbook;
+        while json!(declared_kinds(&playbook)) != part.scan().params {
             // Either this node is about to activate the playbook, or the scan is about to be cancelled.
             part.job().idle().await;
-            continue;
+            playbook = self.0.node.require_playbook()?.playbook;
         }
+
         let missing = move |customer: Customer| Some(missing_normalized_ids(&playbook, &customer));
-        let Some(page) = part.read(PAGE_ROWS, missing).await? else { return Ok(()) };
-        let links =
-            page.items.into_iter().flatten().map(|(id, normalized_id)| link(&core.router, id, normalized_id));
-        let results: Vec<_> = stream::iter(links).buffer_unordered(LINK_CONCURRENCY).collect().await;
-        let mut linked = 0;
-        for result in results {
-            match result {
-                // A retry would fail again, and block the remaining customers.
-                Err(error) if error.needs_operator() => warn!(%error, "the alias scan skipped a customer"),
-                result => linked += u64::from(result.map_err(|error| error.to_string())?),
-            }
-        }
-        part.commit(page.end, &ScanCounters::from([(LINKED_COUNTER.to_owned(), linked)])).await?;
+        let page = part.read(PAGE_ROWS, missing).await?;
+        Ok(page.map(|PartPage { items, scanned, tokens, end }| PartPage {
+            items: items.concat(),
+            scanned,
+            tokens,
+            end,
+        }))
+    }
+
+    async fn attempt(
+        &self,
+        (customer, normalized_id): &Self::Item,
+        _: Duration,
+    ) -> Result<String, NoOutcome> {
+        link(&self.0.router, customer, normalized_id).await.map(str::to_owned).or_else(outcome_of_error)
+    }
+
+    async fn count(&self, _: &PartPage<Self::Item>, outcomes: Vec<String>) -> JobResult<ScanCounters> {
+        Ok(count_outcomes(outcomes))
     }
 }
 
@@ -162,12 +176,16 @@ fn missing_normalized_ids(playbook: &Playbook, customer: &Customer) -> Vec<(Cust
     missing.into_iter().map(|normalized_id| (customer.customer_id().clone(), normalized_id)).collect()
 }
 
-/// Adds a normalised id as an alias, unless it is already in use.
-async fn link(router: &Router, customer: CustomerId, normalized_id: CustomerId) -> Result<bool, CallError> {
-    let admitted = router.admit_bulk().await?;
-    if !admitted.is_id_unused(&normalized_id).await? {
-        return Ok(false);
+/// Adds a normalised id as an alias, unless it is already in use. Returns the outcome's code.
+async fn link(
+    router: &Router,
+    customer: &CustomerId,
+    normalized_id: &CustomerId,
+) -> Result<&'static str, CallError> {
+    let admitted = router.admit_scan()?;
+    if !admitted.is_id_unused(normalized_id).await? {
+        return Ok("alias_taken");
     }
-    // A customer at the alias limit is skipped.
-    Ok(import_alias(&admitted, &customer, &normalized_id, None).await?.is_ok_and(|added| added.applied))
+    let added = import_alias(&admitted, customer, normalized_id, None).await?;
+    Ok(added.map_or_else(|refusal| refusal.code, |_| LINKED_COUNTER))
 }

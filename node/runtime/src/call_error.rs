@@ -88,6 +88,10 @@ const UNAVAILABLE: Advice = Advice {
 };
 
 impl CallError {
+    /// The turn of a scan would add a message to a channel that is not keeping up.
+    pub const CHANNEL_BUSY: CallError =
+        CallError::Turn(TurnError::Overloaded { queue: "the channel's queue", retry_after_ms: 100 });
+
     /// The machine-readable error code.
     pub fn code(&self) -> &'static str {
         self.advice().code

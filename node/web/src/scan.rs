@@ -1,4 +1,4 @@
-//! Scans of the stored customers, and the segments that filter them. A scan runs no turns: it reads saved state.
+//! Scans of the stored customers, and the segments that filter them. A scan reads saved state; for one that runs turns, see [`writing`].
 //!
 //! [`scan_page`] reads one page, for a paged route or for a [`ScanPart`]. A partitioned [`Scan`] is a job whose parts run on all nodes.
 
@@ -8,6 +8,7 @@ pub mod lists;
 mod part;
 mod registry;
 mod runner;
+pub mod writing;
 
 pub use part::{PageEnd, PartPage, ScanPart};
 pub use registry::{

@@ -44,7 +44,11 @@ pub fn run(command: &JobCommand, call: &CallArgs) -> Result<(), Failure> {
     };
     let mut nodes = Table::new(&["node", "customers>"]);
     scan.walked_by_node.iter().for_each(|(node, scanned)| nodes.push(&[node, &format_count(*scanned)]));
-    scan.print(format, &format!("{}\n\n{nodes}", render_scans(std::slice::from_ref(&*scan))));
+
+    let mut outcomes = Table::new(&["outcome", "customers>"]);
+    scan.outcomes.iter().for_each(|(code, count)| outcomes.push(&[code, &format_count(*count)]));
+    let outcomes = if scan.outcomes.is_empty() { String::new() } else { format!("\n\n{outcomes}") };
+    scan.print(format, &format!("{}\n\n{nodes}{outcomes}", render_scans(std::slice::from_ref(&*scan))));
     Ok(())
 }
 

@@ -5,35 +5,31 @@
 
 use engine::state::Customer;
 use engine::turn::{Command, Reply};
-use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
-use node_runtime::call_error::CallError;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::customer_rows::storage_key;
+use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::base::customer_id::CustomerId;
 use playbook::holdout_phases::HoldoutPhase;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
-use tracing::warn;
 
 /// Since `ClusterVersion::V2`. Its parameter is the sequence number of a phase, and it also covers all earlier ones.
 pub(crate) const SCAN: ScanKind = ScanKind {
     name: "holdout_enrolment",
     is_read_only: false,
-    run: |core, part| Box::pin(enrol_part(core, part)),
+    run: |core, part| Box::pin(async move { part.write_all(&Enrol(core)).await }),
     on_end: Some(|core, scan| Box::pin(record_end(core, scan))),
 };
 
 /// Since `ClusterVersion::V2`.
 const KEY: &str = "holdout enrolment";
 const PAGE_ROWS: usize = 512;
-/// Kept low to leave write capacity for other work.
-const TURN_CONCURRENCY: usize = 16;
 /// How often the job looks for a new phase, which reads only memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -85,58 +81,59 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// Reads each page until everybody on it has entered. A turn enters nobody while the customer's own node has the earlier playbook.
-async fn enrol_part(core: &Core, part: &mut ScanPart) -> JobResult {
-    let sequence: u32 = serde_json::from_value(part.scan().params.clone())?;
-    // The customers of the current page who have had a turn, and whether it was applied.
-    let mut attempts = BTreeMap::<CustomerId, bool>::new();
-    loop {
-        let phases = core.node.require_playbook()?.phases;
-        if phases.holdouts.last_inheriting() < Some(sequence) {
+struct Enrol<'a>(&'a Core);
+
+impl WritingScan for Enrol<'_> {
+    type Item = CustomerId;
+    type Outcome = String;
+
+    /// Kept low to leave write capacity for other work.
+    const CONCURRENCY: usize = 16;
+
+    async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<CustomerId>>> {
+        let sequence: u32 = serde_json::from_value(part.scan().params.clone())?;
+        while self.0.node.require_playbook()?.phases.holdouts.last_inheriting() < Some(sequence) {
             // This node is about to activate the playbook.
             part.job().idle().await;
-            continue;
         }
 
+        let phases = self.0.node.require_playbook()?.phases;
         let if_missing = move |customer: Customer| {
             (!customer.missed_holdout_phases(&phases.holdouts).is_empty())
                 .then(|| customer.customer_id().clone())
         };
-        let Some(mut page) = part.read(PAGE_ROWS, if_missing).await? else { return Ok(()) };
-        page.items.retain(|customer| attempts.get(customer) != Some(&false));
-        if page.items.is_empty() {
-            let counters = ScanCounters::from([("entered".to_owned(), attempts.len() as u64)]);
-            part.commit(page.end, &counters).await?;
-            attempts.clear();
-            continue;
-        }
+        part.read(PAGE_ROWS, if_missing).await
+    }
 
-        if !attempts.is_empty() {
-            part.job().idle().await;
+    async fn attempt(&self, customer: &CustomerId, _: Duration) -> Result<String, NoOutcome> {
+        let core = self.0;
+        let is_fenced = core.node.fence.agreed().is_some() || core.node.ownership().is_standalone();
+        let response = match core.router.call_scanned(customer, Command::Timer((core.clock)())).await {
+            Ok(response) => response,
+            Err(error) => return outcome_of_error(error),
+        };
+
+        match response.reply {
+            Reply::Refused(refusal) => Ok(refusal.code.to_owned()),
+            _ if response.revision == 0 => Ok("unknown_customer".to_owned()),
+            _ if !is_fenced && is_still_missing(core, customer).await.map_err(NoOutcome::Failure)? => {
+                Err(NoOutcome::Later)
+            }
+            _ => Ok("entered".to_owned()),
         }
-        let turns = page.items.into_iter().map(|customer| enrol(core, customer));
-        let results: Vec<_> = stream::iter(turns).buffer_unordered(TURN_CONCURRENCY).collect().await;
-        for result in results {
-            let (customer, is_applied) = result.map_err(|error| error.to_string())?;
-            attempts.insert(customer, is_applied);
-        }
+    }
+
+    async fn count(&self, _: &PartPage<Self::Item>, outcomes: Vec<String>) -> JobResult<ScanCounters> {
+        Ok(count_outcomes(outcomes))
     }
 }
 
-/// Returns false for a turn that a retry would not help, so that it does not block the remaining customers.
-async fn enrol(core: &Core, customer: CustomerId) -> Result<(CustomerId, bool), CallError> {
-    let admitted = core.router.admit_bulk().await?;
-    let command = Arc::new(Command::Timer((core.clock)()));
-    let is_applied = match actors::serving::identity::call(&admitted, &customer, command).await {
-        // A timer that waits for a busy channel enters its customer when it fires.
-        Ok(response) => !matches!(response.reply, Reply::Refused(_)),
-        Err(error) if error.needs_operator() => {
-            warn!(%error, "the holdout's enrolment skipped a customer");
-            false
-        }
-        Err(error) => return Err(error),
-    };
-    Ok((customer, is_applied))
+/// Before `ClusterVersion::V4`, the customer's node may have run the turn with the earlier playbook.
+async fn is_still_missing(core: &Core, id: &CustomerId) -> JobResult<bool> {
+    let phases = core.node.require_playbook()?.phases;
+    let stored = core.store.load(&storage_key(id)).await?;
+    let customer = stored.and_then(|stored| scan::decode_customer(id.as_str(), &stored));
+    Ok(customer.is_some_and(|customer| !customer.missed_holdout_phases(&phases.holdouts).is_empty()))
 }
 
 async fn record_end(core: &Core, scan: &Scan) -> JobResult {

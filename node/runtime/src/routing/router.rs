@@ -25,7 +25,8 @@ use actors::serving::region::timers::TIMER_TIMEOUT;
 use actors::serving::slow_calls::SlowCalls;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
-use engine::turn::Command;
+use engine::sending::campaign::CHANNEL_BUSY;
+use engine::turn::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use playbook::Name;
@@ -172,6 +173,30 @@ impl Router {
     /// partial failures.
     pub async fn admit_bulk(&self) -> Result<AdmittedCall<'_>, CallError> {
         self.admit_batch(1).await?.pop().ok_or_else(|| self.overloaded())
+    }
+
+    /// Admits a call of a scan. It creates no customer and never meets an outdated playbook.
+    pub fn admit_scan(&self) -> Result<AdmittedCall<'_>, CallError> {
+        let mut admitted = self.admit(Priority::Batch)?;
+        admitted.attempts.is_from_scan = true;
+        Ok(admitted)
+    }
+
+    /// Like [`Router::call`], for a customer whom a [scan](Router::admit_scan) has read. A busy channel is an error.
+    pub fn call_scanned<'a>(
+        &'a self,
+        customer: &'a CustomerId,
+        command: Command,
+    ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
+        Box::pin(async move {
+            let response =
+                actors::serving::identity::call(&self.admit_scan()?, customer, Arc::new(command)).await?;
+            match &response.reply {
+                // Owners of every release send this as a reply.
+                Reply::Refused(refusal) if refusal.code == CHANNEL_BUSY => Err(CallError::CHANNEL_BUSY),
+                _ => Ok(response),
+            }
+        })
     }
 
     /// Like [`Router::admit_bulk`], but admits between 1 and `count` calls, as capacity allows.

@@ -207,6 +207,17 @@ impl ScanPart {
         Ok((!part.checkpoint.is_done).then_some(part))
     }
 
+    /// Waits until the latest activation that this node knows of is in effect, and returns it.
+    pub(super) async fn wait_for_playbook(&self) -> Option<u64> {
+        loop {
+            let activation = self.core.node.fence.agreed();
+            if !self.core.node.fence.is_behind() {
+                return activation;
+            }
+            self.job.idle().await;
+        }
+    }
+
     pub(super) async fn finish(&mut self) -> JobResult {
         self.checkpoint.is_done = true;
         self.store().await

@@ -2,6 +2,7 @@
 
 use super::part::Checkpoint;
 use super::runner::kind_of;
+use super::writing::SELECTED;
 use crate::Core;
 use crate::error::Problem;
 use cluster::{Epoch, NodeId, ShardId};
@@ -241,7 +242,7 @@ impl Scan {
         self.shards.len()
     }
 
-    /// The API representation. It omits the parameters and the counters, which may be private.
+    /// The API representation. It omits the parameters and the other counters, which may be private.
     pub fn to_response(&self) -> ScanAnswer {
         let time = |ms| Time(Timestamp::from_ms(ms));
         ScanAnswer {
@@ -255,7 +256,16 @@ impl Scan {
             walked_by_node: self.scanned_by_node.clone(),
             parts: self.part_count(),
             parts_done: self.parts_done,
+            outcomes: self.outcomes(),
         }
+    }
+
+    /// The counters of [`count_outcomes`](super::writing::count_outcomes). A kind that has more puts a colon into their names.
+    fn outcomes(&self) -> ScanCounters {
+        let mut counters = self.counters.clone();
+        let has_outcomes = counters.remove(SELECTED).is_some();
+        counters.retain(|name, _| has_outcomes && !name.contains(':'));
+        counters
     }
 
     pub(super) fn is_done(&self) -> bool {

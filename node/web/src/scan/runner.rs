@@ -3,11 +3,13 @@
 use super::part::ScanPart;
 use super::registry::{self, LIST_KEY, Scan};
 use crate::Core;
-use cluster::Epoch;
+use cluster::{Epoch, OperatorRequest};
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
+use node_runtime::routing::cluster_change::change_cluster;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -52,6 +54,7 @@ pub(super) fn kind_of(core: &Core, scan: &Scan) -> Option<&'static ScanKind> {
 }
 
 async fn run_scan(core: &Arc<Core>, job: &JobContext, id: &str) -> JobResult {
+    learn_activation(core, job).await;
     loop {
         let _read_below = job.record_may_have_changed();
         let Some(scan) = registry::record(core, id).peek().await?.map(Arc::new) else {
@@ -101,6 +104,7 @@ async fn run_part(
         {
             return Ok(());
         }
+        part.wait_for_playbook().await;
         (kind.run)(core, &mut part).await?;
         part.finish().await
     };
@@ -108,5 +112,15 @@ async fn run_part(
         biased;
         () = moved => Ok(()),
         outcome = work => outcome,
+    }
+}
+
+/// Waits until this node knows of every activation so far, including the one that may have caused the scan.
+async fn learn_activation(core: &Core, job: &JobContext) {
+    let cluster = core.node.ownership();
+    if ClusterVersion::V4.is_active() && !cluster.is_standalone() {
+        while change_cluster(cluster, OperatorRequest::ReadBarrier, None).await.is_err() {
+            job.idle().await;
+        }
     }
 }
