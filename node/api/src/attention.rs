@@ -7,6 +7,9 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The reason for daily entries that still waited when the next round was due.
+pub const ROUND_OVER: &str = "round_over";
+
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionAnswer {
@@ -20,7 +23,7 @@ pub struct AttentionAnswer {
 
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
 /// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
-/// for lack of consent to profiling.
+/// for lack of consent to profiling, or whose daily entries outlasted their round.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
     /// `journey`, `campaign`, `order` or `offer`.
@@ -33,7 +36,7 @@ pub struct AttentionItem {
     pub total: u64,
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
-    /// The most frequent reason code; `order_failed` or `doubtful` for an order.
+    /// The most frequent reason code; `order_failed` or `doubtful` for an order, and `round_over` for daily entries.
     pub reason: String,
 }
 
@@ -59,6 +62,12 @@ impl AttentionItem {
             return format!(
                 "{refused} of {total} acceptances were refused; main reason: {}",
                 self.reason.replace('_', " ")
+            );
+        }
+        if self.reason == ROUND_OVER {
+            let missed = format_count(self.failed);
+            return format!(
+                "{missed} of {total} daily entries still waited at the next round; check the channel and its rate"
             );
         }
         if self.kind == "journey" && self.step.is_none() {

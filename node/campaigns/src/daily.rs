@@ -2,33 +2,29 @@
 //!
 //! It has a run's schedule and entry command, but no budget, rate or report: the playbook defines it, and the journeys count their entries.
 
-use crate::pass::{IN_FLIGHT_MAX, PAGE_ROWS_MAX};
+mod entries;
+
 use crate::rounds::CHECK_INTERVAL;
 use crate::schedule::{Anchor, Interval};
-use engine::inputs::Turn;
-use engine::journeys::entry::RunEntry;
-use engine::state::Customer;
-use engine::turn::Command;
-use futures_util::future::LocalBoxFuture;
-use futures_util::{StreamExt, TryStreamExt, stream};
 use jiff::tz::TimeZone;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
-use node_runtime::routing::Priority;
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use node_web::scan::{self, NewScan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{self, NewScan, ScanKind};
 use playbook::Timestamp;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
 
 /// Since `ClusterVersion::V2`, like the key that starts it.
-pub(crate) const KIND: ScanKind =
-    ScanKind { name: "daily_entry", is_read_only: false, run: start_part, on_end: None };
+pub(crate) const KIND: ScanKind = ScanKind {
+    name: "daily_entry",
+    is_read_only: false,
+    run: entries::start_part,
+    on_end: Some(|core, scan| Box::pin(entries::finish(core, scan))),
+};
 /// The record of each time's latest round. Since `ClusterVersion::V2`.
 const ROUNDS_KEY: &str = "daily-entries";
 
@@ -117,42 +113,4 @@ impl DailyRound {
     fn scan_id(self, zone: &TimeZone) -> String {
         format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60)
     }
-}
-
-fn start_part<'a>(core: &'a Core, part: &'a mut ScanPart) -> LocalBoxFuture<'a, JobResult> {
-    Box::pin(run_part(core, part))
-}
-
-/// After a failure the page is read again, without the customers who have entered meanwhile.
-async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
-    let round = DailyRound::deserialize(&part.scan().params)?;
-    loop {
-        let active = core.node.require_playbook()?;
-        // This node's clock may be behind that of the node which started the round.
-        let now = (core.clock)().max(round.since);
-        let select = move |mut customer: Customer| {
-            customer.refresh_tags(&active.playbook, now);
-            let turn = Turn::new(&active, now, ClusterVersion::active());
-            let entries = customer.daily_entries(round.minute, round.since, turn);
-            (!entries.is_empty()).then(|| (customer.customer_id().clone(), entries))
-        };
-        let Some(page) = part.read(PAGE_ROWS_MAX, select).await? else { return Ok(()) };
-        let calls = stream::iter(page.items).map(|(customer, entries)| enter(core, customer, entries));
-        calls.buffer_unordered(IN_FLIGHT_MAX).try_collect::<()>().await?;
-        part.commit(page.end, &ScanCounters::new()).await?;
-    }
-}
-
-async fn enter(core: &Core, customer: CustomerId, entries: Vec<RunEntry>) -> JobResult {
-    for entry in entries {
-        match core.router.call(&customer, Command::EnterJourney(Box::new(entry)), Priority::Batch).await {
-            // A retry can't help, and would block the rest of the part.
-            Err(error) if error.needs_operator() => {
-                tracing::warn!(customer = %customer.pseudonym(), code = error.code(), "a daily journey entry failed");
-            }
-            Err(error) => return Err(error.into()),
-            Ok(_) => {}
-        }
-    }
-    Ok(())
 }

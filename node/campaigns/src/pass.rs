@@ -42,8 +42,6 @@ pub const KIND: ScanKind = ScanKind {
     on_end: Some(|core, scan| Box::pin(rounds::finish_pass(core, scan))),
 };
 
-/// Concurrent evaluations per node: enough to batch the store's commits, but few compared with other callers.
-pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// The minimum and maximum customers to evaluate per page. A page should take about [`PAGE_SECONDS`] seconds.
 const PAGE_MEMBERS: (f64, f64) = (10.0, 200.0);
 const PAGE_SECONDS: f64 = 2.0;
@@ -318,7 +316,8 @@ impl<'a> Worker<'a> {
                 page.items.iter().flatten().filter_map(member).partition(|member| member.was_evaluated);
             let evaluations = stream::iter(evaluated)
                 .map(|member| self.evaluator.evaluate(&run, member, Deduplication::Reliable));
-            let outcomes: Vec<EvaluationOutcome> = evaluations.buffered(IN_FLIGHT_MAX).try_collect().await?;
+            let outcomes: Vec<EvaluationOutcome> =
+                evaluations.buffered(Self::CONCURRENCY).try_collect().await?;
             let mut counts = RunCounts {
                 scanned: (page.scanned - missed.len()) as u64,
                 without_consent: page

@@ -31,6 +31,7 @@ mod trace_context;
 pub mod customer_rows;
 pub mod personal_rows;
 pub mod origin_totals;
+pub mod missed_entries;
 pub mod sample;
 mod openapi;
 pub mod access;

@@ -219,7 +219,11 @@ impl Customer {
         journey: &Journey,
         turn: Turn<'_>,
     ) -> Result<Option<Name>, &'static str> {
-        let inputs = JourneyInputs::new(self, journey, None, turn);
+        let mut inputs = JourneyInputs::new(self, journey, None, turn);
+        // A daily entry may wait past midnight, when a birthday is over.
+        if entry.run.is_none() && !entry.since.is_future_dated(turn.now) {
+            inputs = inputs.with_time(entry.since);
+        }
         check_entry_rule(journey, &inputs, false)?;
         let without_key = if is_key_hidden(journey, &inputs) { PROFILING } else { ENTRY_CONDITION };
         let key = instance_key(journey, &inputs).ok_or(without_key)?;

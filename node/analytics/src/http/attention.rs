@@ -7,13 +7,13 @@ use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::regulatory::CANCELLATION_CODES;
 use engine::sending::at_most_once::DOUBTFUL;
 use futures_util::future::try_join_all;
-use node_api::attention::{AttentionAnswer, AttentionItem};
+use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER};
 use node_delivery::gateway::holds::run_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
-use node_web::{Core, dependents, origin_totals};
+use node_web::{Core, dependents, missed_entries, origin_totals};
 use playbook::base::day::Day;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::journeys::Action;
@@ -45,6 +45,9 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
         items.extend(entries_without_consent(&journey.id, &week));
+    }
+    for (journey, count) in missed_entries::by_journey(&core).await? {
+        items.push(entries_out_of_time(&journey, count, &week));
     }
     for origin in sending_steps(&playbook) {
         items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
@@ -131,6 +134,18 @@ fn entries_without_consent(journey: &Name, week: &Activity) -> Option<AttentionI
         failed,
         reason: PROFILING.to_owned(),
     })
+}
+
+fn entries_out_of_time(journey: &str, failed: u64, week: &Activity) -> AttentionItem {
+    let entered = week.entries.get(journey).and_then(|counts| counts.get(ENTERED)).copied().unwrap_or(0);
+    AttentionItem {
+        kind: "journey".into(),
+        id: journey.into(),
+        step: None,
+        total: entered + failed,
+        failed,
+        reason: ROUND_OVER.to_owned(),
+    }
 }
 
 fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
