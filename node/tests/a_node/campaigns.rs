@@ -19,6 +19,9 @@ mod listing;
 mod attention;
 mod notices;
 mod daily_entry;
+mod daily_recipes;
+mod late_activation;
+mod stale_pages;
 mod future_dated;
 mod result_pages;
 

@@ -31,6 +31,7 @@ mod records;
 mod discoveries;
 mod embedding;
 mod environments;
+mod retries;
 
 /// Part of `./tests/run --all`.
 #[path = "."]
@@ -38,6 +39,7 @@ mod slow {
     pub mod bad_input;
     pub mod interruptions;
     pub mod drafts;
+    pub mod slow_start;
     pub mod forms;
     pub mod channel_limits;
     pub mod campaigns;
