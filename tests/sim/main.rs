@@ -62,9 +62,14 @@ const SLOW_WRITES: &str = "RAPPORT_SIM_SLOW_WRITES";
 const HEDGING: &str = "RAPPORT_SIM_HEDGING";
 /// Set: a seed names a run with sick nodes.
 const SICK_NODES: &str = "RAPPORT_SIM_SICK_NODES";
+/// Set: a seed names a run with slow starts and late activations.
+const SLOW_LOADS: &str = "RAPPORT_SIM_SLOW_LOADS";
 
 /// The run that a seed names under these variables.
 fn requested_scenario(seed: u64) -> Scenario {
+    if std::env::var_os(SLOW_LOADS).is_some() {
+        return Scenario::with_slow_loads(seed);
+    }
     if std::env::var_os(SICK_NODES).is_some() {
         return Scenario::with_sick_nodes(seed);
     }
@@ -338,6 +343,13 @@ mod slow {
     #[test]
     fn nothing_acknowledged_is_lost_when_sick_nodes_are_evicted() {
         check_sick_nodes(1..2);
+    }
+
+    #[test]
+    fn nothing_acknowledged_is_lost_when_nodes_load_slowly() {
+        for seed in 0..3 {
+            repeatable(&Scenario::with_slow_loads(seed), &format!("{SLOW_LOADS}=1 "));
+        }
     }
 
     /// In simulated time, so exact; real disks add some syncs of a few milliseconds.

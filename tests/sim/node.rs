@@ -7,7 +7,7 @@ use actors::serving::options::Uptime;
 use cluster::clock::{MemberClock, WallMs};
 use cluster::driver::Driver;
 use cluster::handoff::changes;
-use cluster::health::Health;
+use cluster::health::{Health, PlaybookHealth};
 use cluster::placement::policy::Policy;
 use cluster::{
     JoinState, Lease, MemberOptions, NodeId, OwnershipChange, Placement, Refusal, ShardCount, View,
@@ -114,6 +114,8 @@ impl Node {
         let others = (0..scenario.node_count.min(4)).filter(|other| *other != number);
         let (member_clock, wall) = self.wall_clocks(setup, time);
         let release = cluster::Release { version: scenario.cluster_version, ..cluster::Release::first() };
+        let playbook =
+            if scenario.load_max_ms > 0 { PlaybookHealth::Loading } else { PlaybookHealth::Current };
         let options = MemberOptions {
             node: self.name.clone(),
             shard_count: ShardCount::new(scenario.shard_count).unwrap(),
@@ -124,7 +126,7 @@ impl Node {
             address: number.to_string(),
             zone: scenario.zones[number % scenario.zones.len()].to_owned(),
             auto_rejoin: scenario.auto_rejoin,
-            first_health: Health::default(),
+            first_health: Health { playbook, ..Health::default() },
             join: if number == 0 && self.disks == 1 && (self.starts == 1 || !scenario.auto_rejoin) {
                 Vec::new()
             } else {

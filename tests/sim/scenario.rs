@@ -58,6 +58,8 @@ pub struct Scenario {
     pub cluster_version: u16,
     /// Whether nodes report their health, and faults include lasting cuts of one link or from the store.
     pub reports_health: bool,
+    /// The longest that a node takes to load a playbook, at its start or after a publication. 0: nothing is published.
+    pub load_max_ms: u64,
     /// Whether nodes rejoin without an operator.
     pub auto_rejoin: bool,
 }
@@ -147,6 +149,7 @@ impl Scenario {
             auto_rejoin: false,
             cluster_version: 1,
             reports_health: false,
+            load_max_ms: 0,
         }
     }
 
@@ -223,6 +226,17 @@ impl Scenario {
         }
     }
 
+    /// The run that a seed names, with slow starts and late activations.
+    pub fn with_slow_loads(seed: u64) -> Scenario {
+        Scenario {
+            cluster_version: 4,
+            load_max_ms: 6_000,
+            faults_end_ms: 25_000,
+            fault_every_ms: 2_500,
+            ..Scenario::with_sick_nodes(seed)
+        }
+    }
+
     /// Five nodes with the timings of a real cluster, on a calm network.
     pub fn calm(seed: u64) -> Scenario {
         Scenario {
@@ -281,6 +295,7 @@ impl Scenario {
             auto_rejoin: false,
             cluster_version: 1,
             reports_health: false,
+            load_max_ms: 0,
         }
     }
 }

@@ -4,6 +4,7 @@ mod audit;
 mod eviction;
 mod faults;
 mod health;
+mod loading;
 mod membership;
 mod wrong_clock;
 
@@ -467,6 +468,10 @@ impl<'a> World<'a> {
 
     /// Serves a call here, passes it on once, or sends the caller away.
     fn route(&mut self, number: usize, call: Call) {
+        if !self.load_playbook(number).is_current() {
+            return self.reply(&call, Reply::Again);
+        }
+
         let node = &self.nodes[number];
         let Some(process) = &node.process else { return };
         let route = process.actors.handle().route(hash_of(call.key));
@@ -507,6 +512,7 @@ impl<'a> World<'a> {
             }
             if let Some(view) = effects.view {
                 self.observe_view(number, view)?;
+                self.check_no_shards_before_loading(number)?;
                 run_pending_tasks().await;
             }
             if let (Some(until_ms), Some(process)) = (effects.lease_until_ms, &self.nodes[number].process) {

@@ -81,6 +81,9 @@ impl World<'_> {
         if self.scenario.faults == Faults::SlowFormerOwner {
             return self.plan_slow_former_owner();
         }
+        if self.scenario.load_max_ms > 0 {
+            self.plan_publications();
+        }
         if self.scenario.reports_health {
             self.plan_outages();
         }

@@ -27,6 +27,7 @@ pub(super) enum Outage {
 #[derive(Default)]
 pub(super) struct Sensors {
     store: StoreHealth,
+    pub loader: super::loading::Loader,
     has_failed: bool,
     /// The result of the heartbeat under way, and when it is known.
     result: Option<(StoreHealth, u64)>,
@@ -74,7 +75,8 @@ impl World<'_> {
             return;
         }
         self.write_heartbeat(node);
-        let mut health = Health { store: self.sensors[node].store, ..Health::default() };
+        let playbook = self.load_playbook(node);
+        let mut health = Health { store: self.sensors[node].store, playbook, ..Health::default() };
 
         let sensors = &mut self.sensors[node];
         let delay_us = if sensors.notices_links_at_once { 0 } else { LINK_NOTICED_US };
