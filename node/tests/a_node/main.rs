@@ -32,6 +32,7 @@ mod discoveries;
 mod embedding;
 mod environments;
 mod retries;
+mod large_playbooks;
 
 /// Part of `./tests/run --all`.
 #[path = "."]
