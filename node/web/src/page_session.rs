@@ -25,7 +25,7 @@ const SESSION_COOKIE: &str = "rapport_session";
 /// The cookie that holds the refresh token.
 const REFRESH_COOKIE: &str = "rapport_refresh";
 /// Keeps a value within browsers' cookie size limit.
-pub(crate) const COOKIE_BYTES_MAX: usize = 3_800;
+const COOKIE_BYTES_MAX: usize = 3_800;
 /// Marks a session cookie that holds the secret of a stored session.
 const STORED_PREFIX: &str = "stored.";
 
