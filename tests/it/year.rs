@@ -133,10 +133,18 @@ fn sixty_days_agree_with_the_books() {
 
 #[test]
 #[ignore = "long"]
-fn two_years_on_one_node_agree_with_the_books() {
+fn a_year_on_one_node_agrees_with_the_books() {
     tests::needs!("npm", "pip3");
     let parameters = Parameters::from_env(365);
-    (1..=2).for_each(|offset| play(&Parameters { seed: parameters.seed + offset, ..parameters }));
+    play(&Parameters { seed: parameters.seed + 1, ..parameters });
+}
+
+#[test]
+#[ignore = "long"]
+fn another_year_on_one_node_agrees_with_the_books() {
+    tests::needs!("npm", "pip3");
+    let parameters = Parameters::from_env(365);
+    play(&Parameters { seed: parameters.seed + 2, ..parameters });
 }
 
 #[test]
