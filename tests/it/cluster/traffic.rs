@@ -138,7 +138,10 @@ impl Traffic {
                 call_until_ok(&shared, count, |node| {
                     let reply = node.try_send("POST", "/v1/imports/tags", &headers, lines.as_bytes());
                     let reply = reply.map_err(|error| error.to_string())?;
-                    let is_applied = reply.status == 200 && reply.json()["applied"] == lines.lines().count();
+                    // An interrupted attempt may have applied some of the rows.
+                    let rows = |outcome: &str| reply.json()[outcome].as_u64().unwrap() as usize;
+                    let is_applied =
+                        reply.status == 200 && rows("applied") + rows("unchanged") == lines.lines().count();
                     is_applied.then_some(()).ok_or_else(|| reply.to_string())
                 });
                 count += 1;
