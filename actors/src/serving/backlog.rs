@@ -147,12 +147,14 @@ mod tests {
         let sms = Name::from("sms");
         for (full, expected) in [(Lane::Service, [true, true]), (Lane::Marketing, [false, true])] {
             let backlog = Arc::new(Backlog::default());
-            let _waiting = [(); 16].map(|()| backlog.enter(&sms, full));
+            let busy =
+                || [Lane::Service, Lane::Marketing].map(|lane| !backlog.busy_for(&sms, lane).is_zero());
+            let waiting = [(); 16].map(|()| backlog.enter(&sms, full));
+            assert_eq!(busy(), expected);
+
+            drop(waiting);
             backlog.pause(&sms, full, BUSY_MAX);
-            assert_eq!(
-                [Lane::Service, Lane::Marketing].map(|lane| !backlog.busy_for(&sms, lane).is_zero()),
-                expected
-            );
+            assert_eq!(busy(), expected);
         }
     }
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Several times as long as 40,000 offers take to compile.
+/// A large catalogue takes seconds to compile.
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(15);
 const SURVEY_PAUSE_MIN: Duration = Duration::from_millis(10);
 

@@ -63,6 +63,8 @@ const UNREACHABLE_AFTER: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the active playbook is compared with the agreed one, in addition to every view change.
 const PLAYBOOK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The pause after a failed activation, during which calls are held back.
+const ACTIVATION_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// How often the active cluster version is compared with the agreed one.
 const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the store is probed with a write.
@@ -434,7 +436,7 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
         }
         // Also compare periodically: the playbook may have been unreadable the first time.
         let is_urgent = core.node.fence.is_behind() && core.node.playbook_failure().is_none();
-        let pause = if is_urgent { STORE_RECHECK_PAUSE } else { PLAYBOOK_CHECK_INTERVAL };
+        let pause = if is_urgent { ACTIVATION_RETRY_PAUSE } else { PLAYBOOK_CHECK_INTERVAL };
         is_view_stable = timeout(pause, changed.notified()).await.is_err();
     }
 }

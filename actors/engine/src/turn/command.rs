@@ -104,7 +104,7 @@ impl Command {
             Command::Identity(step) => {
                 !matches!(**step, IdentityStep::RetireAlias { reassigned_at: None, .. })
             }
-            // Each attempt would date the grant anew, perhaps after a denial.
+            // Each attempt would give the grant a new time, perhaps after a denial.
             Command::PutConsents(records) => !records.iter().any(undated::is_grant),
             Command::Decide(request) => request.request_id.is_some(),
             Command::Respond(response) => response.response_id.is_some(),

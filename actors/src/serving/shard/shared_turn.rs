@@ -72,7 +72,7 @@ fn join_calls(first: &CustomerCall, following: Vec<SharedCall>) -> Option<(Custo
     let call = CustomerCall {
         customer: first.customer.clone(),
         via: None,
-        // The reply is then a refusal, and each call is judged separately.
+        // For a missing customer the reply is a refusal, after which each call is judged separately.
         creation: Creation::Never,
         traceparent: None,
         command: Arc::new(Command::Events(calls.iter().flat_map(SharedCall::events).cloned().collect())),

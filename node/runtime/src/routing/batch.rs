@@ -143,7 +143,9 @@ impl Router {
             }
             match response {
                 None | Some(Ok(CallResponse { reply: Reply::Redirect(_), .. })) => single_calls.push(call),
-                Some(Err(error)) if error.is_safe_to_retry(&call.command) => single_calls.push(call),
+                Some(Err(error)) if call.admitted.attempts.may_retry(&call.command, &error) => {
+                    single_calls.push(call);
+                }
                 response => responses[call.ix] = response,
             }
         }
