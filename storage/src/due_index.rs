@@ -9,11 +9,13 @@ use std::sync::Arc;
 
 /// Bulk timers are stored under their shard's number plus this, which exceeds every shard's. Since `ClusterVersion::V2`.
 pub const BULK_TIMERS_OFFSET: u32 = 1 << 16;
+/// The same for the places of parked messages, whose key names a channel's backlog. Since `ClusterVersion::V4`.
+pub const PARKED_OFFSET: u32 = 2 << 16;
 
 /// A timer. All fields form the primary key, so inserts are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimerRow {
-    /// The customer's shard, plus [`BULK_TIMERS_OFFSET`] for a bulk timer.
+    /// The customer's shard, perhaps plus [`BULK_TIMERS_OFFSET`] or [`PARKED_OFFSET`].
     pub shard: u32,
     /// When it is due, milliseconds since 1970 in UTC.
     pub at_ms: i64,

@@ -37,7 +37,7 @@ pub use customer_store::{
     ScanCursor, StoredCustomer, TokenRange, token_range,
 };
 pub use decision_log::{DecisionLog, Page, RawPage};
-pub use due_index::{BULK_TIMERS_OFFSET, TimerIndex, TimerRow};
+pub use due_index::{BULK_TIMERS_OFFSET, PARKED_OFFSET, TimerIndex, TimerRow};
 pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;
 pub use fact_log::{FactLog, FactOffset, FactPage, FactRow, LogInfo, OwnerCheck, StoredFacts};

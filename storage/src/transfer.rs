@@ -43,8 +43,8 @@ pub trait CustomerDecoder {
     /// The hash that locates a customer.
     fn hash_of(&self, id: &str) -> u64;
 
-    /// Returns the customer's row for the target's timer index, or `None` if it has no timer.
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError>;
+    /// Returns the customer's rows for the target's timer index.
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Vec<TimerRow>, StoreError>;
 }
 
 /// Copies `from` into `to`, calling `on_progress` after each batch. Skips records that have expired by `now_ms`, and the
@@ -72,7 +72,7 @@ pub async fn copy(
         let page = from.scan_all(after, CUSTOMERS_PER_PAGE).await?;
         for (id, stored) in page.customers {
             // Write the timer first, as a turn does: an extra row is harmless, but a missing one never fires.
-            if let Some(row) = decoder.due(&id, &stored.snapshot)? {
+            for row in decoder.due(&id, &stored.snapshot)? {
                 to.put_timers(Fence(0), vec![row]).await?;
                 stats.due += 1;
             }
@@ -291,14 +291,14 @@ mod tests {
             xxhash_rust::xxh3::xxh3_64(id.as_bytes())
         }
 
-        fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
+        fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Vec<TimerRow>, StoreError> {
             let row = |hour: &u8| TimerRow {
                 shard: 3,
                 at_ms: i64::from(*hour) * 3_600_000,
                 customer: Arc::clone(id),
                 key: "wake".to_owned(),
             };
-            Ok(snapshot.first().filter(|hour| **hour > 0).map(row))
+            Ok(snapshot.first().filter(|hour| **hour > 0).map(row).into_iter().collect())
         }
     }
 

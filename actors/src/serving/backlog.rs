@@ -1,49 +1,49 @@
-//! Backpressure from channels to campaign runs and bulk timers, based on each channel's queue length and send rate on this node.
+//! Admission to the channels' queues on this node, which are kept short. What is not admitted is parked, or its scan waits.
 //!
-//! A run may queue as many messages as its channel sends in half a second. More would need another pre-send check, or overflow the queue.
-//! Service messages overtake marketing, so only their own lane can make them wait.
+//! Work that nobody waits for may queue what its channel sends in half a second, so a live message finds little ahead of it. Service
+//! messages overtake marketing, which therefore never makes them wait. While a gateway is down, one message per probe is admitted.
 
 use engine::effects::outbound::OutboundMessage;
-use engine::state::profile::consent::is_service;
+use engine::sending::dispatch_report::DispatchResult;
+use engine::state::sending::parking::{Congestion, Lane};
 use parking_lot::Mutex;
-use playbook::Name;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The period over which dequeued messages are counted.
+/// Nothing is admitted behind this many messages.
+pub const QUEUE_CAPACITY: u32 = 1_024;
+/// The longest time between two probes, short enough that a recovered gateway is noticed soon.
+pub const PROBE_INTERVAL_MS_MAX: u64 = 60_000;
+/// The period over which attempts are counted.
 const WINDOW: Duration = Duration::from_millis(500);
-/// Lower and upper bounds of the limit on a run's queued messages. The rest of a queue is for turns in flight and other senders.
-const QUEUE_LIMIT_BOUNDS: (u32, u32) = (16, 512);
+/// The bounds of the limit for [`Urgency::Backlog`].
+const QUEUE_LIMIT_BOUNDS: (u32, u32) = (16, QUEUE_CAPACITY / 2);
+/// An idle channel, whose speed is unknown, admits this many live messages.
+const LIVE_LIMIT_MIN: u32 = 128;
 /// The longest that a channel is expected to stay busy: a stalled gateway may recover at any time.
 const BUSY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub struct Backlog(Mutex<BTreeMap<Name, ChannelBacklog>>);
+pub struct Backlog {
+    channels: Mutex<BTreeMap<Name, ChannelBacklog>>,
+    is_closed: AtomicBool,
+}
 
-/// The two levels of a channel's queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lane {
-    Service,
-    Marketing,
+pub enum Urgency {
+    /// The reaction to a call, or a retry.
+    Live,
+    /// The message of a timer or a scan, or a parked one.
+    Backlog,
 }
 
-impl Lane {
-    pub fn of(message: &OutboundMessage) -> Lane {
-        if message.instruction.is_some() || message.order.is_some() {
-            Lane::Service
-        } else {
-            Lane::of_purpose(&message.purpose)
-        }
-    }
-
-    pub fn of_purpose(purpose: &str) -> Lane {
-        if is_service(purpose) { Lane::Service } else { Lane::Marketing }
-    }
-}
-
-/// Counts a message as waiting, until it is dropped.
+/// Takes room in a queue, until it is dropped.
 #[derive(Debug)]
 pub struct BacklogEntry {
     backlog: Arc<Backlog>,
@@ -53,67 +53,192 @@ pub struct BacklogEntry {
 
 #[derive(Debug)]
 struct ChannelBacklog {
-    /// By lane, like `paused_until`.
+    /// By [`level`], like `paused_until`.
     waiting: [u32; 2],
-    /// Messages dequeued in the current window and in the previous one.
-    dequeued: (u32, u32),
+    /// Attempts in the current window and in the previous one.
+    attempts: (u32, u32),
     window_started_at: Instant,
     paused_until: [Instant; 2],
+    /// Set while the gateway is down.
+    probe_at: Option<Timestamp>,
+    /// Until when the result of each attempt is expected.
+    outstanding: BTreeMap<AttemptId, Timestamp>,
 }
 
-impl Backlog {
-    pub fn enter(self: &Arc<Self>, channel: &Name, lane: Lane) -> BacklogEntry {
-        self.update(channel, |backlog, _| backlog.waiting[lane as usize] += 1);
-        BacklogEntry { backlog: Arc::clone(self), channel: Name::clone(channel), lane }
-    }
+/// The hash of an attempt's key, and its number.
+type AttemptId = (u64, u32);
 
-    /// The estimated time until the channel has room for a run's message; zero if it has.
-    pub fn busy_for(&self, channel: &Name, lane: Lane) -> Duration {
-        self.update(channel, |backlog, now| {
-            let per_window = backlog.dequeued.0.max(backlog.dequeued.1).max(1);
-            let ahead: u32 = backlog.waiting[..=lane as usize].iter().sum();
-            let excess =
-                (ahead + 1).saturating_sub(per_window.clamp(QUEUE_LIMIT_BOUNDS.0, QUEUE_LIMIT_BOUNDS.1));
-            (WINDOW * excess / per_window)
-                .min(BUSY_MAX)
-                .max(backlog.paused_until[lane as usize].duration_since(now))
+impl Backlog {
+    pub fn congestion(
+        &self,
+        channel: &Name,
+        lane: Lane,
+        urgency: Urgency,
+        now: Timestamp,
+    ) -> Option<Congestion> {
+        if self.is_closed() {
+            return Some(Congestion::Busy);
+        }
+
+        self.update(channel, |backlog| {
+            if backlog.probe_at.is_some() {
+                return (!backlog.may_probe(now)).then_some(Congestion::Down);
+            }
+
+            let (limit, pause_max) = match (urgency, lane) {
+                (Urgency::Backlog, _) => (backlog.limit(), Duration::ZERO),
+                (Urgency::Live, Lane::Regulatory) => (QUEUE_CAPACITY, BUSY_MAX),
+                (Urgency::Live, _) => ((2 * backlog.limit()).max(LIVE_LIMIT_MIN), 2 * WINDOW),
+            };
+            (backlog.ahead_of(lane) >= limit || backlog.paused_for(lane) > pause_max)
+                .then_some(Congestion::Busy)
         })
     }
 
-    /// Adopts the [`Backlog::busy_for`] of the node to which this one relays the channel's messages.
+    /// Admits nothing from now on, because the node is stopping.
+    pub fn close(&self) {
+        self.is_closed.store(true, Ordering::Release);
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Acquire)
+    }
+
+    pub fn enter(self: &Arc<Self>, channel: &Name, lane: Lane) -> BacklogEntry {
+        self.update(channel, |backlog| backlog.waiting[level(lane)] += 1);
+        BacklogEntry { backlog: Arc::clone(self), channel: Name::clone(channel), lane }
+    }
+
+    /// Measures the channel's speed.
+    pub fn count_attempt(&self, channel: &Name) {
+        self.update(channel, |backlog| backlog.attempts.0 += 1);
+    }
+
+    /// For how long a node that relays a message should send no more of its backlog. `None` if the queue is full.
+    pub fn relay_pause(&self, channel: &Name, lane: Lane) -> Option<Duration> {
+        self.update(channel, |backlog| {
+            let ahead = backlog.ahead_of(lane);
+            let excess = (ahead + 1).saturating_sub(backlog.limit());
+            (ahead < QUEUE_CAPACITY).then(|| (WINDOW * excess / backlog.attempts_per_window()).min(BUSY_MAX))
+        })
+    }
+
+    /// Adopts the [`Backlog::relay_pause`] of the node to which this one relays the channel's messages.
     pub fn pause(&self, channel: &Name, lane: Lane, busy_for: Duration) {
-        self.update(channel, |backlog, now| {
-            for until in &mut backlog.paused_until[lane as usize..] {
-                *until = (*until).max(now + busy_for);
+        self.update(channel, |backlog| {
+            for until in &mut backlog.paused_until[level(lane)..] {
+                *until = (*until).max(Instant::now() + busy_for);
             }
         });
     }
 
-    fn update<T>(&self, channel: &Name, change: impl FnOnce(&mut ChannelBacklog, Instant) -> T) -> T {
-        let mut channels = self.0.lock();
+    /// When the gateway is tried again, if it is down.
+    pub fn probe_at(&self, channel: &Name) -> Option<Timestamp> {
+        self.channels.lock().get(channel)?.probe_at
+    }
+
+    pub fn set_probe_at(&self, channel: &Name, probe_at: Option<Timestamp>) {
+        self.update(channel, |backlog| backlog.probe_at = probe_at);
+    }
+
+    /// Expects the result of an attempt up to this time, or no longer.
+    pub fn expect_result(&self, message: &OutboundMessage, until: Option<Timestamp>) {
+        let id = (CustomerId::hash_of(&message.contact_id), message.attempt);
+        self.update(&message.channel, |backlog| match until {
+            Some(until) => backlog.outstanding.insert(id, until),
+            None => backlog.outstanding.remove(&id),
+        });
+    }
+
+    pub fn is_outstanding(&self, key: &str, attempt: u32, now: Timestamp) -> bool {
+        let id = (CustomerId::hash_of(key), attempt);
+        self.channels.lock().values().any(|backlog| backlog.outstanding.get(&id) > Some(&now))
+    }
+
+    /// Forgets the results that are overdue.
+    pub fn expire_results(&self, now: Timestamp) {
+        self.channels
+            .lock()
+            .values_mut()
+            .for_each(|backlog| backlog.outstanding.retain(|_, until| now < *until));
+    }
+
+    /// Records that a result is saved. This is also how a node that only relays learns of an outage.
+    pub(crate) fn record_result(&self, key: &str, attempts: RangeInclusive<u32>, result: &DispatchResult) {
+        let hash = CustomerId::hash_of(key);
+        for backlog in self.channels.lock().values_mut() {
+            let mut matching = backlog.outstanding.range((hash, *attempts.start())..=(hash, *attempts.end()));
+            let Some((&id, &until)) = matching.next_back() else { continue };
+            backlog.outstanding.remove(&id);
+
+            let is_relayed = until < Timestamp::MAX;
+            match result {
+                _ if !is_relayed => {}
+                DispatchResult::Sent | DispatchResult::Refused { .. } => backlog.probe_at = None,
+                DispatchResult::NotSent { not_before, .. }
+                    if result.congestion() == Some(Congestion::Down) =>
+                {
+                    backlog.probe_at = *not_before;
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn update<T>(&self, channel: &Name, change: impl FnOnce(&mut ChannelBacklog) -> T) -> T {
+        let mut channels = self.channels.lock();
         let now = Instant::now();
-        let empty = ChannelBacklog {
+        let backlog = channels.entry(Name::clone(channel)).or_insert_with(|| ChannelBacklog {
             waiting: [0; 2],
-            dequeued: (0, 0),
+            attempts: (0, 0),
             window_started_at: now,
             paused_until: [now; 2],
-        };
-        let backlog = channels.entry(Name::clone(channel)).or_insert(empty);
+            probe_at: None,
+            outstanding: BTreeMap::new(),
+        });
+
         let age = now.duration_since(backlog.window_started_at);
         if age >= WINDOW {
-            backlog.dequeued = (0, if age < 2 * WINDOW { backlog.dequeued.0 } else { 0 });
+            backlog.attempts = (0, if age < 2 * WINDOW { backlog.attempts.0 } else { 0 });
             backlog.window_started_at = now;
         }
-        change(backlog, now)
+        change(backlog)
     }
+}
+
+impl ChannelBacklog {
+    fn attempts_per_window(&self) -> u32 {
+        self.attempts.0.max(self.attempts.1).max(1)
+    }
+
+    fn limit(&self) -> u32 {
+        self.attempts_per_window().clamp(QUEUE_LIMIT_BOUNDS.0, QUEUE_LIMIT_BOUNDS.1)
+    }
+
+    fn ahead_of(&self, lane: Lane) -> u32 {
+        self.waiting[..=level(lane)].iter().sum()
+    }
+
+    fn paused_for(&self, lane: Lane) -> Duration {
+        self.paused_until[level(lane)].duration_since(Instant::now())
+    }
+
+    fn may_probe(&self, now: Timestamp) -> bool {
+        // A longer wait means that the clock was set back.
+        let is_early =
+            self.probe_at.is_some_and(|at| (1..=PROBE_INTERVAL_MS_MAX as i64).contains(&at.since_ms(now)));
+        !is_early && self.waiting == [0; 2] && self.outstanding.values().all(|until| *until <= now)
+    }
+}
+
+/// A queue has two levels, and the first overtakes the second.
+fn level(lane: Lane) -> usize {
+    usize::from(lane == Lane::Marketing)
 }
 
 impl Drop for BacklogEntry {
     fn drop(&mut self) {
-        self.backlog.update(&self.channel, |backlog, _| {
-            backlog.waiting[self.lane as usize] -= 1;
-            backlog.dequeued.0 += 1;
-        });
+        self.backlog.update(&self.channel, |backlog| backlog.waiting[level(self.lane)] -= 1);
     }
 }
 
@@ -121,40 +246,65 @@ impl Drop for BacklogEntry {
 mod tests {
     use super::*;
 
+    fn fill(backlog: &Arc<Backlog>, lane: Lane, urgency: Urgency) -> Vec<BacklogEntry> {
+        let sms = Name::from("sms");
+        let has_room = || backlog.congestion(&sms, lane, urgency, Timestamp::from_ms(0)).is_none();
+        (0..2_000).map_while(|_| has_room().then(|| backlog.enter(&sms, lane))).collect()
+    }
+
     #[tokio::test(start_paused = true)]
     async fn queue_limit_follows_the_recent_send_rate() {
-        let backlog = Arc::new(Backlog::default());
-        let sms = Name::from("sms");
-        let fill = || -> Vec<BacklogEntry> {
-            (0..2_000)
-                .map_while(|_| {
-                    backlog
-                        .busy_for(&sms, Lane::Marketing)
-                        .is_zero()
-                        .then(|| backlog.enter(&sms, Lane::Marketing))
-                })
-                .collect()
+        let backlog = Arc::default();
+        let send = || {
+            let queued = fill(&backlog, Lane::Marketing, Urgency::Backlog);
+            queued.iter().for_each(|entry| backlog.count_attempt(&entry.channel));
+            queued.len()
         };
-        assert_eq!([(); 8].map(|()| fill().len()), [16, 16, 32, 64, 128, 256, 512, 512]);
-        backlog.pause(&sms, Lane::Marketing, 2 * WINDOW);
-        assert!(fill().is_empty() && backlog.busy_for(&"mail".into(), Lane::Marketing).is_zero());
+        assert_eq!([(); 8].map(|()| send()), [16, 16, 32, 64, 128, 256, 512, 512]);
+
+        backlog.pause(&"sms".into(), Lane::Marketing, 2 * WINDOW);
+        assert_eq!(send(), 0);
+        backlog.pause(&"mail".into(), Lane::Marketing, BUSY_MAX);
         tokio::time::sleep(2 * WINDOW).await;
-        assert_eq!(fill().len(), 16);
+        assert_eq!(send(), 16);
     }
 
     #[test]
     fn marketing_waits_for_service_messages_but_not_the_reverse() {
-        let sms = Name::from("sms");
         for (full, expected) in [(Lane::Service, [true, true]), (Lane::Marketing, [false, true])] {
-            let backlog = Arc::new(Backlog::default());
-            let busy =
-                || [Lane::Service, Lane::Marketing].map(|lane| !backlog.busy_for(&sms, lane).is_zero());
-            let waiting = [(); 16].map(|()| backlog.enter(&sms, full));
+            let backlog = Arc::default();
+            let busy = || {
+                [Lane::Service, Lane::Marketing].map(|lane| fill(&backlog, lane, Urgency::Backlog).is_empty())
+            };
+            let waiting = fill(&backlog, full, Urgency::Backlog);
             assert_eq!(busy(), expected);
 
             drop(waiting);
-            backlog.pause(&sms, full, BUSY_MAX);
+            backlog.pause(&"sms".into(), full, BUSY_MAX);
             assert_eq!(busy(), expected);
+        }
+    }
+
+    #[test]
+    fn a_backlog_leaves_room_for_live_messages_and_those_for_regulatory_ones() {
+        let backlog = Arc::default();
+        let senders = [
+            (Lane::Regulatory, Urgency::Backlog),
+            (Lane::Service, Urgency::Live),
+            (Lane::Regulatory, Urgency::Live),
+        ];
+        let queued = senders.map(|(lane, urgency)| fill(&backlog, lane, urgency));
+
+        assert_eq!(queued.each_ref().map(Vec::len), [16, 112, 896]);
+        assert_eq!(backlog.relay_pause(&"sms".into(), Lane::Regulatory), None);
+    }
+
+    #[test]
+    fn a_gateway_that_is_down_gets_one_message_per_probe() {
+        for (probe_at_ms, expected) in [(1, 0), (0, 1), (86_400_000, 1)] {
+            let backlog = Arc::<Backlog>::default();
+            backlog.set_probe_at(&"sms".into(), Some(Timestamp::from_ms(probe_at_ms)));
+            assert_eq!(fill(&backlog, Lane::Regulatory, Urgency::Live).len(), expected);
         }
     }
 }

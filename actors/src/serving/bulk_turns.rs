@@ -48,7 +48,7 @@ impl BulkTurnLimiter {
     /// Records an interactive call. Nobody waits for a timer, so it holds no bulk turn back.
     pub fn begin_interactive_call(&self, command: &Command, now_ms: u64) -> Option<InteractiveCall<'_>> {
         self.limited_until_ms.store(now_ms + UNLIMITED_AFTER_MS, Ordering::Relaxed);
-        if matches!(command, Command::Timer(_)) {
+        if matches!(command, Command::Timer(_) | Command::Unpark(_)) {
             return None;
         }
 

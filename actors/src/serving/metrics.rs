@@ -212,7 +212,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::Export => turns!("export"),
         Command::Erase => turns!("erase"),
         Command::Identity(_) => turns!("identity"),
-        Command::Timer(_) => turns!("wake"),
+        Command::Timer(_) | Command::Unpark(_) => turns!("wake"),
         Command::Journal(_) | Command::LogErasureRequest(_) => turns!("journal"),
         Command::ClaimAttempt(_) => turns!("claim_attempt"),
         Command::Relay(..) => turns!("relay"),

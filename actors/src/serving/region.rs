@@ -3,6 +3,7 @@
 mod slot;
 mod placement_changes;
 pub mod timers;
+mod unparking;
 pub mod batch;
 mod fallback;
 

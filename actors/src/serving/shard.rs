@@ -13,11 +13,12 @@ pub mod definitions;
 pub mod passivation;
 pub(crate) mod turn;
 mod commit;
+mod channels;
 mod in_doubt;
 mod shared_turn;
 
 pub use commit::decision_rows;
-pub use due::due_row;
+pub use due::due_rows;
 
 use crate::serving::bulk_turns::BulkTurnPermit;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};

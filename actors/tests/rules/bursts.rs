@@ -2,11 +2,11 @@
 
 use crate::fixture::{at, grant, id, playbook_of};
 use crate::timers::{Alone, Bench};
-use actors::serving::backlog::Lane;
-use actors::serving::backlog::{Backlog, BacklogEntry};
+use actors::serving::backlog::{Backlog, BacklogEntry, Urgency};
 use actors::serving::options::{MessageSink, RegionOptions};
 use cluster::Epoch;
 use engine::inputs::event::Event;
+use engine::state::sending::parking::Lane;
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::hold::{Hold, HoldScope, Holds, RunDeadline};
@@ -211,7 +211,9 @@ async fn deferred_messages_wait_for_a_busy_channel_and_others_pass_them() {
         sleep(Duration::from_secs(10)).await;
         let early = night.dispatched();
         assert!(early.len() <= 100 && early.contains(&"zoe".to_owned()), "{early:?}");
-        assert!(!night.backlog.busy_for(&"sms".into(), Lane::Marketing).is_zero());
+        assert!(
+            night.backlog.congestion(&"sms".into(), Lane::Marketing, Urgency::Backlog, morning()).is_some()
+        );
         while night.dispatched().len() <= DEFERRED {
             queue.lock().expect("not poisoned").clear();
             sleep(Duration::from_millis(100)).await;

@@ -131,8 +131,8 @@ impl storage::transfer::CustomerDecoder for NobodyDue {
         id(customer).hash64()
     }
 
-    fn due(&self, _: &Arc<str>, _: &[u8]) -> Result<Option<TimerRow>, StoreError> {
-        Ok(None)
+    fn due(&self, _: &Arc<str>, _: &[u8]) -> Result<Vec<TimerRow>, StoreError> {
+        Ok(Vec::new())
     }
 }
 

@@ -11,11 +11,12 @@ use super::ranking;
 use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
-use actors::serving::backlog::Lane;
+use actors::serving::backlog::Urgency;
 use actors::serving::rate_limiter::RateLimiter;
 use engine::policy::holds;
 use engine::rendering::links::NO_LINKS_URL;
 use engine::sending::campaign::OVER_BUDGET;
+use engine::state::sending::parking::Lane;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::PlaybookState;
@@ -148,7 +149,10 @@ impl WritingScan for Worker<'_> {
 
         let backlog = &self.core.state::<Gateway>().sink.backlog;
         let spec = &self.run().spec;
-        while !backlog.busy_for(&spec.channel, Lane::of_purpose(&spec.purpose)).is_zero() {
+        let lane = Lane::of_purpose(&spec.purpose);
+        while spec.journey.is_none()
+            && backlog.congestion(&spec.channel, lane, Urgency::Backlog, (self.core.clock)()).is_some()
+        {
             if !self.pause(BUSY_CHECK_INTERVAL).await? {
                 return Ok(false);
             }

@@ -18,7 +18,7 @@ use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, deco
 use playbook::base::customer_id::CustomerId;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use storage::{BULK_TIMERS_OFFSET, CustomerKey, Row, RowRange, StoreError};
+use storage::{BULK_TIMERS_OFFSET, CustomerKey, PARKED_OFFSET, Row, RowRange, StoreError};
 
 pub(crate) const BACKFILL: ScanKind = ScanKind {
     name: "unsent_index",
@@ -146,6 +146,8 @@ impl Index {
         limit: usize,
     ) -> Result<BTreeMap<u64, CustomerId>, StoreError> {
         let ids: Vec<CustomerId> = match self {
+            // A parked message also has a timer.
+            Index::Timers if bucket >= PARKED_OFFSET => Vec::new(),
             Index::Timers => {
                 let mut rows = core.store.peek_due(bucket).await?;
                 // A customer with rows in both classes is listed with the service timers.

@@ -2,10 +2,10 @@
 //!
 //! Each dispatch is one attempt. The customer schedules retries and first rechecks whether the message may be sent, so this
 //! module needs no durable state. Each channel has its own queue, so a slow or failed gateway blocks neither other channels nor
-//! decisions.
+//! decisions. Turns dispatch only what the [backlog](actors::serving::backlog) admits, which bounds the queues.
 //!
 //! Reading order: [`holds`], ordering (`priority_queue`), a channel's queue (`channel_queue`), its circuit [`breaker`] and
-//! [`health`], overflow ([`queue_full`]), and test messages ([`test_send`]). The channel's [kind](crate::kinds) makes the attempt.
+//! [`health`], and test messages ([`test_send`]). The channel's [kind](crate::kinds) makes the attempt.
 
 pub mod holds;
 pub(crate) mod links;
@@ -16,12 +16,11 @@ pub(crate) mod pacer;
 pub mod breaker;
 pub mod health;
 pub mod bounce_surge;
-pub(crate) mod queue_full;
 pub(crate) mod test_send;
 
 use crate::metrics;
 use crate::vouchers::VoucherPools;
-use actors::serving::backlog::{Backlog, BacklogEntry, Lane};
+use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{Clock, MessageSink};
 use channel_queue::ChannelQueue;
 use engine::effects::outbound::OutboundMessage;
@@ -34,28 +33,23 @@ use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::routing::Router;
 use node_web::Core;
 use node_web::feature::Setup;
-use playbook::Name;
+use playbook::{Name, Timestamp};
 use priority_queue::{MessageQueue, message_queue};
-use queue_full::{UnsentInbox, UnsentQueue};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use test_send::{TestSend, TestSender};
 use tokio::sync::Mutex;
 use tokio::time::{Duration, sleep};
 use tracing::{info, warn};
 
-/// Capacity of the inbox between turns and channel queues, for each kind of message: about a second of the fastest node's output. Customers
-/// dispatch overflowing messages again.
-const INBOX_MAX: usize = 4_096;
 /// How often a shutdown checks for attempts in flight.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the node checks whether a gateway went down or recovered.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A queued message, with the epoch of the shard owner that dispatched it.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct QueuedMessage {
     pub message: OutboundMessage,
     /// The epoch of the shard's owner.
@@ -65,31 +59,14 @@ pub struct QueuedMessage {
     /// Keeps [`Gateway::is_idle`] false while the message exists.
     _pending: Arc<()>,
     /// Counts the message in the backlog until its attempt starts.
-    backlog_entry: Option<Arc<BacklogEntry>>,
+    backlog_entry: Option<BacklogEntry>,
+    /// The backlog that expects a result for as long as the message exists.
+    expected_by: Option<Arc<Backlog>>,
 }
 
-/// Counts the attempts in flight on all channels, and prevents new ones during shutdown.
-#[derive(Clone, Default)]
-struct AttemptCounter {
-    count: Arc<AtomicUsize>,
-    is_stopping: Arc<AtomicBool>,
-}
-
-impl AttemptCounter {
-    /// Returns a guard that counts an attempt, or `None` during shutdown.
-    fn begin_attempt(&self) -> Option<CountedAttempt> {
-        self.count.fetch_add(1, Ordering::AcqRel);
-        let attempt = CountedAttempt(Arc::clone(&self.count));
-        (!self.is_stopping.load(Ordering::Acquire)).then_some(attempt)
-    }
-}
-
-/// Counts an attempt as in flight until dropped.
-struct CountedAttempt(Arc<AtomicUsize>);
-
-impl Drop for CountedAttempt {
+impl Drop for QueuedMessage {
     fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::AcqRel);
+        self.expected_by.iter().for_each(|backlog| backlog.expect_result(&self.message, None));
     }
 }
 
@@ -103,8 +80,6 @@ pub struct Gateway {
     /// Receives the messages that turns dispatch.
     pub sink: MessageSink,
     inbox: Mutex<MessageQueue>,
-    unsent: UnsentQueue,
-    unsent_inbox: Mutex<UnsentInbox>,
     /// Every queued message holds a clone.
     pending: Arc<()>,
 }
@@ -115,8 +90,7 @@ struct GatewayContext {
     router: Arc<Router>,
     clock: Clock,
     core: Arc<Core>,
-    unsent: UnsentQueue,
-    attempts: AttemptCounter,
+    backlog: Arc<Backlog>,
     in_flight: Arc<InFlightMessages>,
     health: Arc<GatewayHealth>,
     vouchers: VoucherPools,
@@ -125,33 +99,27 @@ struct GatewayContext {
 
 impl Gateway {
     pub(crate) fn new(setup: &Setup<'_>) -> Gateway {
-        let (inbox_sender, inbox) = message_queue(INBOX_MAX);
-        let (unsent, unsent_inbox) = queue_full::queue();
-        let test_sender = TestSender(inbox_sender.clone());
-        let overflow = unsent.clone();
+        let (inbox_sender, inbox) = message_queue();
         let pending = Arc::new(());
         let weak = Arc::downgrade(&pending);
         let backlog = Arc::<Backlog>::default();
+        let test_sender = TestSender { inbox: inbox_sender.clone(), backlog: Arc::clone(&backlog) };
         let sink_backlog = Arc::clone(&backlog);
         let mut sink = MessageSink::new(move |message, epoch| {
-            let backlog_entry = Some(Arc::new(sink_backlog.enter(&message.channel, Lane::of(&message))));
-            let queued = QueuedMessage {
+            sink_backlog.expect_result(&message, Some(Timestamp::MAX));
+            inbox_sender.push(QueuedMessage {
+                backlog_entry: Some(sink_backlog.enter(&message.channel, message.lane())),
+                expected_by: Some(Arc::clone(&sink_backlog)),
                 message,
                 epoch,
                 test_send: None,
                 _pending: weak.upgrade().unwrap_or_default(),
-                backlog_entry,
-            };
-            if let Err(overflowed) = inbox_sender.push(queued) {
-                metrics::count_message("dropped");
-                overflow.push(&overflowed.message);
-            }
+            });
         });
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let inbox = Mutex::new(inbox);
-        let unsent_inbox = Mutex::new(unsent_inbox);
-        Gateway { health: Arc::default(), links, test_sender, sink, inbox, unsent, unsent_inbox, pending }
+        Gateway { health: Arc::default(), links, test_sender, sink, inbox, pending }
     }
 
     /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.
@@ -206,16 +174,14 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     });
 }
 
-/// Sends until the node stops, and then waits for the attempts in flight. Customers dispatch the remaining messages again.
+/// Sends until the node stops, and then waits for the attempts in flight. The remaining messages are returned to their customers.
 async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     let gateway = core.state::<Gateway>();
-    let attempts = AttemptCounter::default();
     let context = Arc::new(GatewayContext {
         router: Arc::clone(&core.router),
         clock: Arc::clone(&core.clock),
         core: Arc::clone(core),
-        unsent: gateway.unsent.clone(),
-        attempts: attempts.clone(),
+        backlog: Arc::clone(&gateway.sink.backlog),
         in_flight: Arc::clone(&core.state::<HoldRegistry>().in_flight),
         health: Arc::clone(&gateway.health),
         vouchers: core.state::<VoucherPools>().clone(),
@@ -223,17 +189,15 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     });
     let drained = async {
         job.stopping().await;
-        attempts.is_stopping.store(true, Ordering::Release);
-        while attempts.count.load(Ordering::Acquire) > 0 {
+        context.backlog.close();
+        while !gateway.is_idle() {
             sleep(DRAIN_POLL_INTERVAL).await;
         }
     };
     let mut inbox = gateway.inbox.lock().await;
-    let mut unsent = gateway.unsent_inbox.lock().await;
     tokio::select! {
         () = drained => {}
         () = fill_queues(&mut inbox, &context) => {}
-        () = unsent.report_all(Arc::clone(&core.router), Arc::clone(&core.clock)) => {}
     }
     Ok(())
 }

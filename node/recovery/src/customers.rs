@@ -1,7 +1,7 @@
 //! Compares each customer of a restored keyspace with the other tables, and repairs the differences if asked to.
 
 use crate::keyspace::KeyspaceReport;
-use actors::serving::shard::due_row;
+use actors::serving::shard::due_rows;
 use cluster::ShardCount;
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
@@ -68,11 +68,11 @@ impl CustomerPass {
             self.count_unreadable(&scanned.id);
             return Ok(());
         };
-        let (timer, chain, has_unknown_tags, repaired) = {
+        let (timers, chain, has_unknown_tags, repaired) = {
             let entry = StoredEntry::open(&id, &snapshot);
-            let timer = due_row(&id, &entry, self.shard_count.shard_of(id.hash64()).0);
+            let timers = due_rows(&id, &entry, self.shard_count.shard_of(id.hash64()).0);
             match entry {
-                StoredEntry::Alias(_) => (timer, None, false, snapshot.bytes().to_vec()),
+                StoredEntry::Alias(_) => (timers, None, false, snapshot.bytes().to_vec()),
                 StoredEntry::Customer(mut customer) => {
                     let chain = customer.open_log_chain(self.now.ms()).map(|chain| {
                         let chain_ms = chain.first_ms;
@@ -80,7 +80,7 @@ impl CustomerPass {
                         (ChainLink { chain_ms, serial, index: chain.frames - 1 }, chain.last_ms)
                     });
                     customer.end_log_chain();
-                    (timer, chain, self.unset_unknown_tags(&mut customer), customer.encode())
+                    (timers, chain, self.unset_unknown_tags(&mut customer), customer.encode())
                 }
             }
         };
@@ -90,14 +90,16 @@ impl CustomerPass {
             None => false,
         };
         let as_bulk = |row: &TimerRow| TimerRow { shard: row.shard + BULK_TIMERS_OFFSET, ..row.clone() };
-        let missing_timers = match timer {
-            Some(row) if !self.store.has_due(&row).await? && !self.store.has_due(&as_bulk(&row)).await? => {
-                vec![row]
+        let mut missing_timers = Vec::new();
+        for row in timers {
+            if !self.store.has_due(&row).await? && !self.store.has_due(&as_bulk(&row)).await? {
+                missing_timers.push(row);
             }
-            _ => Vec::new(),
-        };
+        }
         if let Some(epoch) = self.repair_epoch {
-            self.store.put_timers(Fence(epoch), missing_timers.clone()).await?;
+            for row in &missing_timers {
+                self.store.put_timers(Fence(epoch), vec![row.clone()]).await?;
+            }
             if is_chain_broken || has_unknown_tags || scanned.is_rolled_back {
                 self.store.rewrite(scanned, &repaired, epoch).await?;
             }

@@ -1,7 +1,7 @@
 //! Offline store maintenance: schema migration, compaction, copying all customers between stores, and recovery from a cluster that has lost
 //! its quorum.
 
-use actors::serving::shard::due_row;
+use actors::serving::shard::due_rows;
 use cluster::{Release, ShardCount};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
@@ -321,12 +321,12 @@ impl CustomerDecoder for CustomerKeys {
         CustomerId::new(id).map_or(0, |id| id.hash64())
     }
 
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
-        let Some(id) = CustomerId::new(id) else { return Ok(None) };
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Vec<TimerRow>, StoreError> {
+        let Some(id) = CustomerId::new(id) else { return Ok(Vec::new()) };
         let shard = self.shard_count.shard_of(id.hash64());
         let snapshot =
             Snapshot::check_entry(snapshot.into()).map_err(|error| StoreError::Corrupt(error.to_string()))?;
-        Ok(due_row(&id, &StoredEntry::open(&id, &snapshot), shard.0))
+        Ok(due_rows(&id, &StoredEntry::open(&id, &snapshot), shard.0))
     }
 }
 

@@ -28,14 +28,14 @@ impl CustomerDecoder for Hours {
         customer(number.unwrap_or_default()).hash
     }
 
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Vec<TimerRow>, StoreError> {
         let row = |hour: &u8| TimerRow {
             shard: u32::from(*hour) % 3,
             at_ms: i64::from(*hour) * HOUR_MS,
             customer: Arc::clone(id),
             key: "wake".to_owned(),
         };
-        Ok(snapshot.first().filter(|hour| **hour > 0).map(row))
+        Ok(snapshot.first().filter(|hour| **hour > 0).map(row).into_iter().collect())
     }
 }
 
@@ -143,7 +143,7 @@ async fn due(store: &dyn Store) -> Vec<TimerRow> {
 /// Those who wait, as their snapshots say.
 fn waiting() -> Vec<TimerRow> {
     let row = |n: u64| Hours.due(&customer(n).id, &snapshot(n, turns(n))).unwrap();
-    let mut rows: Vec<_> = (0..CUSTOMERS).filter_map(row).collect();
+    let mut rows: Vec<_> = (0..CUSTOMERS).flat_map(row).collect();
     rows.sort();
     rows
 }

@@ -3,6 +3,7 @@
 use crate::state::Order;
 use crate::state::orders::billing::Instruction;
 use crate::state::profile::consent::is_service;
+use crate::state::sending::parking::Lane;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::HoldAttributes;
 use playbook::{Name, Timestamp, Value};
@@ -46,6 +47,14 @@ pub struct OutboundMessage {
 }
 
 impl OutboundMessage {
+    pub fn lane(&self) -> Lane {
+        if self.instruction.is_some() || self.order.is_some() {
+            Lane::Service
+        } else {
+            Lane::of_purpose(&self.purpose)
+        }
+    }
+
     /// Whether it is marketing or part of a campaign run, so that nobody is waiting for it.
     pub fn is_bulk(&self) -> bool {
         self.hold_attributes

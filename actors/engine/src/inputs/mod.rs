@@ -13,6 +13,7 @@ pub(crate) use response::{Response, ResponseTarget, TextReply};
 
 use crate::inputs::addresses::AddressLookups;
 use crate::state::Unit;
+use crate::state::sending::parking::{Congestion, Lane};
 use learning::active::PlaybookState;
 use playbook::base::version::ClusterVersion;
 use playbook::{Name, OrderTemplate, Timestamp};
@@ -30,6 +31,8 @@ pub struct Turn<'a> {
     pub units_left: &'a [UnitsLeft],
     /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
     pub addresses: Option<&'a AddressLookups>,
+    /// With `None`, every channel has room.
+    pub channels: Option<&'a dyn ChannelState>,
     /// The cluster version, which selects the formats that the turn writes and the revision of its decisions.
     pub version: ClusterVersion,
     /// The event or response that journeys are reacting to. The engine sets it.
@@ -39,13 +42,31 @@ pub struct Turn<'a> {
 impl<'a> Turn<'a> {
     /// A turn of a new customer, with enough of every quota and empty blocklists.
     pub fn new(active: &'a PlaybookState, now: Timestamp, version: ClusterVersion) -> Self {
-        Turn { active, now, before: &[], units_left: &[], addresses: None, version, trigger: None }
+        Turn {
+            active,
+            now,
+            before: &[],
+            units_left: &[],
+            addresses: None,
+            channels: None,
+            version,
+            trigger: None,
+        }
     }
 
     /// Whether this unit's quota has none left.
     pub(crate) fn is_exhausted(&self, unit: &Unit) -> bool {
         self.units_left.iter().any(|quota| quota.units == 0 && quota.name == unit.name())
     }
+}
+
+/// What the node knows about its channels' queues.
+pub trait ChannelState: std::fmt::Debug {
+    /// Why no attempt may be dispatched now.
+    fn congestion(&self, channel: &Name, lane: Lane, earlier_attempts: u32) -> Option<Congestion>;
+
+    /// Whether the node still expects the result of this attempt.
+    fn is_outstanding(&self, key: &str, attempt: u32) -> bool;
 }
 
 /// An order's template: in the playbook, or else as it was removed with its offer.

@@ -6,6 +6,7 @@ use crate::orders::OrdersMut;
 use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult};
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
+use crate::state::sending::parking::Lane;
 use crate::state::{DeliveryState, LedgerEntry};
 use playbook::base::customer_id::CustomerId;
 use playbook::channels::BILLING;
@@ -33,7 +34,14 @@ impl OrdersMut<'_> {
         effects.changed = true;
         let customer = self.id.clone();
         let Some(first) = self.billing_mut().waiting.first_mut() else { return };
+        let key = first.instruction.key();
+        let must_wait = first.update_attempts(|attempts| {
+            attempts.await_result(&key, turn)
+                || attempts.park_if_congested(&key, &BILLING.into(), Lane::Service, turn)
+        });
+
         match &turn.active.playbook.billing {
+            _ if must_wait => {}
             Some(adapter) => effects.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
             None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
         }
@@ -58,9 +66,7 @@ impl OrdersMut<'_> {
             }
             self.send_due_billing(turn, effects);
         } else if self.billing.waiting[ix].attempts == report.attempt {
-            let retry_max_ms =
-                turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
-            self.billing_mut().waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
+            self.billing_mut().waiting[ix].record_failure(report, turn);
         } else {
             return Some(false);
         }
@@ -87,17 +93,18 @@ impl PendingInstruction {
         }
     }
 
-    fn record_failure(&mut self, result: &DispatchResult, max_backoff_at: Timestamp) {
+    fn record_failure(&mut self, report: &DispatchReport, turn: Turn<'_>) {
+        let retry_max_ms = turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
         // A refusal is not final, but retries will be refused too until the cause is fixed.
-        let result = match result {
+        let result = match &report.result {
             DispatchResult::Refused { reason } => &DispatchResult::NotSent {
                 reason: format!("billing refused it: {reason}"),
-                not_before: Some(max_backoff_at),
+                not_before: Some(turn.now.plus_ms(retry_max_ms)),
             },
             other => other,
         };
 
-        self.update_attempts(|attempts| attempts.record(result));
+        self.update_attempts(|attempts| attempts.record(&report.contact_id, result, turn));
     }
 }
 

@@ -26,6 +26,7 @@ use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_e
 use crate::sending::{SendingMut, at_most_once};
 use crate::state::area::area;
 use crate::state::orders::order::BillingWithOrders;
+use crate::state::sending::parking::{Lane, Place};
 use crate::state::{
     AcceptedTerms, Customer, DeliveryState, JourneyInstance, JourneyRef, Order, OrderBound, OrderState,
     Section, Target,
@@ -139,6 +140,15 @@ impl OrdersMut<'_> {
         true
     }
 
+    pub(crate) fn unpark_orders(&mut self, place: &Place, now: Timestamp, effects: &mut Effects) {
+        let parked = self.orders().all().iter().filter(|order| order.place().as_ref() == Some(place));
+        for key in Vec::from_iter(parked.map(|order| Name::clone(&order.key))) {
+            let Some(order) = self.billing_mut().orders.get_mut(&key) else { continue };
+            order.update_attempts(|attempts| attempts.unpark(now));
+            effects.changed = true;
+        }
+    }
+
     /// Makes a journey instance await the order.
     pub(crate) fn assign_to_journey(&mut self, key: &str, instance: JourneyRef) {
         if let Some(order) = self.billing_mut().orders.get_mut(key) {
@@ -154,6 +164,12 @@ impl OrdersMut<'_> {
     fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, effects: &mut Effects) {
         let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
         let adapter = turn.active.playbook.adapter(&order.channel);
+
+        if order.state == OrderState::Waiting
+            && order.update_attempts(|attempts| attempts.await_result(key, turn))
+        {
+            return;
+        }
 
         // Without a result, the system may have fulfilled the order.
         order.update_attempts(Attempts::time_out);
@@ -188,17 +204,21 @@ impl OrdersMut<'_> {
         let address =
             self.orders().get(key).and_then(|order| self.address(&order.channel, playbook, turn.now));
         let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
+        let channel = Name::clone(&order.channel);
+        if order.update_attempts(|attempts| attempts.park_if_congested(key, &channel, Lane::Service, turn)) {
+            return;
+        }
         order.update_attempts(|attempts| attempts.start(key, adapter, turn.now));
 
         if address.is_none() && playbook.address_source(&order.channel).is_some() {
             // Retry later, since the address may still be supplied.
             let result = DispatchResult::NotSent { reason: NO_ADDRESS.into(), not_before: None };
-            return order.update_attempts(|attempts| attempts.record(&result));
+            return order.update_attempts(|attempts| attempts.record(key, &result, turn));
         }
 
         let journey = order.journey.as_ref().map(|instance| &instance.journey);
         effects.dispatches.push(OutboundMessage {
-            channel: Name::clone(&order.channel),
+            channel,
             purpose: ORDER.into(),
             offer: Name::clone(order.offer.as_ref().or(journey).unwrap_or(&order.order)),
             line: order.line.clone(),
@@ -226,7 +246,7 @@ impl OrdersMut<'_> {
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
         // The claim marked the order as doubtful; the actual result replaces that.
         order.is_doubtful &= !is_at_most_once;
-        order.record_result(&report.result, turn.now);
+        order.record_result(report, turn);
         if is_at_most_once && order.is_doubtful {
             // Fail the order in this turn.
             order.next_at = Some(turn.now);
@@ -361,8 +381,10 @@ impl Order {
         hold.is_some()
     }
 
-    fn record_result(&mut self, result: &DispatchResult, now: Timestamp) {
-        self.update_attempts(|attempts| attempts.record(result));
+    fn record_result(&mut self, report: &DispatchReport, turn: Turn<'_>) {
+        let result = &report.result;
+        let now = turn.now;
+        self.update_attempts(|attempts| attempts.record(&report.contact_id, result, turn));
 
         match (result, self.report_within_ms) {
             (DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. }, _) => {}

@@ -3,6 +3,7 @@
 //! Each of these stores the state in a format of its own, and decides what follows from a success, a refusal or an expiry.
 
 use crate::effects::OutboundMessage;
+use crate::inputs::Turn;
 use crate::sending::dispatch_report::{DispatchResult, truncate_error};
 use crate::state::{DeliveryState, WaitingMessage};
 use playbook::base::customer_id::CustomerId;
@@ -37,6 +38,7 @@ impl Attempts {
     pub fn start(&mut self, key: &str, adapter: &Adapter, now: Timestamp) {
         debug_assert!(!self.has_expired(now), "no attempt starts after the expiry");
 
+        self.unpark(now);
         self.time_out();
         // An at-most-once attempt is in flight only once it is claimed.
         if self.state == DeliveryState::NotSent && !adapter.is_at_most_once() {
@@ -66,7 +68,7 @@ impl Attempts {
     }
 
     /// Records the result of the latest attempt. It does not remove the doubt about an earlier one.
-    pub fn record(&mut self, result: &DispatchResult) {
+    pub fn record(&mut self, key: &str, result: &DispatchResult, turn: Turn<'_>) {
         if self.state == DeliveryState::InFlight {
             self.state = DeliveryState::NotSent;
         }
@@ -77,6 +79,7 @@ impl Attempts {
                 self.last_error = Some(truncate_error(reason));
                 let retry_at = self.next_at.max(not_before.unwrap_or(self.next_at));
                 self.next_at = self.limit_to_expiry(retry_at);
+                self.park_if_returned(key, result, turn);
             }
             DispatchResult::Doubtful { reason } => {
                 self.last_error = Some(truncate_error(reason));

@@ -23,7 +23,7 @@ use playbook::{Name, Timestamp};
 
 /// The run's budget can't pay for the message.
 pub const OVER_BUDGET: InternedStr = "budget";
-/// The channel's queue is full, so the turn was discarded. The run or the timer retries it.
+/// The channel can't send now, so the turn was discarded. Its scan retries it.
 pub const CHANNEL_BUSY: InternedStr = "channel_busy";
 /// A message was cancelled because its run has ended.
 pub const RUN_ENDED: InternedStr = "run_ended";

@@ -231,7 +231,7 @@ impl SendingMut<'_> {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
                 return self.end_message(contact_id, "no_adapter", detail, turn, effects);
             };
-            if self.await_question_gap(contact_id, turn) {
+            if self.await_question_gap(contact_id, turn) || self.park_if_congested(contact_id, turn) {
                 return;
             }
             if self.refresh_message_text(contact_id, turn, effects) {

@@ -1,18 +1,20 @@
 //! The sending order within a channel: service before marketing, then by decision time.
 //!
 //! A customer's messages in one channel are dispatched one at a time, each after the previous one has a result, so no gateway,
-//! retry or restart reorders them. A message delayed by quiet hours or a hold does not block the others. For a single message,
-//! see [`super::send_and_retry`].
+//! retry or restart reorders them. A message delayed by quiet hours or a hold does not block the others. A parked one leaves as
+//! soon as one behind it could. For a single message, see [`super::send_and_retry`].
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
+use crate::sending::attempts::Retried;
 use crate::sending::waiting::DelayReason;
 use crate::state::profile::consent::is_service;
 use crate::state::{Contact, Customer, DeliveryState, WaitingMessage};
 use playbook::Timestamp;
 use playbook::base::limits::OUTBOX_MAX;
+use playbook::base::sort::SharedSort;
 
 /// The number of attempts for which a message with an unknown result blocks those behind it. A gateway that fails on one message must not
 /// block the customer's whole channel.
@@ -29,13 +31,29 @@ impl SendingMut<'_> {
         for _ in 0..CHECKS_MAX {
             let Some(contact_id) = self.first_due(turn.now) else { return };
             effects.changed = true;
-            match self.blocked_until(&contact_id, turn) {
-                Some(until) => self.mark_blocked(&contact_id, until),
-                None => {
-                    self.clear_blocked(&contact_id);
-                    self.check_and_send(&contact_id, turn, effects);
-                }
-            }
+            self.send_in_order(&contact_id, turn, effects);
+        }
+    }
+
+    fn send_in_order(&mut self, contact_id: &str, turn: Turn<'_>, effects: &mut Effects) {
+        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
+        if message.update_attempts(|attempts| attempts.await_result(contact_id, turn)) {
+            return;
+        }
+        self.unpark(contact_id, turn.now);
+
+        if let Some(until) = self.blocked_until(contact_id, turn) {
+            return self.mark_blocked(contact_id, until);
+        }
+        self.clear_blocked(contact_id);
+
+        let Some(parked_id) = self.first_parked_ahead(contact_id, turn.now) else {
+            return self.check_and_send(contact_id, turn, effects);
+        };
+        if !self.park_if_congested(contact_id, turn) {
+            // It takes the room of this message, which stays due.
+            self.unpark(&parked_id, turn.now);
+            self.check_and_send(&parked_id, Turn { channels: None, ..turn }, effects);
         }
     }
 
@@ -78,30 +96,37 @@ impl Customer {
         }
     }
 
+    /// The unsent messages that precede one in its channel, in order. None precedes a message that has expired.
+    fn messages_ahead(&self, contact_id: &str, now: Timestamp) -> Vec<(&WaitingMessage, &Contact)> {
+        let Some(own_contact) = self.contacts.get(contact_id) else { return Vec::new() };
+        let mut queue = Vec::from_iter(self.outbox.waiting().enumerate().filter_map(|(ix, message)| {
+            let contact = self.contacts.get(&message.contact_id)?;
+            let is_queued = contact.channel == own_contact.channel && is_to_be_sent(contact, now);
+            is_queued.then(|| (self.rank(ix, message), (message, contact)))
+        }));
+        queue.shared_sort_by_key(|(rank, _)| *rank);
+
+        let is_own = |message: &WaitingMessage| message.contact_id == contact_id && now < message.give_up_at;
+        let ahead_count = queue.iter().position(|(_, (message, _))| is_own(message)).unwrap_or(0);
+        queue.into_iter().take(ahead_count).map(|(_, queued)| queued).collect()
+    }
+
+    fn first_parked_ahead(&self, contact_id: &str, now: Timestamp) -> Option<String> {
+        let (parked, _) =
+            self.messages_ahead(contact_id, now).into_iter().find(|(other, _)| other.is_parked())?;
+        Some(parked.contact_id.clone())
+    }
+
     /// When to recheck a message that is blocked by another in its channel. `None` if it is next, or has expired.
     fn blocked_until(&self, contact_id: &str, turn: Turn<'_>) -> Option<Timestamp> {
-        let contact = self.contacts.get(contact_id)?;
-        let (ix, message) =
-            self.outbox.waiting().enumerate().find(|(_, message)| message.contact_id == contact_id)?;
-        if turn.now >= message.give_up_at || !is_to_be_sent(contact, turn.now) {
-            return None;
-        }
-        let rank = self.rank(ix, message);
-        let blockers = self.outbox.waiting().enumerate().filter(|(ix, other)| {
-            let same_channel = |other_contact: &&Contact| {
-                other_contact.channel == contact.channel && is_to_be_sent(other_contact, turn.now)
-            };
+        let blockers = self.messages_ahead(contact_id, turn.now).into_iter().filter(|(other, contact)| {
             other.attempts > 0
+                && !other.is_parked()
                 && other.next_at > turn.now
-                && self.rank(*ix, other) < rank
-                && self
-                    .contacts
-                    .get(&other.contact_id)
-                    .filter(same_channel)
-                    .is_some_and(|other_contact| self.blocks_later_messages(other, other_contact, turn))
+                && self.blocks_later_messages(other, contact, turn)
         });
-        let next_evaluation_at = blockers.map(|(_, other)| other.next_at).min()?;
-        Some(next_evaluation_at.min(message.give_up_at))
+        let next_evaluation_at = blockers.map(|(other, _)| other.next_at).min()?;
+        Some(next_evaluation_at.min(self.outbox.message(contact_id)?.give_up_at))
     }
 
     /// Whether an already dispatched message blocks those behind it.

@@ -11,6 +11,7 @@ use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::orders::billing::PendingInstruction;
 use crate::state::policy::contact_history::{MESSAGE, is_journey_subject};
+use crate::state::sending::parking::Congestion;
 use crate::state::{
     Contact, Customer, DeferredRequest, DeliveryState, JourneyInstance, Order, OrderState, WaitingMessage,
 };
@@ -99,7 +100,8 @@ impl DelayReason {
 
     /// Parses a message's last error. Returns `None` for an error from the gateway.
     pub fn parse(last_error: &str) -> Option<Self> {
-        DelayReason::ALL.into_iter().find(|reason| reason.as_str() == last_error)
+        let reason = DelayReason::ALL.into_iter().find(|reason| reason.as_str() == last_error);
+        reason.or_else(|| Congestion::from_name(last_error).map(DelayReason::from))
     }
 
     fn to_wait_reason(self) -> WaitReason {
@@ -173,6 +175,7 @@ impl Customer {
             (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist | DelayReason::QuestionGap))) => {
                 delay.to_wait_reason()
             }
+            (_, Some(delay)) if message.is_parked() => delay.to_wait_reason(),
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
             (DeliveryState::InFlight, _) => WaitReason::InFlight,
             (_, Some(delay)) => delay.to_wait_reason(),

@@ -53,6 +53,7 @@ pub mod measurement {
 /// The sections that [`crate::sending`] changes.
 pub mod sending {
     pub mod outbox;
+    pub mod parking;
     pub mod addresses;
     pub mod trace;
     pub mod feedback;

@@ -1,15 +1,17 @@
 //! Computes a customer's next timer from the sections that schedule work.
 
-use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, Journeys};
 use crate::state::orders::order::BillingWithOrders;
 use crate::state::profile::consent::is_service;
 use crate::state::section::Section;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use crate::state::sending::outbox::{Outbox, WaitingMessage};
+use crate::state::sending::parking::Place;
+use crate::state::{ContactHistory, Customer, Order};
 use playbook::Playbook;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use std::collections::BTreeSet;
 
 /// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.
 const BULK_LAG_MS_MAX: i64 = DAY_MS;
@@ -35,6 +37,7 @@ pub(crate) struct ScheduledWork {
     outbox: Section<OutboxWithDrafts>,
     journeys: Section<Journeys>,
     billing: Section<BillingWithOrders>,
+    contacts: Section<ContactHistory>,
 }
 
 impl ScheduledWork {
@@ -44,6 +47,10 @@ impl ScheduledWork {
 
     pub fn timer(&self, playbook: &Playbook) -> Option<Timer> {
         timer(&self.outbox, &self.journeys, &self.billing, playbook)
+    }
+
+    pub fn places(&self) -> BTreeSet<Place> {
+        places(&self.outbox, &self.billing, &self.contacts)
     }
 
     /// Whether the customer's timer may have changed since the start of the turn.
@@ -73,6 +80,15 @@ pub(crate) fn earliest(
         .into_iter()
         .flatten()
         .min()
+}
+
+fn places(
+    outbox: &Outbox,
+    billing: &BillingWithOrders,
+    contacts: &Section<ContactHistory>,
+) -> BTreeSet<Place> {
+    let messages = outbox.waiting().filter_map(|message| message.place(contacts));
+    messages.chain(billing.orders.all().iter().filter_map(Order::place)).collect()
 }
 
 fn timer(
@@ -125,7 +141,13 @@ impl Customer {
             outbox: self.outbox.clone(),
             journeys: self.journeys.clone(),
             billing: self.billing.clone(),
+            contacts: self.contacts.clone(),
         }
+    }
+
+    /// The places of its parked messages and orders.
+    pub fn places(&self) -> BTreeSet<Place> {
+        places(&self.outbox, &self.billing, &self.contacts)
     }
 
     /// The customer's next timer, if any.

@@ -13,6 +13,7 @@ use crate::profile::{audiences, products, tag_row, undated};
 use crate::sending::at_most_once::AttemptClaim;
 use crate::sending::dispatch_report::DispatchReport;
 use crate::state::Override;
+use crate::state::sending::parking::Place;
 use crate::turn::journal::{ErasureRequestChange, JournalRecord};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
@@ -92,6 +93,8 @@ pub enum Command {
     LeaveJourney(Name),
     /// Record past purchases. The reply is [`super::Reply::Events`]. Since `ClusterVersion::V3`.
     ImportPurchases(Vec<products::ImportedPurchase>),
+    /// Send what is parked in this place. The reply is [`super::Reply::TimerFired`]. Since `ClusterVersion::V4`.
+    Unpark(Place),
 }
 
 impl Command {
@@ -120,7 +123,8 @@ impl Command {
             | Command::View
             | Command::Export
             | Command::Plans
-            | Command::Timer(_) => true,
+            | Command::Timer(_)
+            | Command::Unpark(_) => true,
             // A retry would undo a later change of the override, or a later entry.
             Command::PutOverride(_) | Command::RemoveOverride(_) | Command::LeaveJourney(_) => false,
             // Applying the fact twice is harmless.

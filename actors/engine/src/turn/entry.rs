@@ -7,6 +7,7 @@ use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::alias::{ALIAS_VERSION, Alias, Merged};
 use crate::state::schedule::{Timer, TimerClass};
+use crate::state::sending::parking::Place;
 use crate::state::snapshot::Snapshot;
 use crate::turn::outcome::Outcome;
 use crate::turn::timer::TimerChanges;
@@ -19,6 +20,7 @@ use playbook::base::identity::{
 };
 use playbook::base::unreadable::Unreadable;
 use serde_bytes::ByteBuf;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -60,19 +62,26 @@ impl StoredEntry {
         if let Command::Journal(record) = command {
             return record.write(self, turn);
         }
+        let called = if let Command::Unpark(place) = command { Some(place) } else { None };
         match self {
             StoredEntry::Customer(mut customer) => {
                 let scheduled = customer.scheduled_work();
                 let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
                 outcome.has_new_unsent = scheduled.has_new_unsent(&customer);
                 let playbook = &turn.active.playbook;
-                outcome.timers = match &update {
-                    EntryUpdate::Delete => TimerChanges::between(scheduled.timer(playbook), None),
-                    EntryUpdate::Save(_) if scheduled.may_have_changed(&customer) => {
-                        TimerChanges::between(scheduled.timer(playbook), customer.timer(playbook))
+                let (places_before, places_after) = match &update {
+                    EntryUpdate::Delete => {
+                        outcome.timers = TimerChanges::between(scheduled.timer(playbook), None);
+                        (scheduled.places(), BTreeSet::new())
                     }
-                    EntryUpdate::Save(_) | EntryUpdate::Unchanged => TimerChanges::default(),
+                    EntryUpdate::Save(_) if scheduled.may_have_changed(&customer) => {
+                        outcome.timers =
+                            TimerChanges::between(scheduled.timer(playbook), customer.timer(playbook));
+                        (scheduled.places(), customer.places())
+                    }
+                    EntryUpdate::Save(_) | EntryUpdate::Unchanged => Default::default(),
                 };
+                outcome.timers.move_places(&places_before, &places_after, called);
                 if let Command::Timer(fired_at) = command {
                     let next_at =
                         if outcome.effects.changed { customer.next_due() } else { scheduled.next_at() };
@@ -83,22 +92,33 @@ impl StoredEntry {
             StoredEntry::Alias(alias) => {
                 let before = alias.next_due(id);
                 let (mut outcome, update) = alias.apply(id, command);
+                let mut places = BTreeSet::new();
                 let next_at = match &update {
                     EntryUpdate::Unchanged => before,
                     EntryUpdate::Save(snapshot) => {
                         let entry = StoredEntry::open(id, snapshot);
                         outcome.has_new_unsent = matches!(&entry, StoredEntry::Customer(customer) if !customer.outbox.unsent().is_empty());
+                        places = entry.places();
                         entry.next_due(id)
                     }
                     EntryUpdate::Delete => None,
                 };
                 let timer = |at| Timer { at, class: TimerClass::Service };
                 outcome.timers = TimerChanges::between(before.map(timer), next_at.map(timer));
+                outcome.timers.move_places(&BTreeSet::new(), &places, called);
                 if let Command::Timer(fired_at) = command {
                     outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }
                 (outcome, update)
             }
+        }
+    }
+
+    /// The entry's places in backlogs. A customer who is being merged has none, and gets them back if the merge is aborted.
+    pub fn places(&self) -> BTreeSet<Place> {
+        match self {
+            StoredEntry::Customer(customer) => customer.places(),
+            StoredEntry::Alias(_) => BTreeSet::new(),
         }
     }
 
@@ -197,7 +217,7 @@ impl Alias {
         let done = || Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         let step = match command {
             Command::Identity(step) => step,
-            Command::Timer(_) if !self.is_frozen() => {
+            Command::Timer(_) | Command::Unpark(_) if !self.is_frozen() => {
                 return (Outcome::unchanged(Reply::TimerFired { next_at: None }), EntryUpdate::Unchanged);
             }
             _ => return (self.redirect(id), EntryUpdate::Unchanged),

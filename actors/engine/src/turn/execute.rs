@@ -129,6 +129,11 @@ impl Customer {
                 self.on_timer(turn, effects);
                 Reply::TimerFired { next_at: self.next_due() }
             }
+            Command::Unpark(place) => {
+                self.as_sending().unpark_messages(place, turn.now, effects);
+                self.as_orders().unpark_orders(place, turn.now, effects);
+                Reply::TimerFired { next_at: None }
+            }
             Command::Plans => Reply::Plans(Box::new(self.issued_plans())),
             Command::View => Reply::View(Box::new(self.view(playbook, turn.now))),
             Command::Export => Reply::Export(Box::new(self.export(playbook, turn.now))),

@@ -6,19 +6,23 @@
 use crate::effects::Effects;
 use crate::inputs::{Response, Turn};
 use crate::state::schedule::{Timer, TimerClass};
+use crate::state::sending::parking::Place;
 use crate::state::{Customer, OpenResponseWindow};
 use playbook::Timestamp;
 use playbook::base::response::ResponseKind;
+use std::collections::BTreeSet;
 
-/// How a turn moves its customer's row in the due index.
+/// How a turn moves its customer's rows in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimerChanges {
     /// The timer to insert before the save.
     pub to_insert: Option<Timer>,
     /// The timers to remove after the save.
     pub to_remove: Vec<Timer>,
-    /// Whether the turn is that of the customer's current timer, rather than a spurious one.
-    pub has_fired: bool,
+    /// The places in backlogs to insert before the save.
+    pub parked: Vec<Place>,
+    /// The places to remove after it.
+    pub unparked: Vec<Place>,
 }
 
 impl TimerChanges {
@@ -27,17 +31,31 @@ impl TimerChanges {
         if before == after {
             return TimerChanges::default();
         }
-        TimerChanges { to_insert: after, to_remove: before.into_iter().collect(), has_fired: false }
+        TimerChanges { to_insert: after, to_remove: before.into_iter().collect(), ..TimerChanges::default() }
     }
 
     /// Also deletes the row that fired, unless the same time is due again. Only the caller knows that row's class.
     #[must_use]
     pub fn with_fired(mut self, fired_at: Timestamp, after: Option<Timestamp>) -> Self {
-        self.has_fired = self.to_remove.iter().any(|timer| timer.at == fired_at);
-        if after != Some(fired_at) && !self.has_fired {
+        let is_removed = self.to_remove.iter().any(|timer| timer.at == fired_at);
+        if after != Some(fired_at) && !is_removed {
             self.to_remove.push(Timer { at: fired_at, class: TimerClass::Service });
         }
         self
+    }
+
+    /// A place that was just `called` has left the node's memory, so it is inserted again if it is still taken.
+    pub(super) fn move_places(
+        &mut self,
+        before: &BTreeSet<Place>,
+        after: &BTreeSet<Place>,
+        called: Option<&Place>,
+    ) {
+        let is_new = |place: &&Place| !before.contains(*place) || called == Some(*place);
+        self.parked = after.iter().filter(is_new).cloned().collect();
+
+        let stored = before.iter().chain(called.filter(|place| !before.contains(*place)));
+        self.unparked = stored.filter(|place| !after.contains(*place)).cloned().collect();
     }
 
     pub fn is_empty(&self) -> bool {

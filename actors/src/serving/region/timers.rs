@@ -4,9 +4,8 @@
 //! almost nothing. Only the customer's turn removes a row, so timers fire at least once, and repeats are harmless. After
 //! downtime, overdue timers fire oldest first under a rate limit. A stuck timer occupies one slot and blocks no other.
 //!
-//! Service timers go before bulk timers, which keep a minimum share of the rate. Each class has its own slots.
+//! Service timers go before parked messages and bulk timers, which each keep a quarter of the rate. Each has its own slots.
 
-use crate::serving::backlog::Lane;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
@@ -14,15 +13,14 @@ use crate::serving::identity::{EntryRequest, EntryRouter};
 use crate::serving::metrics;
 use crate::serving::rate_limiter::RateLimiter;
 use crate::serving::region::Region;
+use crate::serving::region::unparking::Unparking;
 use crate::serving::timers::queue::{Row, ShardRead, TimerQueue};
 use crate::serving::timers::{self, CLASSES};
 use cluster::Placement;
-use engine::sending::campaign::CHANNEL_BUSY;
 use engine::state::schedule::TimerClass;
 use engine::turn::{Command, Reply};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::MutexGuard;
-use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
 use std::sync::Arc;
@@ -36,8 +34,10 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The polling interval while timers are due, at which a service timer overtakes a backlog.
 const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// While both classes are due, every fourth timer is a bulk timer.
-const BULK_SHARE_DIVISOR: usize = 4;
+/// The sources take turns at being asked first.
+const FIRST_SOURCES: [Source; 4] = [Source::Service, Source::Parked, Source::Service, Source::Bulk];
+/// The order in which the others are asked.
+const SOURCES: [Source; 3] = [Source::Service, Source::Parked, Source::Bulk];
 
 /// Maximum shards read per round and class. At startup, 16,384 shards take a few seconds.
 pub(crate) const READS_PER_ROUND: usize = 1_024;
@@ -72,8 +72,20 @@ impl TimerRound {
 #[derive(Default)]
 struct StartedTimers {
     total: usize,
-    /// By class.
-    in_flight: [usize; CLASSES.len()],
+    /// By source.
+    in_flight: [usize; SOURCES.len()],
+}
+
+#[derive(Clone, Copy)]
+enum Source {
+    Service,
+    Parked,
+    Bulk,
+}
+
+enum DueWork {
+    Timer(TimerClass, Row),
+    Parked(Unparking),
 }
 
 impl Region {
@@ -83,6 +95,7 @@ impl Region {
         tokio::join!(
             self.read_loop(TimerClass::Service),
             self.read_loop(TimerClass::Bulk),
+            self.read_parked_loop(),
             self.fire_loop(new_router)
         );
     }
@@ -97,6 +110,14 @@ impl Region {
         }
     }
 
+    async fn read_parked_loop(&self) {
+        let mut ticker = poll_ticker();
+        while !self.is_stopping() {
+            ticker.tick().await;
+            self.read_parked().await;
+        }
+    }
+
     async fn fire_loop<E: EntryRouter>(&self, new_router: impl Fn(CallPriority) -> E) {
         let limiter = RateLimiter::full(POLL_INTERVAL);
         let per_second = f64::from(self.shared.options.timers_per_second_max);
@@ -105,14 +126,14 @@ impl Region {
         let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
             while limiter.delay(started_at.elapsed()).is_zero()
-                && let Some((class, row)) = self.take_next(&mut started)
+                && let Some((source, work)) = self.take_next(&mut started)
             {
                 limiter.reserve(started_at.elapsed(), per_second);
-                firing.push(self.fire(class, row, new_router(timers::priority(class))));
+                firing.push(self.run_due(source, work, &new_router));
             }
             tokio::select! {
                 biased;
-                Some((class, _)) = firing.next() => started.in_flight[class as usize] -= 1,
+                Some((source, _)) = firing.next() => started.in_flight[source as usize] -= 1,
                 () = sleep(if self.has_due_timers() { BUSY_POLL_INTERVAL } else { POLL_INTERVAL }) => {}
             }
         }
@@ -137,26 +158,28 @@ impl Region {
         for class in CLASSES {
             self.read_due(class, &mut round).await;
         }
+        self.read_parked().await;
+
         let mut started = StartedTimers::default();
         let mut firing = FuturesUnordered::new();
         loop {
             while started.total < self.timers_per_round()
-                && let Some((class, row)) = self.take_next(&mut started)
+                && let Some((source, work)) = self.take_next(&mut started)
             {
-                firing.push(self.fire(class, row, new_router(timers::priority(class))));
+                firing.push(self.run_due(source, work, &new_router));
             }
-            let Some((class, is_done)) = firing.next().await else { break };
-            started.in_flight[class as usize] -= 1;
+            let Some((source, is_done)) = firing.next().await else { break };
+            started.in_flight[source as usize] -= 1;
             round.record(is_done);
         }
         round.is_full = started.total == self.timers_per_round();
         round
     }
 
-    /// Whether any timer that has been read is due or still firing.
+    /// Whether any timer that has been read is due or still firing, or a backlog is being sent.
     pub fn has_due_timers(&self) -> bool {
         let now_ms = (self.shared.clock)().ms();
-        CLASSES.into_iter().any(|class| self.timers(class).has_due(now_ms))
+        CLASSES.into_iter().any(|class| self.timers(class).has_due(now_ms)) || self.has_moving_backlog()
     }
 
     /// The time up to which the timers of this node's shards in `placement` have fired. It is in the future while none is due, and a new
@@ -174,30 +197,46 @@ impl Region {
     }
 
     /// Whether this node may act for its customers.
-    fn may_fire(&self) -> bool {
+    pub(super) fn may_fire(&self) -> bool {
         !self.is_stopping() && self.shared.ownership.lease().may_act_at(self.shared.uptime_ms())
     }
 
-    /// Dequeues the next due row of a class that has a free slot, and counts it as started.
-    fn take_next(&self, started: &mut StartedTimers) -> Option<(TimerClass, Row)> {
+    /// Dequeues the next work of a source that has a free slot, and counts it as started.
+    fn take_next(&self, started: &mut StartedTimers) -> Option<(Source, DueWork)> {
         if !self.may_fire() {
             return None;
         }
-        let options = &self.shared.options;
         let now_ms = (self.shared.clock)().ms();
-        let mut classes = CLASSES;
-        if (started.total + 1).is_multiple_of(BULK_SHARE_DIVISOR) {
-            classes.reverse();
-        }
-        let has_slot =
-            |class: &TimerClass| started.in_flight[*class as usize] < options.timers_in_flight_max.max(1);
-        let has_room =
-            |channel: &Name| options.dispatcher.backlog.busy_for(channel, Lane::Marketing).is_zero();
-        let take = |class| Some((class, self.timers(class).take_next(now_ms, has_room)?));
-        let (class, row) = classes.into_iter().filter(has_slot).find_map(take)?;
+        let take_timer = |class| Some(DueWork::Timer(class, self.timers(class).take_next(now_ms)?));
+        let take = |source| match source {
+            _ if started.in_flight[source as usize] >= self.shared.options.timers_in_flight_max.max(1) => {
+                None
+            }
+            Source::Service => take_timer(TimerClass::Service),
+            Source::Parked => self.take_parked(now_ms).map(DueWork::Parked),
+            Source::Bulk => take_timer(TimerClass::Bulk),
+        };
+
+        let first = FIRST_SOURCES[started.total % FIRST_SOURCES.len()];
+        let (source, work) =
+            [first].into_iter().chain(SOURCES).find_map(|source| Some((source, take(source)?)))?;
         started.total += 1;
-        started.in_flight[class as usize] += 1;
-        Some((class, row))
+        started.in_flight[source as usize] += 1;
+        Some((source, work))
+    }
+
+    /// Also returns whether the work is finished.
+    async fn run_due<E: EntryRouter>(
+        &self,
+        source: Source,
+        work: DueWork,
+        new_router: &impl Fn(CallPriority) -> E,
+    ) -> (Source, bool) {
+        let is_done = match work {
+            DueWork::Timer(class, row) => self.fire(class, row, new_router(timers::priority(class))).await,
+            DueWork::Parked(unparking) => self.unpark(unparking, new_router).await,
+        };
+        (source, is_done)
     }
 
     async fn read_due(&self, class: TimerClass, round: &mut TimerRound) {
@@ -248,8 +287,8 @@ impl Region {
         }
     }
 
-    /// Fires a timer and returns its class and whether its row is finished. The next round drops the rows of shards that have moved.
-    async fn fire<E: EntryRouter>(&self, class: TimerClass, row: Row, router: E) -> (TimerClass, bool) {
+    /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
+    async fn fire<E: EntryRouter>(&self, class: TimerClass, row: Row, router: E) -> bool {
         let result = match CustomerId::new(&row.customer) {
             Some(customer) => {
                 let command = Arc::new(Command::Timer(Timestamp::from_ms(row.at_ms)));
@@ -262,13 +301,12 @@ impl Region {
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
         let (is_done, outcome) = match result.map(|response| response.reply) {
             Ok(Reply::TimerFired { next_at }) if !is_due(next_at) => (true, "done"),
-            Ok(Reply::Refused(refusal)) if refusal.code == CHANNEL_BUSY => (false, CHANNEL_BUSY),
             _ => (false, "failed"),
         };
         metrics::record_timer(outcome);
         let now_ms = (self.shared.clock)().ms();
         self.timers(class).record_fired(row, is_done, now_ms);
-        (class, is_done)
+        is_done
     }
 
     fn timers(&self, class: TimerClass) -> MutexGuard<'_, TimerQueue> {

@@ -48,7 +48,7 @@ impl Shard {
             if outcome.has_new_unsent {
                 Box::pin(self.index_unsent(call)).await?;
             }
-            self.store_timer(call, outcome.timers.to_insert).await?;
+            self.store_timers(call, &outcome.timers).await?;
         }
 
         self.check_ownership()?;

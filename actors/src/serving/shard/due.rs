@@ -8,23 +8,29 @@ use crate::serving::metrics;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use crate::serving::span::TraceSpan;
+use crate::serving::timers::parked::ParkedRow;
 use crate::serving::timers::queue::Row;
 use crate::serving::timers::{self, stored_shard};
 use engine::state::schedule::{Timer, TimerClass};
+use engine::state::sending::parking::Place;
 use engine::turn::Command;
 use engine::turn::entry::StoredEntry;
 use engine::turn::timer::TimerChanges;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
+use playbook::base::version::ClusterVersion;
 use storage::TimerRow;
 use tokio::time::Instant;
 
 /// All timer rows use the same key, since a customer has a single timer.
 const KEY: &str = "wake";
 
-/// The row for an entry's next timer, or `None` if nothing is scheduled. Without a playbook to tell, it is a service timer.
-pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<TimerRow> {
-    entry.next_due(id).map(|at| row(shard, id, Timer { at, class: TimerClass::Service }))
+/// The rows for an entry's next timer and its parked messages. Without a playbook to tell, the timer is a service timer.
+pub fn due_rows(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Vec<TimerRow> {
+    let timer = entry.next_due(id).map(|at| row(shard, id, Timer { at, class: TimerClass::Service }));
+    let parked =
+        entry.places().into_iter().map(|place| ParkedRow { place, shard, customer: id.clone() }.to_stored());
+    timer.into_iter().chain(parked).collect()
 }
 
 fn row(shard: u32, customer: &CustomerId, timer: Timer) -> TimerRow {
@@ -37,30 +43,44 @@ fn row(shard: u32, customer: &CustomerId, timer: Timer) -> TimerRow {
 }
 
 impl Shard {
-    /// Stores a timer, which fires even if the turn fails.
-    pub(super) async fn store_timer(
+    /// Stores the new rows, which fire even if the turn fails.
+    pub(super) async fn store_timers(
         &self,
         call: &CustomerCall,
-        timer: Option<Timer>,
+        changes: &TimerChanges,
     ) -> Result<(), TurnError> {
-        let Some(timer) = timer else { return Ok(()) };
-        let rows = vec![row(self.id.0, &call.customer, timer)];
+        if let Some(timer) = changes.to_insert {
+            self.store_row(call, row(self.id.0, &call.customer, timer)).await?;
+            let queued = Row::new(self.id.0, timer.at.ms(), call.customer.to_arc());
+            self.shared.timers.queue(timer.class).schedule(self.epoch, &queued);
+        }
+
+        for place in changes.parked.iter().filter(|_| ClusterVersion::V4.is_active()) {
+            let parked = self.parked_row(call, place);
+            self.store_row(call, parked.to_stored()).await?;
+            self.shared.timers.parked.lock().add(parked);
+        }
+        Ok(())
+    }
+
+    fn parked_row(&self, call: &CustomerCall, place: &Place) -> ParkedRow {
+        ParkedRow { place: place.clone(), shard: self.id.0, customer: call.customer.clone() }
+    }
+
+    async fn store_row(&self, call: &CustomerCall, row: TimerRow) -> Result<(), TurnError> {
         let span = TraceSpan::for_store_request("store timer", call.traceparent.as_ref());
         let result = with_store_timeout(
             call.deadline,
-            self.shared.store_for(call.priority).put_timers(self.fence(), rows),
+            self.shared.store_for(call.priority).put_timers(self.fence(), vec![row]),
         )
         .await;
         span.end_with(result.as_ref());
         match result {
-            Some(Ok(())) => {}
+            Some(Ok(())) => Ok(()),
             // The turn itself has not been saved yet.
-            Some(Err(error)) => return Err(as_not_applied(to_turn_error(error, self.id.0))),
-            None => return Err(TurnError::Unavailable("writing the timer index timed out".to_owned())),
+            Some(Err(error)) => Err(as_not_applied(to_turn_error(error, self.id.0))),
+            None => Err(TurnError::Unavailable("writing the timer index timed out".to_owned())),
         }
-        let queued = Row::new(self.id.0, timer.at.ms(), call.customer.to_arc());
-        self.shared.timers.queue(timer.class).schedule(self.epoch, &queued);
-        Ok(())
     }
 
     /// Removes finished rows. A row left behind fires a spurious timer, which removes it.
@@ -101,6 +121,13 @@ impl Shard {
                 deferred.extend(others.filter_map(|class| to_row(Timer { class, ..timer })));
             }
         }
+
+        for place in &changes.unparked {
+            let parked = self.parked_row(call, place);
+            self.shared.timers.parked.lock().remove(&parked);
+            immediate.push(parked.to_stored());
+        }
+
         if !deferred.is_empty() {
             immediate.extend(self.shared.store.defer_timer_removal(self.fence(), deferred));
         }

@@ -3,21 +3,20 @@
 //! Start reading here. The reply is sent only after the [commit](super::commit), so it never reflects state that a crash, a former
 //! owner or a late write could replace.
 
-use crate::serving::backlog::Lane;
-use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
+use crate::serving::call::{CallResponse, CustomerCall};
 use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
+use crate::serving::shard::channels::TurnChannels;
 use crate::serving::slow_calls::{Stage, StageTimer};
 use crate::serving::span::{SpanKind, TraceSpan};
-use crate::serving::timers::queue::Row;
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::addresses::AddressLookups;
 use engine::inputs::{Turn, UnitsLeft};
 use engine::policy::holds::active_for;
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::state::schedule::TimerClass;
+use engine::sending::dispatch_report::DispatchResult;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::outcome::Outcome;
@@ -109,7 +108,11 @@ impl Shard {
 
         stages.enter(Stage::Apply);
         let (mut outcome, update, addresses) = self.apply_within_quotas(call, &customer).await?;
-        *timers = TimerChanges { to_remove: std::mem::take(&mut outcome.timers.to_remove), ..outcome.timers };
+        timers.clone_from(&outcome.timers);
+        let backlog = &self.shared.options.dispatcher.backlog;
+        let room = Vec::from_iter(
+            outcome.effects.dispatches.iter().map(|message| backlog.enter(&message.channel, message.lane())),
+        );
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
 
         stages.enter(Stage::Index);
@@ -127,6 +130,7 @@ impl Shard {
             committed.inspect_err(|error| self.settle_failed_units(&outcome.effects.units, error))?;
 
         stages.enter(Stage::Effects);
+        drop(room);
         self.run_effects(call, &mut outcome, former_list_rows).await;
         Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
     }
@@ -142,6 +146,17 @@ impl Shard {
         for mut message in outcome.effects.dispatches.drain(..) {
             message.traceparent.clone_from(&call.traceparent);
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
+        }
+
+        let backlog = &self.shared.options.dispatcher.backlog;
+        match &*call.command {
+            Command::Dispatched(report) => {
+                backlog.record_result(&report.contact_id, report.attempt..=report.attempt, &report.result);
+            }
+            Command::ReportOrder(report) => {
+                backlog.record_result(&report.order_id, 0..=u32::MAX, &DispatchResult::Sent);
+            }
+            _ => {}
         }
 
         self.settle_units(&outcome.effects.units, call.deadline).await;
@@ -172,10 +187,11 @@ impl Shard {
         epoch: u64,
     ) -> Result<CallResponse, TurnError> {
         self.check_ownership()?;
-        self.shared.options.dispatcher.enqueue(message.clone(), epoch);
+        let dispatcher = &self.shared.options.dispatcher;
+        let full = TurnError::Overloaded { queue: "the channel's queue", retry_after_ms: 2_000 };
         let busy_ms =
-            self.shared.options.dispatcher.backlog.busy_for(&message.channel, Lane::of(message)).as_millis()
-                as u64;
+            dispatcher.backlog.relay_pause(&message.channel, message.lane()).ok_or(full)?.as_millis() as u64;
+        dispatcher.enqueue(message.clone(), epoch);
         Ok(self.build_response(call, Reply::Relayed { busy_ms }, 0))
     }
 
@@ -191,7 +207,7 @@ impl Shard {
         let Some(mut stored) = stored else {
             // A former owner's first save may be in flight. That matters only to a timer, whose sender then removes the row or the
             // facts of that save.
-            let is_final = !is_in_doubt && !matches!(*call.command, Command::Timer(_));
+            let is_final = !is_in_doubt && !matches!(*call.command, Command::Timer(_) | Command::Unpark(_));
             return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::empty()), is_final });
         };
         if stored.fence > self.fence() {
@@ -272,6 +288,7 @@ impl Shard {
         let mut playbook = self.shared.playbook.current();
         playbook.send_slots = Some(Arc::clone(&self.shared.send_slots));
         let now = (self.shared.clock)();
+        let channels = TurnChannels::new(&self.shared, &call.command, now);
         let result = catch_unwind(AssertUnwindSafe(|| {
             let id = &call.customer;
             let entry = StoredEntry::open(id, before);
@@ -288,6 +305,7 @@ impl Shard {
                 before: before.bytes(),
                 units_left,
                 addresses,
+                channels: Some(&channels),
                 ..Turn::new(&customer_playbook, now, ClusterVersion::active())
             };
             let applied = entry.apply(id, &call.command, call.via.as_ref(), turn);
@@ -319,39 +337,11 @@ impl Shard {
             let refusal = Outcome::refused("customer_too_large", too_large_message(snapshot.len()));
             return Ok((refusal, EntryUpdate::Unchanged));
         }
-        if self.waits_for_channel(call, &outcome) {
-            let refusal = Outcome::refused(CHANNEL_BUSY, "the channel's queue is full");
+        if channels.must_wait() {
+            let refusal = Outcome::refused(CHANNEL_BUSY, "the channel can't send now");
             return Ok((refusal, EntryUpdate::Unchanged));
         }
         Ok((outcome, update))
-    }
-
-    /// Whether a campaign run or a bulk timer would add a message to a busy channel. Such a timer is parked until the channel has room.
-    /// Only the outcome names the channel of a journey or a preference.
-    fn waits_for_channel(&self, call: &CustomerCall, outcome: &Outcome) -> bool {
-        let backlog = &self.shared.options.dispatcher.backlog;
-        let find_busy = || {
-            outcome
-                .effects
-                .dispatches
-                .iter()
-                .find(|message| !backlog.busy_for(&message.channel, Lane::of(message)).is_zero())
-        };
-        match &*call.command {
-            Command::Decide(request) => request.run.is_some() && find_busy().is_some(),
-            Command::EnterJourney(_) => find_busy().is_some(),
-            Command::Timer(at) if call.priority == CallPriority::Bulk && outcome.timers.has_fired => {
-                if !outcome.effects.dispatches.iter().all(OutboundMessage::is_bulk) {
-                    return false;
-                }
-                let Some(message) = find_busy() else { return false };
-
-                let row = Row::new(self.id.0, at.ms(), call.customer.to_arc());
-                self.shared.timers.queue(TimerClass::Bulk).record_busy_channel(&row, &message.channel);
-                true
-            }
-            _ => false,
-        }
     }
 
     /// Checks the lease, on the monotonic clock, to confirm that this node still owns the shard under the same epoch.

@@ -2,11 +2,8 @@
 //!
 //! The store is the source of truth: a missing row is found by the next read, and an extra one fires spuriously. A backlog too
 //! large for memory is processed as a k-way merge: a shard is reread when its oldest unread row would be next.
-//!
-//! A row whose message found its channel busy is parked until the channel has room. Rows for other channels pass it.
 
 use cluster::{Epoch, ShardId};
-use playbook::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -16,8 +13,6 @@ const LOOKAHEAD_MS: i64 = 3_600_000;
 const ROWS_PER_READ: usize = 512;
 /// Maximum rows in memory, at about 100 bytes each. Beyond that, the rows due last are left for a later read.
 const ROWS_MAX: usize = 100_000;
-/// No shard is read while this many rows are parked, because most of what it returned would not fit in memory.
-const PARKED_MAX: usize = ROWS_MAX / 2;
 /// The initial delay of the exponential backoff after a failed timer or read.
 const RETRY_MS: i64 = 5_000;
 const RETRY_MS_MAX: i64 = 600_000;
@@ -58,18 +53,14 @@ pub struct TimerQueue {
     waiting: BTreeSet<(i64, Row)>,
     /// The rows that have been taken but not finished, by their due time.
     started: BTreeSet<(i64, Row)>,
-    /// By the channel that they wait for. No set is empty.
-    parked: BTreeMap<Name, BTreeSet<(i64, Row)>>,
     /// Breaks ties between shards whose rows are equally old. Rotates, so that no shard starves.
     first_shard: usize,
 }
 
 struct TimerAttempt {
-    /// `None` while in flight or parked.
+    /// `None` while in flight.
     at_ms: Option<i64>,
     failed_count: u32,
-    /// The channel that the latest attempt found busy.
-    busy_channel: Option<Name>,
 }
 
 #[derive(Clone)]
@@ -106,7 +97,6 @@ impl TimerQueue {
             rows: BTreeMap::new(),
             waiting: BTreeSet::new(),
             started: BTreeSet::new(),
-            parked: BTreeMap::new(),
             first_shard: 0,
         }
     }
@@ -139,9 +129,6 @@ impl TimerQueue {
 
     /// The shards due for a read, those with the oldest rows first. Rows added from now on are merged with the result.
     pub fn take_reads(&mut self, now_ms: i64, shards_max: usize) -> Vec<ShardRead> {
-        if self.parked.values().map(BTreeSet::len).sum::<usize>() >= PARKED_MAX {
-            return Vec::new();
-        }
         // Skip shards whose unread rows are behind a full batch of older rows in memory.
         let next_ms = self.waiting.iter().nth(ROWS_PER_READ).map_or(i64::MAX, |(at_ms, _)| *at_ms);
         let count = self.shards.len();
@@ -193,24 +180,16 @@ impl TimerQueue {
         }
     }
 
-    /// Takes a parked row whose channel has room, or else the oldest due row. It is in flight until [`TimerQueue::record_fired`].
-    pub fn take_next(&mut self, now_ms: i64, has_room: impl Fn(&Name) -> bool) -> Option<Row> {
-        let released = self.parked.iter().filter(|(channel, _)| has_room(channel));
-        let row = match released.filter_map(|(_, rows)| rows.first()).min() {
-            Some((_, row)) => row.clone(),
-            None if self.waiting.first()?.0 <= now_ms => self.waiting.pop_first()?.1,
-            None => return None,
-        };
-        let attempt = self.rows.get_mut(&row)?;
-        attempt.at_ms = None;
-        if let Some(channel) = attempt.busy_channel.take() {
-            self.unpark(&channel, &row);
-        }
+    /// Takes the oldest due row. It is in flight until [`TimerQueue::record_fired`].
+    pub fn take_next(&mut self, now_ms: i64) -> Option<Row> {
+        self.waiting.first().filter(|(at_ms, _)| *at_ms <= now_ms)?;
+        let (_, row) = self.waiting.pop_first()?;
+        self.rows.get_mut(&row)?.at_ms = None;
         self.started.insert((row.at_ms, row.clone()));
         Some(row)
     }
 
-    /// Whether any row is due, parked or in flight.
+    /// Whether any row is due or in flight.
     pub fn has_due(&self, now_ms: i64) -> bool {
         self.rows.len() > self.waiting.len()
             || self.waiting.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
@@ -218,9 +197,9 @@ impl TimerQueue {
 
     /// For how long the oldest row that waits, in memory or unread, has been due.
     pub fn lag_ms(&self, now_ms: i64) -> i64 {
-        let in_memory = self.parked.values().chain([&self.waiting]).filter_map(|rows| Some(rows.first()?.0));
+        let in_memory = self.waiting.first().map(|(at_ms, _)| *at_ms);
         let unread = self.shards.iter().map(|shard| shard.read_at_ms).filter(|at_ms| *at_ms != IMMEDIATELY);
-        in_memory.chain(unread).min().map_or(0, |at_ms| now_ms.saturating_sub(at_ms).max(0))
+        unread.chain(in_memory).min().map_or(0, |at_ms| now_ms.saturating_sub(at_ms).max(0))
     }
 
     /// The due time of the earliest timer that may not have fired, or `i64::MIN` if an owned shard has not been read under its epoch.
@@ -244,23 +223,12 @@ impl TimerQueue {
         first_ms
     }
 
-    /// Makes a row in flight wait for a channel once its attempt has ended.
-    pub fn record_busy_channel(&mut self, row: &Row, channel: &Name) {
-        if let Some(attempt) = self.rows.get_mut(row) {
-            attempt.busy_channel = Some(Name::clone(channel));
-        }
-    }
-
-    /// Finishes a row in flight, parks it, or schedules its retry.
+    /// Finishes a row in flight, or schedules its retry.
     pub fn record_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {
             return self.remove(&row);
         }
         let Some(attempt) = self.rows.get_mut(&row) else { return };
-        if let Some(channel) = &attempt.busy_channel {
-            self.parked.entry(Name::clone(channel)).or_default().insert((row.at_ms, row));
-            return;
-        }
         let at_ms = now_ms.saturating_add(retry_ms(attempt.failed_count));
         attempt.at_ms = Some(at_ms);
         attempt.failed_count += 1;
@@ -273,17 +241,6 @@ impl TimerQueue {
         self.started.remove(&(row.at_ms, row.clone()));
         if let Some(at_ms) = attempt.at_ms {
             self.waiting.remove(&(at_ms, row.clone()));
-        }
-        if let Some(channel) = attempt.busy_channel {
-            self.unpark(&channel, row);
-        }
-    }
-
-    fn unpark(&mut self, channel: &Name, row: &Row) {
-        let Some(rows) = self.parked.get_mut(channel) else { return };
-        rows.remove(&(row.at_ms, row.clone()));
-        if rows.is_empty() {
-            self.parked.remove(channel);
         }
     }
 
@@ -303,10 +260,7 @@ impl TimerQueue {
         }
         self.shards[row.shard as usize].row_count += 1;
         self.waiting.insert((row.at_ms, row.clone()));
-        self.rows.insert(
-            row.clone(),
-            TimerAttempt { at_ms: Some(row.at_ms), failed_count: 0, busy_channel: None },
-        );
+        self.rows.insert(row.clone(), TimerAttempt { at_ms: Some(row.at_ms), failed_count: 0 });
     }
 
     /// Brings the shard's next read forward, for a row that does not fit in memory.
@@ -340,7 +294,7 @@ mod tests {
 
     impl TimerQueue {
         fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
-            std::iter::from_fn(|| self.take_next(now_ms, |_| true)).take(rows_max).collect()
+            std::iter::from_fn(|| self.take_next(now_ms)).take(rows_max).collect()
         }
     }
 
@@ -492,21 +446,6 @@ mod tests {
             (5..=8).contains(&(failed_attempts / failing.len())),
             "{failed_attempts} attempts in ten minutes"
         );
-    }
-
-    #[test]
-    fn a_parked_row_waits_for_its_channel_and_counts_as_lag() {
-        let mut queue = owned_queue();
-        (1..=3).for_each(|n| queue.schedule(OWNED_EPOCH, &row(0, n.into(), n)));
-        for fired in queue.take_due(9, 2) {
-            queue.record_busy_channel(&fired, &"sms".into());
-            queue.record_fired(fired, false, 9);
-        }
-        assert_eq!([(); 2].map(|()| queue.take_next(9, |_| false)), [Some(row(0, 3, 3)), None]);
-        assert_eq!(queue.lag_ms(9), 8);
-        queue.remove(&row(0, 1, 1));
-        assert_eq!(queue.take_due(9, 9), [row(0, 2, 2)]);
-        assert_eq!(queue.lag_ms(9), 0);
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! A circuit breaker for gateways. A pure state machine: the caller supplies the time and classifies failures.
 
+use actors::serving::backlog::PROBE_INTERVAL_MS_MAX;
+
 /// The number of consecutive failures that opens the breaker.
 pub const FAILURES_MAX: u32 = 5;
 /// The first open period. Each later one is twice as long.
 const OPEN_INITIAL_MS: u64 = 1_000;
-/// The longest open period, short enough that a recovered gateway is noticed soon.
-const OPEN_MAX_MS: u64 = 60_000;
 
 /// Counts a gateway's failures.
 #[derive(Debug, Default)]
@@ -43,6 +43,11 @@ impl Breaker {
         }
     }
 
+    /// When the next probe is allowed, if the breaker is open.
+    pub fn open_until_ms(&self) -> Option<u64> {
+        self.open_until_ms
+    }
+
     /// Records a success, which closes the breaker.
     pub fn record_success(&mut self) {
         *self = Breaker::default();
@@ -59,7 +64,9 @@ impl Breaker {
     }
 
     fn open_period_ms(&self) -> u64 {
-        (OPEN_INITIAL_MS << self.openings.min(10)).min(OPEN_MAX_MS).min(self.retry_max_ms.unwrap_or(u64::MAX))
+        (OPEN_INITIAL_MS << self.openings.min(10))
+            .min(PROBE_INTERVAL_MS_MAX)
+            .min(self.retry_max_ms.unwrap_or(u64::MAX))
     }
 }
 
@@ -126,6 +133,6 @@ mod tests {
             breaker.record_failure(now_ms);
         }
         assert!(waits.is_sorted(), "{waits:?}");
-        assert_eq!((waits[0], waits[11]), (OPEN_INITIAL_MS, OPEN_MAX_MS));
+        assert_eq!((waits[0], waits[11]), (OPEN_INITIAL_MS, PROBE_INTERVAL_MS_MAX));
     }
 }

@@ -6,7 +6,7 @@ use super::bounce_surge::BounceCounts;
 use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, message_queue};
-use super::{CountedAttempt, Gateway, GatewayContext, QueuedMessage};
+use super::{GatewayContext, QueuedMessage};
 use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
 use crate::gateway::breaker::Breaker;
@@ -16,7 +16,6 @@ use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::CodeRequest;
 use actix_web::rt;
-use actors::serving::backlog::Lane;
 use actors::serving::error::TurnError;
 use actors::serving::span::{SpanKind, TraceSpan};
 use engine::effects::outbound::OutboundMessage;
@@ -44,13 +43,13 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
-/// Capacity of a channel's queue, for each priority. Customers dispatch overflowing messages again.
-const QUEUE_CAPACITY: usize = 1_024;
 /// How many sent messages may release their slot while their results are still being saved: enough to benefit from group commit. After a
 /// crash they are resent under the same key, like those in flight.
 const REPORTS_MAX: usize = 64;
-/// Attempts to deliver a report whose loss would duplicate a message or leave it in doubt.
-const REPORT_TRIES_MAX: u32 = 6;
+/// Attempts to deliver a report, whose loss would duplicate a message or leave it in doubt. They take at least 20 seconds.
+const REPORT_TRIES_MAX: u32 = 21;
+/// For how many times `retry_first` the result of a relayed attempt is expected. The node that has it may have died.
+const RELAY_TIMEOUT_FACTOR: i64 = 3;
 /// The delay between those attempts, multiplied by the attempt's number.
 const REPORT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long a turn's consent check stays valid for a queued marketing message.
@@ -67,7 +66,7 @@ pub(super) struct ChannelQueue {
 impl ChannelQueue {
     /// Creates a queue, and the future that sends its messages until the queue is dropped.
     pub fn new(channel: Name, context: Arc<GatewayContext>) -> (Self, impl Future<Output = ()>) {
-        let (queue_sender, messages) = message_queue(QUEUE_CAPACITY);
+        let (queue_sender, messages) = message_queue();
         let worker = Rc::new(QueueWorker {
             channel,
             context: Arc::clone(&context),
@@ -86,23 +85,15 @@ impl ChannelQueue {
         (ChannelQueue { queue_sender, context }, work)
     }
 
-    /// Enqueues a message. If the queue is full, it is reported to its customer as definitely not sent.
     pub fn push(&self, queued: QueuedMessage) {
-        if queued.test_send.is_some() {
-            // A full queue drops the test message, which its requester notices.
-            let _ = self.queue_sender.push(queued);
-            return;
-        }
         let playbook = self.context.router.node().playbook();
-        if let Some(adapter) =
-            playbook.as_ref().and_then(|active| active.playbook.adapter(&queued.message.channel))
+        if queued.test_send.is_none()
+            && let Some(adapter) =
+                playbook.as_ref().and_then(|active| active.playbook.adapter(&queued.message.channel))
         {
             self.context.health.record_dispatch(&queued.message, adapter);
         }
-        if let Err(overflowed) = self.queue_sender.push(queued) {
-            metrics::count_message("dropped");
-            self.context.unsent.push(&overflowed.message);
-        }
+        self.queue_sender.push(queued);
     }
 }
 
@@ -135,19 +126,25 @@ impl QueueWorker {
             self.pacer.wait().await;
             let Some(mut queued) = messages.next().await else { return };
             drop(queued.backlog_entry.take());
-            let Some(attempt_guard) = self.context.attempts.begin_attempt() else { continue };
-            // Without an adapter, skip the message. The customer dispatches it again, and then abandons it.
-            let Some(route) = self.route() else { continue };
-            // A message that has waited too long is not sent, so it does not count against the rate limit.
-            if (self.context.clock)() < queued.message.begin_by
-                && let Some(rate) = route.share.rate
+
+            // A message that is returned does not count against the rate limit.
+            let route = self.route().filter(|_| !self.context.backlog.is_closed());
+            if let Some(route) = &route
+                && (self.context.clock)() < queued.message.begin_by
             {
-                let cost = route.kind.as_ref().map_or(1, |kind| kind.cost(&queued.message));
-                self.pacer.take(rate / cost as f64);
+                self.context.backlog.count_attempt(&self.channel);
+                if let Some(rate) = route.share.rate {
+                    let cost = route.kind.as_ref().map_or(1, |kind| kind.cost(&queued.message));
+                    self.pacer.take(rate / cost as f64);
+                }
             }
+
             let worker = Rc::clone(&self);
             std::mem::drop(rt::spawn(async move {
-                worker.send_once(&queued, route, slot, attempt_guard).await;
+                match route {
+                    Some(route) => worker.send_once(&mut queued, route, slot).await,
+                    None => worker.return_unsent(&queued).await,
+                }
             }));
         }
     }
@@ -192,13 +189,7 @@ impl QueueWorker {
     }
 
     /// Makes one attempt, and reports the result to the customer.
-    async fn send_once(
-        &self,
-        queued: &QueuedMessage,
-        route: Route,
-        slot: OwnedSemaphorePermit,
-        _attempt_guard: CountedAttempt,
-    ) {
+    async fn send_once(&self, queued: &mut QueuedMessage, route: Route, slot: OwnedSemaphorePermit) {
         let now = (self.context.clock)();
         if let Some(test_send) = &queued.test_send {
             if now < queued.message.begin_by {
@@ -210,7 +201,7 @@ impl QueueWorker {
             return;
         }
         if !route.share.relay_to.is_empty() {
-            return self.relay(queued, &route.share.relay_to).await;
+            return self.relay(queued, &route).await;
         }
 
         let OutboundMessage { contact_id, attempt, hold_attributes, .. } = &queued.message;
@@ -263,7 +254,7 @@ impl QueueWorker {
         match order_result {
             Some(order_result) => {
                 self.context.health.record_result(&queued.message, &result);
-                self.deliver_result(queued, &Command::ReportOrder(order_result), REPORT_TRIES_MAX).await;
+                self.deliver_result(queued, &Command::ReportOrder(order_result)).await;
             }
             None => self.report(queued, result, (self.context.clock)()).await,
         }
@@ -315,22 +306,31 @@ impl QueueWorker {
     }
 
     /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.
-    async fn relay(&self, queued: &QueuedMessage, sessions: &[String]) {
+    async fn relay(&self, queued: &mut QueuedMessage, route: &Route) {
+        let sessions = &route.share.relay_to;
+        let backlog = &self.context.backlog;
         let message = &queued.message;
         let router = &self.context.router;
         let hash = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(hash % sessions.len() as u64) as usize]) else { return };
+
+        let timeout_ms = RELAY_TIMEOUT_FACTOR * route.adapter.retry_first_ms;
+        backlog.expect_result(message, Some(message.dispatched_at.plus_ms(timeout_ms)));
         let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
         let reply = router.call(&key, relay, call_priority(message)).await.map(|response| response.reply);
         if let Ok(Reply::Relayed { busy_ms }) = &reply {
-            let backlog = &self.context.core.state::<Gateway>().sink.backlog;
-            backlog.pause(&self.channel, Lane::of(message), Duration::from_millis(*busy_ms));
+            backlog.pause(&self.channel, message.lane(), Duration::from_millis(*busy_ms));
         }
         match reply {
             // If the message did not arrive, the customer's timer dispatches it again.
             Ok(_) | Err(CallError::Turn(TurnError::MaybeApplied(_))) => {
                 metrics::count_message("relayed");
                 self.context.health.record_result(message, &DispatchResult::Sent);
+                queued.expected_by = None;
+            }
+            Err(CallError::Turn(TurnError::Overloaded { retry_after_ms, .. })) => {
+                backlog.pause(&self.channel, message.lane(), Duration::from_millis(retry_after_ms));
+                self.return_unsent(queued).await;
             }
             Err(error) => {
                 metrics::count_message("not_sent");
@@ -339,6 +339,16 @@ impl QueueWorker {
                 ));
                 self.report(queued, failed.result, (self.context.clock)()).await;
             }
+        }
+    }
+
+    /// Returns a message to its customer, who parks it.
+    async fn return_unsent(&self, queued: &QueuedMessage) {
+        if queued.test_send.is_none() {
+            metrics::count_message("dropped");
+            let reason = DelayReason::QueueFull.as_str().to_owned();
+            self.report(queued, DispatchResult::NotSent { reason, not_before: None }, (self.context.clock)())
+                .await;
         }
     }
 
@@ -452,7 +462,11 @@ impl QueueWorker {
         let now_ms = u64::try_from((self.context.clock)().ms()).unwrap_or(0);
         let mut breaker = self.breaker.borrow_mut();
         breaker.limit_to(route.adapter.retry_max_ms.unsigned_abs(), now_ms);
-        action(&mut breaker, now_ms)
+        let result = action(&mut breaker, now_ms);
+
+        let probe_at = breaker.open_until_ms().map(|at_ms| Timestamp::from_ms(at_ms as i64));
+        self.context.backlog.set_probe_at(&self.channel, probe_at);
+        result
     }
 
     /// Reports the result to the customer. If the report is lost, the message is resent under the same key (at-least-once
@@ -461,22 +475,23 @@ impl QueueWorker {
         self.context.health.record_result(&queued.message, &result);
         let contact_id = queued.message.contact_id.clone();
         let attempt = queued.message.attempt;
-        let is_essential = result == DispatchResult::Sent || queued.message.is_at_most_once;
-        let tries = if is_essential { REPORT_TRIES_MAX } else { 1 };
         let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at });
-        self.deliver_result(queued, &command, tries).await;
+        self.deliver_result(queued, &command).await;
     }
 
-    async fn deliver_result(&self, queued: &QueuedMessage, command: &Command, tries: u32) {
-        for round in 1..=tries {
+    async fn deliver_result(&self, queued: &QueuedMessage, command: &Command) {
+        for round in 1..=REPORT_TRIES_MAX {
             let router = &self.context.router;
             match router.call(&queued.message.customer, command.clone(), call_priority(&queued.message)).await
             {
                 Ok(_) => return,
                 // Other errors are permanent, or the router has already retried until the deadline.
                 Err(CallError::Turn(
-                    TurnError::Overloaded { .. } | TurnError::Unavailable(_) | TurnError::MaybeApplied(_),
-                )) if round < tries => sleep(REPORT_RETRY_DELAY * round).await,
+                    TurnError::Overloaded { .. }
+                    | TurnError::Unavailable(_)
+                    | TurnError::MaybeApplied(_)
+                    | TurnError::DeadlinePassed,
+                )) if round < REPORT_TRIES_MAX => sleep(REPORT_RETRY_DELAY * round).await,
                 Err(error) => {
                     tracing::debug!(%error, "could not report the result of a message to its customer");
                     return metrics::count_message("unheard");

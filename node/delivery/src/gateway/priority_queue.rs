@@ -1,40 +1,36 @@
 //! A two-level FIFO queue: service messages go before marketing.
 //!
-//! Each level has its own capacity, so a campaign can neither delay nor crowd out a service message.
+//! It has no capacity of its own: a message is admitted before its turn is saved, and is then never dropped.
 
 use super::QueuedMessage;
-use actors::serving::backlog::Lane;
+use engine::state::sending::parking::Lane;
 use tokio::sync::mpsc;
 
 /// The sending half of the queue.
 #[derive(Clone, Debug)]
 pub(super) struct QueueSender {
-    service: mpsc::Sender<QueuedMessage>,
-    marketing: mpsc::Sender<QueuedMessage>,
+    service: mpsc::UnboundedSender<QueuedMessage>,
+    marketing: mpsc::UnboundedSender<QueuedMessage>,
 }
 
 /// The receiving half of the queue.
 pub(super) struct MessageQueue {
-    service: mpsc::Receiver<QueuedMessage>,
-    marketing: mpsc::Receiver<QueuedMessage>,
+    service: mpsc::UnboundedReceiver<QueuedMessage>,
+    marketing: mpsc::UnboundedReceiver<QueuedMessage>,
 }
 
-/// Creates a queue that holds `capacity` messages at each level.
-pub(super) fn message_queue(capacity: usize) -> (QueueSender, MessageQueue) {
-    let (to_service, service) = mpsc::channel(capacity);
-    let (to_marketing, marketing) = mpsc::channel(capacity);
+pub(super) fn message_queue() -> (QueueSender, MessageQueue) {
+    let (to_service, service) = mpsc::unbounded_channel();
+    let (to_marketing, marketing) = mpsc::unbounded_channel();
     let sender = QueueSender { service: to_service, marketing: to_marketing };
     (sender, MessageQueue { service, marketing })
 }
 
 impl QueueSender {
-    /// Enqueues a message.
-    ///
-    /// # Errors
-    /// Returns the message if its level is full.
-    pub fn push(&self, queued: QueuedMessage) -> Result<(), Box<QueuedMessage>> {
+    pub fn push(&self, queued: QueuedMessage) {
         let level = if is_high_priority(&queued) { &self.service } else { &self.marketing };
-        level.try_send(queued).map_err(|error| Box::new(error.into_inner()))
+        // Without a receiver the node is stopping, and the customer dispatches the message again.
+        let _ = level.send(queued);
     }
 }
 
@@ -52,7 +48,7 @@ impl MessageQueue {
 
 /// Service messages, billing instructions, orders and test messages go first, because somebody is waiting for them.
 fn is_high_priority(queued: &QueuedMessage) -> bool {
-    Lane::of(&queued.message) == Lane::Service || queued.test_send.is_some()
+    queued.message.lane() != Lane::Marketing || queued.test_send.is_some()
 }
 
 #[cfg(test)]
@@ -90,21 +86,22 @@ mod tests {
             test_send: None,
             _pending: Default::default(),
             backlog_entry: None,
+            expected_by: None,
         }
     }
 
     #[tokio::test]
-    async fn a_service_message_overtakes_a_full_marketing_queue() {
-        let (sender, mut queue) = message_queue(3);
-        for number in 0..10 {
-            assert_eq!(sender.push(message(number, "marketing")).is_ok(), number < 3, "{number}");
+    async fn a_service_message_overtakes_marketing() {
+        let (sender, mut queue) = message_queue();
+        for number in 0..3 {
+            sender.push(message(number, "marketing"));
         }
-        sender.push(message(10, "service")).expect("the service level has capacity");
-        sender.push(message(11, "regulatory")).expect("the service level has capacity");
+        sender.push(message(10, "service"));
+        sender.push(message(11, "regulatory"));
         drop(sender);
         let mut order = Vec::new();
         while let Some(next) = queue.next().await {
-            order.push(next.message.contact_id);
+            order.push(next.message.contact_id.clone());
         }
         assert_eq!(order, ["10", "11", "0", "1", "2"]);
     }

@@ -5,8 +5,10 @@
 
 use super::priority_queue::QueueSender;
 use super::{Gateway, QueuedMessage};
+use actors::serving::backlog::Backlog;
 use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
+use engine::state::sending::parking::Lane;
 use futures_util::{StreamExt, stream};
 use node_runtime::jobs::{self, Job};
 use node_runtime::routing::Router;
@@ -58,7 +60,10 @@ impl TestSend {
 
 /// Enqueues test messages.
 #[derive(Clone, Debug)]
-pub struct TestSender(pub(super) QueueSender);
+pub struct TestSender {
+    pub(super) inbox: QueueSender,
+    pub(super) backlog: Arc<Backlog>,
+}
 
 impl TestSender {
     /// Sends a message once. Returns `None` if it was not sent because a queue was full or no slot was free in time.
@@ -69,15 +74,18 @@ impl TestSender {
         rendered_for: CustomerId,
         max_wait: Duration,
     ) -> Option<DispatchResult> {
+        self.backlog.relay_pause(&message.channel, Lane::Service)?;
+
         let (result_sender, mut result_receiver) = mpsc::channel(1);
         let queued = QueuedMessage {
+            backlog_entry: Some(self.backlog.enter(&message.channel, Lane::Service)),
             message,
             epoch,
             test_send: Some(TestSend { rendered_for, max_wait, result_sender }),
             _pending: Default::default(),
-            backlog_entry: None,
+            expected_by: None,
         };
-        self.0.push(queued).ok()?;
+        self.inbox.push(queued);
         match timeout(max_wait, result_receiver.recv()).await {
             Ok(result) => result,
             Err(_) => {

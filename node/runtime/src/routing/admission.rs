@@ -57,7 +57,7 @@ pub(super) fn is_essential(command: &Command, playbook: Option<&Playbook>) -> bo
     match command {
         Command::Decide(request) => request.run.is_none() && request.purpose.as_deref() == Some("regulatory"),
         Command::Events(events) => events.iter().any(|event| starts_regulatory_journey(&event.kind)),
-        Command::Timer(_) | Command::ReportOrder(_) => true,
+        Command::Timer(_) | Command::Unpark(_) | Command::ReportOrder(_) => true,
         Command::Relay(..) | Command::Clearance(_) | Command::ClaimAttempt(_) | Command::Dispatched(_) => {
             true
         }

@@ -1,0 +1,86 @@
+//! A turn's view of the channels' queues. A scan's turn that finds no room is discarded and repeated; any other parks its message.
+
+use crate::serving::backlog::Urgency;
+use crate::serving::shared::SharedState;
+use engine::inputs::ChannelState;
+use engine::state::sending::parking::{Congestion, Lane};
+use engine::turn::Command;
+use playbook::{Name, Timestamp};
+use std::cell::Cell;
+use std::fmt;
+
+pub(super) struct TurnChannels<'a> {
+    shared: &'a SharedState,
+    command: &'a Command,
+    now: Timestamp,
+    must_wait: Cell<bool>,
+}
+
+impl<'a> TurnChannels<'a> {
+    pub fn new(shared: &'a SharedState, command: &'a Command, now: Timestamp) -> Self {
+        TurnChannels { shared, command, now, must_wait: Cell::new(false) }
+    }
+
+    /// Whether the turn is to be discarded.
+    pub fn must_wait(&self) -> bool {
+        self.must_wait.get()
+    }
+
+    fn is_from_scan(&self) -> bool {
+        match self.command {
+            Command::Decide(request) => request.run.is_some(),
+            command => matches!(command, Command::EnterJourney(_)),
+        }
+    }
+
+    /// A scan whose customers may have other channels goes on during an outage.
+    fn waits_for_gateway(&self, channel: &Name) -> bool {
+        match self.command {
+            Command::Decide(request) => request.channel == *channel,
+            command => !matches!(command, Command::EnterJourney(_)),
+        }
+    }
+}
+
+impl ChannelState for TurnChannels<'_> {
+    fn congestion(&self, channel: &Name, lane: Lane, earlier_attempts: u32) -> Option<Congestion> {
+        let is_from_scan = self.is_from_scan();
+        let urgency = match self.command {
+            // Its room has been kept.
+            Command::Unpark(place) if place.channel == *channel => return None,
+            Command::Timer(_) if earlier_attempts == 0 => Urgency::Backlog,
+            _ if is_from_scan => Urgency::Backlog,
+            _ => Urgency::Live,
+        };
+        let yields_to = |parked: Lane| {
+            if is_from_scan { parked <= lane } else { lane == Lane::Marketing && parked < lane }
+        };
+
+        let backlog = &self.shared.options.dispatcher.backlog;
+        let congestion = backlog.congestion(channel, lane, urgency, self.now).or_else(|| {
+            self.shared
+                .timers
+                .parked
+                .lock()
+                .first_lane(channel)
+                .is_some_and(yields_to)
+                .then_some(Congestion::Busy)
+        })?;
+
+        if is_from_scan && (congestion == Congestion::Busy || self.waits_for_gateway(channel)) {
+            self.must_wait.set(true);
+        }
+        Some(congestion)
+    }
+
+    fn is_outstanding(&self, key: &str, attempt: u32) -> bool {
+        let is_reported = matches!(self.command, Command::Dispatched(report) if report.contact_id == key && report.attempt == attempt);
+        !is_reported && self.shared.options.dispatcher.backlog.is_outstanding(key, attempt, self.now)
+    }
+}
+
+impl fmt::Debug for TurnChannels<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TurnChannels")
+    }
+}

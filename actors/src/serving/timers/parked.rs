@@ -1,0 +1,256 @@
+//! The customers who have parked messages or orders, by channel and lane. Does no I/O.
+//!
+//! The due index is the source of truth. A shard's rows are read on takeover, and turns report new ones. A backlog that is too large
+//! for memory remembers the shards of the rows that it left out, and has them read again as it drains.
+
+use cluster::{Epoch, ShardId};
+use engine::state::sending::parking::{Lane, Place};
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use storage::{PARKED_OFFSET, TimerRow};
+
+/// Maximum rows in memory for each backlog, at about 100 bytes each.
+const ROWS_MAX: usize = 100_000;
+/// The delay after a failed turn or read.
+const RETRY_MS: i64 = 5_000;
+/// Further failed rows are left to a later read.
+const FAILED_MAX: usize = 1_024;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ParkedRow {
+    pub place: Place,
+    pub shard: u32,
+    pub customer: CustomerId,
+}
+
+impl ParkedRow {
+    pub fn to_stored(&self) -> TimerRow {
+        let Place { channel, lane, until } = &self.place;
+        TimerRow {
+            shard: self.shard + PARKED_OFFSET,
+            at_ms: until.ms(),
+            customer: self.customer.to_arc(),
+            key: format!("{}/{channel}", lane.as_str()),
+        }
+    }
+
+    pub fn from_stored(row: TimerRow) -> Option<ParkedRow> {
+        let (lane, channel) = row.key.split_once('/')?;
+        let place = Place {
+            channel: channel.into(),
+            lane: Lane::from_name(lane)?,
+            until: Timestamp::from_ms(row.at_ms),
+        };
+        Some(ParkedRow {
+            place,
+            shard: row.shard.checked_sub(PARKED_OFFSET)?,
+            customer: CustomerId::new(&row.customer)?,
+        })
+    }
+}
+
+pub struct ParkedQueue {
+    /// By shard; `None` if another node owns it.
+    epochs: Vec<Option<Epoch>>,
+    /// The shards to read, each with the earliest time for that.
+    unread: BTreeMap<u32, i64>,
+    channels: BTreeMap<Name, BTreeMap<Lane, LaneRows>>,
+    /// By the time of their retry.
+    failed: BTreeSet<(i64, ParkedRow)>,
+    /// Rotates the channels, so that none starves.
+    taken_count: usize,
+    finished_count: usize,
+}
+
+#[derive(Default)]
+struct LaneRows {
+    rows: BTreeSet<ParkedRow>,
+    /// The shards with rows that did not fit.
+    overflowed: BTreeSet<u32>,
+}
+
+impl ParkedQueue {
+    pub fn new(shard_count: u32) -> Self {
+        ParkedQueue {
+            epochs: vec![None; shard_count as usize],
+            unread: BTreeMap::new(),
+            channels: BTreeMap::new(),
+            failed: BTreeSet::new(),
+            taken_count: 0,
+            finished_count: 0,
+        }
+    }
+
+    /// Has shards with a new epoch read, and drops the rows of lost ones.
+    pub fn update_ownership(&mut self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) {
+        let mut has_lost = false;
+        for (shard, known) in (0..).zip(&mut self.epochs) {
+            let epoch = owned_epoch(ShardId(shard));
+            if std::mem::replace(known, epoch) != epoch {
+                has_lost |= epoch.is_none();
+                self.unread.insert(shard, i64::MIN);
+            }
+        }
+
+        if has_lost {
+            for lane in self.channels.values_mut().flat_map(BTreeMap::values_mut) {
+                lane.rows.retain(|row| self.epochs[row.shard as usize].is_some());
+            }
+        }
+    }
+
+    /// The next shard to read. Its rows go to [`ParkedQueue::add`].
+    pub fn take_read(&mut self, now_ms: i64) -> Option<u32> {
+        loop {
+            let unread =
+                self.unread.iter().find(|(_, at_ms)| is_due(**at_ms, now_ms)).map(|(shard, _)| *shard);
+            let shard = unread.or_else(|| {
+                let lanes = self.channels.values_mut().flat_map(BTreeMap::values_mut);
+                lanes
+                    .filter(|lane| lane.rows.len() < ROWS_MAX / 2)
+                    .find_map(|lane| lane.overflowed.pop_first())
+            })?;
+
+            self.unread.remove(&shard);
+            if self.epochs[shard as usize].is_some() {
+                return Some(shard);
+            }
+        }
+    }
+
+    pub fn read_later(&mut self, shard: u32, now_ms: i64) {
+        self.unread.entry(shard).or_insert(now_ms + RETRY_MS);
+    }
+
+    pub fn add(&mut self, row: ParkedRow) {
+        if self.epochs[row.shard as usize].is_none() {
+            return;
+        }
+
+        let lane = self.lane_mut(&row.place);
+        if lane.rows.len() < ROWS_MAX {
+            lane.rows.insert(row);
+        } else if !lane.rows.contains(&row) {
+            lane.overflowed.insert(row.shard);
+        }
+    }
+
+    pub fn remove(&mut self, row: &ParkedRow) {
+        self.lane_mut(&row.place).rows.remove(row);
+    }
+
+    /// The most urgent lane in which something is parked.
+    pub fn first_lane(&self, channel: &Name) -> Option<Lane> {
+        Some(first_row(self.channels.get(channel)?)?.place.lane)
+    }
+
+    /// The place that is next in each channel.
+    pub fn first_places(&self) -> impl Iterator<Item = &Place> {
+        self.channels.values().filter_map(first_row).map(|row| &row.place)
+    }
+
+    /// Takes the first row of a channel that has room for it. It is in flight until [`ParkedQueue::record_turn`].
+    pub fn take_next(&mut self, now_ms: i64, has_room: impl Fn(&Place) -> bool) -> Option<ParkedRow> {
+        while self.failed.first().is_some_and(|(at_ms, _)| is_due(*at_ms, now_ms)) {
+            let (_, row) = self.failed.pop_first()?;
+            self.add(row);
+        }
+
+        let ready =
+            Vec::from_iter(self.channels.values().filter_map(first_row).filter(|row| has_room(&row.place)));
+        let row = ready[self.taken_count.checked_rem(ready.len())?].clone();
+        self.taken_count += 1;
+        self.remove(&row);
+        Some(row)
+    }
+
+    pub fn has_in_flight(&self) -> bool {
+        self.finished_count < self.taken_count
+    }
+
+    pub fn record_turn(&mut self, row: &ParkedRow, is_done: bool, now_ms: i64) {
+        self.finished_count += 1;
+        if is_done {
+            return;
+        }
+
+        if self.failed.len() < FAILED_MAX {
+            self.failed.insert((now_ms + RETRY_MS, row.clone()));
+        } else {
+            self.read_later(row.shard, now_ms);
+        }
+    }
+
+    fn lane_mut(&mut self, place: &Place) -> &mut LaneRows {
+        self.channels.entry(Name::clone(&place.channel)).or_default().entry(place.lane).or_default()
+    }
+}
+
+fn first_row(lanes: &BTreeMap<Lane, LaneRows>) -> Option<&ParkedRow> {
+    lanes.values().find_map(|lane| lane.rows.first())
+}
+
+/// A retry that is further away than its delay was planned before the clock was set back.
+fn is_due(retry_at_ms: i64, now_ms: i64) -> bool {
+    retry_at_ms <= now_ms || retry_at_ms > now_ms + 2 * RETRY_MS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHARDS: u32 = 8;
+
+    fn owned_queue() -> ParkedQueue {
+        let mut queue = ParkedQueue::new(SHARDS);
+        queue.update_ownership(|_| Some(Epoch(1)));
+        queue
+    }
+
+    fn row(channel: &str, lane: Lane, number: u32) -> ParkedRow {
+        let place = Place { channel: channel.into(), lane, until: Timestamp::from_ms(number.into()) };
+        ParkedRow { place, shard: number % SHARDS, customer: CustomerId::new("ann").unwrap() }
+    }
+
+    #[test]
+    fn rows_leave_by_lane_and_expiry_and_a_failed_one_blocks_nobody() {
+        let rows = [(Lane::Regulatory, 9), (Lane::Service, 2), (Lane::Service, 3), (Lane::Marketing, 1)]
+            .map(|(lane, number)| row("a/b", lane, number));
+        let mut queue = owned_queue();
+        rows.iter().rev().for_each(|row| queue.add(ParkedRow::from_stored(row.to_stored()).unwrap()));
+
+        for row in &rows {
+            assert_eq!(queue.take_next(0, |_| true).as_ref(), Some(row));
+            queue.record_turn(row, false, 0);
+        }
+        assert_eq!(queue.take_next(RETRY_MS, |_| true).as_ref(), Some(&rows[0]));
+
+        queue.update_ownership(|_| None);
+        assert_eq!((queue.take_next(RETRY_MS, |_| true), queue.take_read(RETRY_MS)), (None, None));
+    }
+
+    #[test]
+    fn a_backlog_larger_than_memory_drains_whole_and_hides_no_other_channel() {
+        let mut stored = BTreeSet::from_iter(0..(ROWS_MAX + ROWS_MAX / 4) as u32);
+        let mut queue = owned_queue();
+        let mut read_count = 0;
+        let mut read = |queue: &mut ParkedQueue, stored: &BTreeSet<u32>| {
+            while let Some(shard) = queue.take_read(0) {
+                read_count += 1;
+                let numbers = stored.iter().filter(|number| *number % SHARDS == shard);
+                numbers.for_each(|number| queue.add(row("sms", Lane::Service, *number)));
+            }
+        };
+
+        read(&mut queue, &stored);
+        queue.add(row("push", Lane::Marketing, 1));
+        assert!(queue.take_next(0, |place| *place.channel == *"push").is_some());
+
+        while let Some(row) = queue.take_next(0, |_| true) {
+            assert!(stored.remove(&(row.place.until.ms() as u32)));
+            read(&mut queue, &stored);
+        }
+        assert_eq!((stored.len(), read_count), (0, SHARDS + 2));
+    }
+}
