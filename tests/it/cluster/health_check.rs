@@ -68,7 +68,8 @@ fn a_member_with_a_slow_store_is_named() {
     fleet.start_with(1, &[("RAPPORT_SCYLLA", &proxy.address)]);
     fleet.settle();
 
-    proxy.slow(900);
+    // In each direction.
+    proxy.slow(450);
     until_check(fleet.node(0), 1, &["PROBLEM slow_store: n2"]);
     proxy.slow(0);
     until_check(fleet.node(0), 0, &["no problems"]);
