@@ -5,14 +5,14 @@ use actix_web::web;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{AliasOutcome, IdentityChange, MergeOutcome};
 use bytes::Bytes;
-use engine::turn::Reply;
 use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use node_api::customer::ReceiptAnswer;
 use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_runtime::routing::router::AdmittedCall;
-use node_web::customer::load_view;
+use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::extract::AliasPath;
 use node_web::file_erasure::FileErasure;
@@ -20,6 +20,7 @@ use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::{self, Body};
 use node_web::{Core, journal, personal_rows};
 use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdentityStep, Link};
 use playbook::{Name, Timestamp};
 
 /// `PUT /v1/customers/{id}/aliases/{alias}`
@@ -216,16 +217,26 @@ async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, 
     match load_view(core, customer).await {
         Ok((_, view)) => Ok(ids_of(customer, &view)),
         Err(problem) if !problem.is_transient() => Ok(vec![customer.clone()]),
-        Err(problem) => Err(problem),
+        Err(_) => {
+            // Unlike a view, this step has a place in a customer's full queue.
+            let lookup = Command::Identity(Box::new(IdentityStep::CheckExists));
+            let primary = core.router.call(customer, lookup, Priority::Care).await?.customer;
+            let stored = load_customer(core, &primary).await?;
+            Ok(list_ids(customer, &primary, &Vec::from_iter(stored.identity.links(&primary))))
+        }
     }
 }
 
 /// The requested id and all ids in the customer's view, without duplicates. The primary id is last.
 pub(crate) fn ids_of(requested_id: &CustomerId, view: &CustomerView) -> Vec<CustomerId> {
-    let mut ids: Vec<CustomerId> = view.links.iter().map(|link| link.alias.clone()).collect();
-    if *requested_id != view.customer && !ids.contains(requested_id) {
+    list_ids(requested_id, &view.customer, &view.links)
+}
+
+fn list_ids(requested_id: &CustomerId, primary: &CustomerId, links: &[Link]) -> Vec<CustomerId> {
+    let mut ids: Vec<CustomerId> = links.iter().map(|link| link.alias.clone()).collect();
+    if requested_id != primary && !ids.contains(requested_id) {
         ids.push(requested_id.clone());
     }
-    ids.push(view.customer.clone());
+    ids.push(primary.clone());
     ids
 }
