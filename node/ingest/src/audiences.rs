@@ -15,7 +15,7 @@ use node_api::audience::{
     AudiencesAnswer, CUSTOMERS_MAX,
 };
 use node_api::scan::{EngagedQuery, ListFilter};
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
@@ -232,7 +232,8 @@ async fn apply(
     };
     let queues = group_by_customer(numbered.collect()).into_iter().map(queue).collect();
     let mut replies = Vec::new();
-    batches::run_queues(core, queues, |queue: MemberQueue<'_>| replies.extend(queue.replies)).await;
+    batches::run_queues(core, queues, Applied::No, |queue: MemberQueue<'_>| replies.extend(queue.replies))
+        .await;
     if !replies.is_empty() {
         list_sizes::invalidate(core).await?;
     }

@@ -2,7 +2,7 @@
 
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 
@@ -21,13 +21,18 @@ pub trait CommandQueue {
 }
 
 /// Sends every command of every queue, and passes each drained queue to `on_finished`. Returns how many customers were created.
-pub async fn run_queues<Q: CommandQueue>(core: &Core, queues: Vec<Q>, mut on_finished: impl FnMut(Q)) -> u64 {
+pub async fn run_queues<Q: CommandQueue>(
+    core: &Core,
+    queues: Vec<Q>,
+    earlier: Applied,
+    mut on_finished: impl FnMut(Q),
+) -> u64 {
     let mut queues = queues.into_iter();
     let batches = std::iter::from_fn(|| {
         let batch: Vec<Q> = queues.by_ref().take(CUSTOMERS_PER_BATCH).collect();
         (!batch.is_empty()).then_some(batch)
     });
-    let batches: Vec<_> = batches.map(|batch| run_batch(core, batch)).collect();
+    let batches: Vec<_> = batches.map(|batch| run_batch(core, batch, earlier)).collect();
     let mut results = stream::iter(batches).buffer_unordered(BATCHES_IN_PARALLEL);
     let mut created = 0;
     while let Some((batch, batch_created)) = results.next().await {
@@ -38,7 +43,7 @@ pub async fn run_queues<Q: CommandQueue>(core: &Core, queues: Vec<Q>, mut on_fin
 }
 
 /// Sends the first command of each queue together, then the second of each queue that has one, and so on.
-async fn run_batch<Q: CommandQueue>(core: &Core, mut queues: Vec<Q>) -> (Vec<Q>, u64) {
+async fn run_batch<Q: CommandQueue>(core: &Core, mut queues: Vec<Q>, earlier: Applied) -> (Vec<Q>, u64) {
     let mut created = 0;
     loop {
         let next = |(ix, queue): (usize, &mut Q)| Some((ix, (queue.customer().clone(), queue.next()?)));
@@ -46,7 +51,7 @@ async fn run_batch<Q: CommandQueue>(core: &Core, mut queues: Vec<Q>) -> (Vec<Q>,
         if calls.is_empty() {
             return (queues, created);
         }
-        let responses = core.router.call_batch(calls).await;
+        let responses = core.router.call_batch(calls, earlier).await;
         for (ix, response) in queue_ixs.into_iter().zip(responses) {
             created += u64::from(response.as_ref().is_ok_and(|response| response.is_new_customer));
             queues[ix].record_reply(response.map(|response| response.reply));

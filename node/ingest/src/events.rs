@@ -116,7 +116,7 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<E
         queue.results.record_recent(core, &queue.customer);
         queue.results.write_statuses(&mut statuses);
     };
-    let created = batches::run_queues(core, queues, on_finished).await;
+    let created = batches::run_queues(core, queues, Applied::No, on_finished).await;
 
     for (customer, index, event) in retired {
         let mut results = EventResults::single(index, &event);
@@ -183,6 +183,7 @@ async fn apply_events(
         EventQueue::new(customer, events, failure)
     };
     let queues = parsed.by_customer.into_iter().map(queue).collect();
+    let earlier = tally.earlier_attempt;
     let on_finished = |queue: EventQueue| {
         queue.results.record_recent(core, &queue.customer);
         if let (Some(failed), Some(failure)) = (&mut failed, &queue.results.failure) {
@@ -190,7 +191,7 @@ async fn apply_events(
         }
         tally.add(queue.results);
     };
-    let created = batches::run_queues(core, queues, on_finished).await;
+    let created = batches::run_queues(core, queues, earlier, on_finished).await;
     tally.add_created(created);
 
     // Retire ids last: the other events in the batch belong to their former owners.

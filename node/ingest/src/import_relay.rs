@@ -1,7 +1,7 @@
 //! Spreads an import over the cluster: each line is parsed and applied by the node that owns its customer.
 //!
 //! The receiving node only finds the customer's id in a line. Lines for which another node returns no result are applied here, through
-//! the router; a line that was applied twice counts as unchanged.
+//! the router. If they may have been applied there, the router's rules for retries hold, and a repeated line counts as unchanged.
 
 use crate::imports::{RowTally, apply_relayed};
 use crate::lines::Line;
@@ -112,20 +112,16 @@ pub(super) async fn distribute(
     });
     let (partials, local_result) = join(join_all(relays), tally.apply(core, local_lines)).await;
     local_result?;
-    let mut unconfirmed = Vec::new();
+
     for (lines, partial) in by_node.into_values().zip(partials) {
-        if partial.and_then(|partial| tally.merge(&partial)).is_none() {
-            unconfirmed.extend(lines);
+        if let Err(applied) = partial.and_then(|partial| tally.merge(&partial).ok_or(Applied::Maybe)) {
+            tally.set_earlier_attempt(applied);
+            let result = tally.apply(core, lines).await;
+            tally.set_earlier_attempt(Applied::No);
+            result?;
         }
     }
-    if unconfirmed.is_empty() {
-        return Ok(());
-    }
-
-    tally.set_earlier_attempt(Applied::Maybe);
-    let result = tally.apply(core, unconfirmed).await;
-    tally.set_earlier_attempt(Applied::No);
-    result
+    Ok(())
 }
 
 /// Applies the batches that other nodes relay. On shutdown, accepted batches are completed.

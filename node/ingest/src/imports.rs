@@ -352,6 +352,7 @@ impl Change for Command {
             last_consent: None,
             results: Vec::new(),
         });
+        let earlier = tally.earlier_attempt;
         let on_finished = |LineQueue { customer, results, .. }: LineQueue| {
             for (index, consent, result) in results {
                 if let Ok(reply) = &result {
@@ -360,7 +361,7 @@ impl Change for Command {
                 tally.add(index, &customer, result);
             }
         };
-        let created = batches::run_queues(core, queues.collect(), on_finished).await;
+        let created = batches::run_queues(core, queues.collect(), earlier, on_finished).await;
         tally.response.created += created;
     }
 }

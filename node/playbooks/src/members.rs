@@ -50,7 +50,7 @@ async fn compile_error(playbooks: &Playbooks, id: &str) -> Option<String> {
 /// Fails if a member reports a compile error. A silent member does not prevent the publication.
 pub(crate) async fn compile_everywhere(router: &Router, id: &str) -> Result<(), PlaybookError> {
     let compile = |node: NodeId| async move {
-        let response = router.relay(&node, WorkKind::Compile, id.into(), COMPILE_TIMEOUT).await;
+        let response = router.relay(&node, WorkKind::Compile, id.into(), COMPILE_TIMEOUT).await.ok();
         match response.filter(|error| !error.is_empty()) {
             Some(error) => {
                 Err(PlaybookError::MemberFailed { node, error: String::from_utf8_lossy(&error).into() })

@@ -1,7 +1,7 @@
 //! A forwarded call loses its response, and something else happens before the router could repeat it.
 
 use crate::fixture::{Setup, start};
-use crate::{Json, Reply, json};
+use crate::{Json, RawClient, Reply, json};
 use futures_util::FutureExt;
 use node::harness::TestCluster;
 use storage::faulty::{Fault, Gate, Operation};
@@ -66,6 +66,32 @@ fn no_retry_recreates_an_erased_customer_but_a_new_call_does() {
 
 #[test]
 fn a_customer_whose_queue_is_full_can_opt_out() {
+    let records = json!([consent("marketing", "withdrawn")]);
+    call_with_full_queue(|client| client.json("PUT", "/v1/customers/ann/consents", &records));
+}
+
+#[test]
+fn a_customer_whose_queue_is_full_can_be_erased() {
+    call_with_full_queue(|client| client.send("DELETE", "/v1/customers/ann", &[], b""));
+}
+
+#[test]
+fn no_repeated_row_of_an_import_recreates_an_erased_customer() {
+    let setup = start(2);
+    let customer = customer_of_n0(&setup);
+    let path = format!("/v1/customers/{customer}");
+    let row =
+        json!({"customer": customer, "source": "crm", "as_of": "2031-03-10T12:00:00Z", "set": {"age": 41}});
+
+    let import = || setup.clients[1].lines("/v1/imports/tags", &row.to_string());
+    let erase = || drop(setup.client().send("DELETE", &path, &[], b"").ok());
+    let response = lose_response(&setup, import, erase);
+    assert_eq!(setup.client().get(&path).ok()["revision"], 0);
+    assert_eq!(response.json()["code"], "maybe_applied");
+    setup.cluster.stop().unwrap();
+}
+
+fn call_with_full_queue(call: impl FnOnce(&RawClient) -> Reply + Send) {
     let setup = start(1);
     let client = setup.client();
     let gate = Gate::new();
@@ -78,11 +104,10 @@ fn a_customer_whose_queue_is_full_can_opt_out() {
         let patches = Vec::from_iter((0..66).map(patch));
         wait_until("a call is refused", || patches.iter().any(|patch| patch.is_finished()));
 
-        let records = json!([consent("marketing", "withdrawn")]);
-        let opt_out = scope.spawn(move || client.json("PUT", "/v1/customers/ann/consents", &records));
+        let response = scope.spawn(move || call(client));
         std::thread::sleep(std::time::Duration::from_millis(300));
         gate.open();
-        assert_eq!(opt_out.join().unwrap().status, 200);
+        assert_eq!(response.join().unwrap().status, 200);
         assert!(patches.into_iter().any(|patch| patch.join().unwrap() == 429));
     });
     setup.cluster.stop().unwrap();

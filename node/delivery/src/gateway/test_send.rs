@@ -39,7 +39,7 @@ impl TestSend {
     pub(super) async fn relay(&self, router: &Router, key: &str, queued: &QueuedMessage) {
         let node = jobs::owner(key, router.node().ownership()).node;
         let work = msgpack::to_vec_named(&(&queued.message, queued.epoch, &self.rendered_for, self.max_wait));
-        let response = router.relay(&node, WorkKind::TestMessage, work, self.max_wait).await;
+        let response = router.relay(&node, WorkKind::TestMessage, work, self.max_wait).await.ok();
         match response.and_then(|bytes| msgpack::from_slice::<Option<DispatchResult>>(&bytes).ok()) {
             Some(Some(result)) => self.deliver_result(result),
             // Its queue was full, which the requester notices when the test is dropped.

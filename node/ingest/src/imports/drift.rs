@@ -10,6 +10,7 @@ use engine::turn::{Command, Reply};
 use node_api::import::TagLine;
 use node_api::import_checks::{ColumnDrift, SAMPLE_ROWS_MAX, TagDriftAnswer, TagDriftBody};
 use node_api::scan::ScanPage;
+use node_runtime::call_error::Applied;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -73,7 +74,7 @@ pub async fn check(
     let mut known_rows = 0;
     for batch in rows.chunks(VIEWS_PER_BATCH) {
         let calls: Vec<_> = batch.iter().map(|(customer, _)| (customer.clone(), Command::View)).collect();
-        for ((_, row), response) in batch.iter().zip(core.router.call_batch(calls).await) {
+        for ((_, row), response) in batch.iter().zip(core.router.call_batch(calls, Applied::No).await) {
             let reply = response?.reply;
             known_rows += usize::from(matches!(&reply, Reply::View(view) if view.is_known));
             let stored = match reply {

@@ -56,7 +56,8 @@ impl Change for ImportedPurchase {
                 reply: None,
             }
         });
-        let created = batches::run_queues(core, calls.collect(), |call| call.count(tally)).await;
+        let created =
+            batches::run_queues(core, calls.collect(), tally.earlier_attempt, |call| call.count(tally)).await;
         tally.response.created += created;
     }
 }

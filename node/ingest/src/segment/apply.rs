@@ -16,7 +16,7 @@ use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use node_api::limits::{FieldError, elide_middle};
 use node_api::segment::{RejectedCall, SegmentAnswer};
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_runtime::routing::Priority;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
@@ -281,7 +281,7 @@ async fn record_subject_kinds(core: &Core, calls: &[Call]) -> Result<SubjectKind
         let queues =
             ids.into_iter().map(|id| SubjectKindQueue { id: id.clone(), claimed_kind, kind: None }).collect();
         let mut results = Vec::new();
-        run_queues(core, queues, |SubjectKindQueue { id, kind, .. }| {
+        run_queues(core, queues, Applied::No, |SubjectKindQueue { id, kind, .. }| {
             results.extend(kind.map(|kind| (id, kind)));
         })
         .await;

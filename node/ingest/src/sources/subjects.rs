@@ -10,7 +10,7 @@ use crate::retirements::RETIRED_EVENT;
 use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use node_api::limits::FieldError;
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_runtime::routing::id_normalisation::lookup_command;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
@@ -105,7 +105,7 @@ pub(crate) async fn check_subjects<'a>(
         };
         failures.insert(check.subject, status);
     };
-    run_queues(core, checks, on_finished).await;
+    run_queues(core, checks, Applied::No, on_finished).await;
     failures
 }
 

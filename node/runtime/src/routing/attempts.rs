@@ -39,6 +39,13 @@ impl Attempts {
         self.is_in_doubt.get()
     }
 
+    /// Follows an attempt that was made elsewhere, at an unknown point in the shard's erasures.
+    pub fn assume_doubt(&self) {
+        self.applied.set(Applied::Maybe);
+        self.is_in_doubt.set(true);
+        self.mark.set(Some(ErasureMark { epoch: 0, count: 0 }));
+    }
+
     /// Begins an attempt at the owner of this epoch.
     pub fn begin(&self, command: &Command, epoch: Epoch, hop: Hop) -> Creation {
         let known = self.mark.get().filter(|mark| self.is_in_doubt() || mark.epoch >= epoch.0);

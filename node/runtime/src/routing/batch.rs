@@ -6,7 +6,7 @@
 use super::attempts::Hop;
 use super::id_normalisation::{IdSearch, is_unknown_id, lookup_command, playbook_with_id_kinds};
 use super::router::{AdmittedCall, Router};
-use crate::call_error::CallError;
+use crate::call_error::{Applied, CallError};
 use crate::peer::PeerError;
 use crate::peer::frame::{CallOutcome, PeerCall, RoutedCall};
 use crate::{metrics, random};
@@ -61,17 +61,26 @@ impl<'a> BatchCall<'a> {
 impl Router {
     /// Like [`Router::call`], for many calls to distinct customers. Responses are in call order. A busy node applies backpressure: each
     /// wait for permits lasts up to the call timeout, after which the remaining calls are rejected.
+    ///
+    /// If an `earlier` attempt may have applied the calls, these are its retries.
     pub fn call_batch(
         &self,
         mut calls: Vec<(CustomerId, Command)>,
+        earlier: Applied,
     ) -> LocalBoxFuture<'_, Vec<Result<CallResponse, CallError>>> {
         Box::pin(async move {
             let mut responses: Vec<Option<Result<CallResponse, CallError>>> =
                 calls.iter().map(|_| None).collect();
             self.resolve_ids(&mut calls, &mut responses).await;
+            for ((_, command), response) in calls.iter().zip(&mut responses) {
+                if earlier == Applied::Maybe && !command.is_idempotent() {
+                    *response = Some(Err(missing_response()));
+                }
+            }
+
             let pending = calls.into_iter().enumerate().filter(|(ix, _)| responses[*ix].is_none());
             let pending = pending.collect();
-            self.admit_and_serve(pending, &mut responses).await;
+            self.admit_and_serve(pending, earlier, &mut responses).await;
             responses
                 .into_iter()
                 .map(|response| response.unwrap_or_else(|| Err(missing_response())))
@@ -91,7 +100,7 @@ impl Router {
                 .iter()
                 .map(|(ix, search)| (*ix, (search.candidates[0].clone(), lookup_command())))
                 .collect();
-            self.admit_and_serve(lookups, responses).await;
+            self.admit_and_serve(lookups, Applied::No, responses).await;
             for (ix, mut search) in std::mem::take(&mut searches) {
                 let candidate = search.candidates.remove(0);
                 match responses[ix].take().unwrap_or_else(|| Err(missing_response())) {
@@ -105,13 +114,22 @@ impl Router {
     }
 
     /// Serves the indexed calls as permits become available.
-    async fn admit_and_serve(&self, calls: Vec<(usize, (CustomerId, Command))>, responses: &mut Responses) {
+    async fn admit_and_serve(
+        &self,
+        calls: Vec<(usize, (CustomerId, Command))>,
+        earlier: Applied,
+        responses: &mut Responses,
+    ) {
         let mut waiting = calls.into_iter();
         while waiting.len() > 0 {
             let admitted = match self.admit_batch(waiting.len()).await {
                 Ok(admitted) => admitted,
                 Err(error) => return waiting.for_each(|(ix, _)| responses[ix] = Some(Err(error.clone()))),
             };
+            if earlier == Applied::Maybe {
+                admitted.iter().for_each(|call| call.attempts.assume_doubt());
+            }
+
             let calls = admitted.into_iter().zip(waiting.by_ref());
             self.serve_admitted(
                 calls.map(|(admitted, call)| BatchCall::new(admitted, call)).collect(),

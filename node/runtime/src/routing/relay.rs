@@ -3,7 +3,9 @@
 //! Best effort: without a result, the work may or may not have been done.
 
 use super::router::Router;
+use crate::call_error::Applied;
 use crate::effects;
+use crate::peer::PeerError;
 use cluster::NodeId;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
@@ -34,19 +36,24 @@ pub enum WorkKind {
 }
 
 impl Router {
-    /// Runs work on another node, with `extra` added to the timeout. After `None`, the work may or may not have been done.
+    /// Runs work on another node, with `extra` added to the timeout. The error says whether it may have been done.
     pub async fn relay(
         &self,
         to: &NodeId,
         kind: WorkKind,
         mut work: Vec<u8>,
         extra: Duration,
-    ) -> Option<Vec<u8>> {
+    ) -> Result<Vec<u8>, Applied> {
         work.push(kind as u8);
-        let address = self.node.ownership().address(to)?;
+        let (peers, address) = self.peers().zip(self.node.ownership().address(to)).ok_or(Applied::No)?;
         effects::record();
         let deadline = Instant::now() + self.deadline * TIMEOUT_FACTOR + extra;
-        self.peers()?.relay(&address, to, work, deadline).await.ok()?
+        match peers.relay(&address, to, work, deadline).await {
+            // A node finishes the work that it has accepted.
+            Ok(result) => result.ok_or(Applied::No),
+            Err(PeerError::NotSent(_) | PeerError::Full) => Err(Applied::No),
+            Err(PeerError::OutcomeUnknown(_)) => Err(Applied::Maybe),
+        }
     }
 
     /// Subscribes to relayed work of one kind. Work is rejected while there is no receiver.
