@@ -224,11 +224,14 @@ impl ChannelBacklog {
     }
 
     fn may_probe(&self, now: Timestamp) -> bool {
-        // A longer wait means that the clock was set back.
-        let is_early =
-            self.probe_at.is_some_and(|at| (1..=PROBE_INTERVAL_MS_MAX as i64).contains(&at.since_ms(now)));
+        let is_early = self.probe_at.is_some_and(|at| is_before_probe(now, at));
         !is_early && self.waiting == [0; 2] && self.outstanding.values().all(|until| *until <= now)
     }
+}
+
+/// A wait beyond the longest interval means that the clock was set back.
+pub fn is_before_probe(now: Timestamp, probe_at: Timestamp) -> bool {
+    (1..=PROBE_INTERVAL_MS_MAX as i64).contains(&probe_at.since_ms(now))
 }
 
 /// A queue has two levels, and the first overtakes the second.

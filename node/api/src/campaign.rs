@@ -343,7 +343,7 @@ pub struct CampaignAnswer {
     /// Whether the run is archived, which hides it from default lists.
     #[serde(default)]
     pub archived: bool,
-    /// running, waiting (for its start, its hours or the release of a hold), paused or ended.
+    /// running, waiting (for its start, its hours, its channel or the release of a hold), paused or ended.
     #[schemars(with = "RunStateWord")]
     pub state: EnumStr,
     /// Why it has ended: done, time, budget or stopped.
@@ -399,6 +399,9 @@ pub struct CampaignAnswer {
     pub cancelled: bool,
     /// The hold that it waits for.
     pub held_by: Option<String>,
+    /// Why it can't send now without losing messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<CampaignWait>,
     /// The id of the current pass's job, for `GET /v1/jobs/{id}`.
     pub job: Option<String>,
     /// The maximum number of billable message parts.
@@ -482,6 +485,26 @@ pub struct CampaignTrouble {
     pub why: String,
     /// When the problem began.
     pub since: Time,
+}
+
+/// A run's wait for its channel.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignWait {
+    /// `quiet_hours` that its messages would not outlast, or `gateway_down`, as the responding node sees it.
+    pub reason: EnumStr,
+    /// When the quiet hours end, or the gateway is tried again.
+    pub until: Time,
+}
+
+impl CampaignWait {
+    /// The words between "waiting for" and the time.
+    pub fn describe(&self) -> &'static str {
+        if self.reason == "gateway_down" {
+            "its gateway, which is down; next attempt"
+        } else {
+            "quiet hours, which end"
+        }
+    }
 }
 
 /// A warning about a campaign.

@@ -30,6 +30,9 @@ pub struct LaunchCheck {
     /// When that round starts, if it is later than now. The audience is today's; caps, quiet hours and offers are those of that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starts_at: Option<Time>,
+    /// When that round's last message leaves, estimated from the audience, the rate, its hours and quiet hours. Absent after over a month.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends_at: Option<Time>,
     /// Faults and warnings; the faults first.
     pub findings: Vec<LaunchFinding>,
     /// Customers scanned.

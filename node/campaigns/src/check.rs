@@ -23,6 +23,7 @@ use node_api::campaign::{CampaignBody, CampaignTargeting};
 use node_api::campaign_check::{
     ExampleMessage, LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE,
 };
+use node_api::estimate::extrapolate;
 use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
 use node_api::time::Time;
 use node_api::value::to_json;
@@ -86,6 +87,7 @@ pub async fn check(
     let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
     let dry_run = DryRun::from_request(&core, targeting, active)?;
     let next_round = run.sending_times(dry_run.now, &dry_run.active.playbook.tenant.zone).next();
+    let next_round = next_round.map(|at| run.quiet_wait(at, &dry_run.active.playbook).unwrap_or(at));
     let dry_run = Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run });
     let roundings = dry_run.roundings(&request, &mask, None)?;
     let Tally { mut check, pseudonyms, misaddressed, unprofiled } =
@@ -122,6 +124,7 @@ pub async fn check(
     check.findings.extend(faults::in_reach(&check));
     check.findings.extend(Box::pin(excluded_lists::never_loaded(&core, &run.spec, &dry_run)).await?);
     check.findings.extend(run_findings(&run, &dry_run).await);
+    add_end(&mut check, &run, &dry_run);
     check.findings.sort_by_key(|finding| !finding.blocks);
 
     check.starts_at = dry_run.starts_at.map(Time);
@@ -207,6 +210,25 @@ impl Tally {
             self.pseudonyms.push(customer.customer_id().pseudonym());
         }
     }
+}
+
+/// Uses the rounded counts, so that the time reveals no more than they do.
+fn add_end(check: &mut LaunchCheck, run: &CampaignRun, dry_run: &DryRun) {
+    let Some(share) = check.share.filter(|share| *share > 0.0 && check.customers > 0) else { return };
+    let customers = extrapolate(check.customers, share);
+    let affordable = run
+        .settings
+        .budget
+        .filter(|_| check.parts > 0)
+        .map(|budget| budget.saturating_mul(check.customers) / check.parts);
+    let customers = customers.min(affordable.unwrap_or(customers));
+
+    let end = run.estimate_end(customers, dry_run.starts_at.unwrap_or(dry_run.now), &dry_run.active.playbook);
+    if run.settings.ends_at.is_some_and(|limit| end.is_none_or(|end| limit < end)) {
+        let text = "it reaches its end before its last customer; raise its rate, or let it end later";
+        check.findings.push(faults::finding("ends_early", text.to_owned(), false));
+    }
+    check.ends_at = end.into_iter().chain(run.settings.ends_at).min().map(Time);
 }
 
 fn round(check: &mut LaunchCheck, roundings: Roundings) {

@@ -4,10 +4,11 @@
 
 use crate::http::validate_definition;
 use actix_web::HttpRequest;
-use engine::forecast::run::RunForecast;
+use engine::forecast::run::{ExpectedResult, RunForecast};
 use engine::inputs::Turn;
 use engine::inputs::addresses::AddressLookups;
 use engine::journeys::entry::RunEntry;
+use engine::policy::run_hours;
 use engine::profile::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
 use engine::state::Customer;
@@ -86,7 +87,9 @@ impl DryRun {
             let run = Some(RunRound { run: params.run.clone(), round: 1 });
             RunEntry { journey, since: now, run, control_buckets: params.control_buckets }
         });
-        Ok(DryRun { segment, request, entry, active, now, starts_at: None })
+        let starts_at =
+            run_hours::wait_until(&request, &active.playbook, now, now).filter(|_| entry.is_none());
+        Ok(DryRun { segment, request, entry, active, now, starts_at })
     }
 
     /// Reads and forecasts one page of the store. Also returns the number of customers scanned, and the cursor of the next page.
@@ -220,6 +223,13 @@ impl DryRun {
         let mut request = self.request.clone();
         request.run.get_or_insert_default().link_chars =
             link_chars(active.playbook.links_url(), customer.id());
-        RunForecast::for_request(&customer, &request, turn)
+        let mut forecast = RunForecast::for_request(&customer, &request, turn);
+        if self.starts_at.is_some()
+            && matches!(forecast.result, ExpectedResult::Message(_))
+            && self.starts_at == run_hours::wait_until(&request, &active.playbook, self.now, self.now)
+        {
+            forecast.deferred_by = Some("quiet_hours".into());
+        }
+        forecast
     }
 }

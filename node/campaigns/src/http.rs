@@ -439,12 +439,14 @@ async fn to_response(
     let scan = count_pass(core, &mut run).await?;
     let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
 
+    let waits_for = run.current_wait(core, &active.playbook);
     let state = match (run.state, rounds::step(core, &run)) {
         // Report an ended run as running until its scan finishes, because only then are its counts final.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
         (RunState::Ended, _) => "ended",
         (RunState::Paused, _) => "paused",
         (RunState::Running, RunStep::Wait(_)) => "waiting",
+        (RunState::Running, _) if waits_for.is_some() => "waiting",
         (RunState::Running, _) => "running",
     };
 
@@ -519,6 +521,7 @@ async fn to_response(
         ranking: run.pass.is_some_and(|pass| pass.is_ranking),
         cancelled: run.is_cancelled,
         held_by,
+        waits_for,
         job,
         budget: run.settings.budget,
         budget_amount: run.settings.money.map(|money| money.amount),

@@ -18,6 +18,7 @@ mod dependencies;
 mod schedule;
 mod ranking;
 mod rounds;
+mod waits;
 pub mod daily;
 mod rounding;
 mod pass;

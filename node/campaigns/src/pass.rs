@@ -424,14 +424,10 @@ impl<'a> Worker<'a> {
         Arc::clone(&self.run.borrow())
     }
 
-    /// This node's customers per second. The cluster's total is capped at the gateway's rate, since more would only queue up.
+    /// This node's customers per second.
     fn rate(&self, node_share: f64) -> f64 {
-        let run = self.run();
-        let gateway_rate =
-            self.core.node.playbook().and_then(|active| active.playbook.adapter(&run.spec.channel)?.rate);
-        f64::from(
-            gateway_rate.map_or(run.settings.per_second, |rate| rate.min(run.settings.per_second)).max(1),
-        ) * node_share
+        let rate = self.core.node.playbook().map_or(1, |active| self.run().effective_rate(&active.playbook));
+        f64::from(rate) * node_share
     }
 }
 

@@ -459,7 +459,7 @@ impl CampaignRun {
             return RunStep::Wait(self.round_at);
         }
         match self.next_opening(now, zone) {
-            Some(at) if at <= now => RunStep::Evaluate,
+            Some(at) if at <= now => self.quiet_wait(now, playbook).map_or(RunStep::Evaluate, RunStep::Wait),
             later => RunStep::Wait(later.unwrap_or(Timestamp::MAX)),
         }
     }
@@ -524,7 +524,7 @@ impl CampaignRun {
     }
 
     /// The first moment from `at` on that is within its hours and days.
-    fn next_opening(&self, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+    pub(crate) fn next_opening(&self, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let whole_day = || vec![(0, 24 * 60)];
         let local =
             Some(self.settings.hours.clone()).filter(|hours| !hours.is_empty()).unwrap_or_else(whole_day);

@@ -145,6 +145,7 @@ pub fn status(context: &PageContext, run: &CampaignAnswer) -> (&'static str, Ton
         _ if run.cannot_send() => ("Can't send", Tone::Bad),
         _ if run.trouble.is_some() => ("Failing", Tone::Bad),
         _ if run.held_by.is_some() => ("On hold", Tone::Warn),
+        _ if run.waits_for.is_some() => ("Waiting", Tone::Info),
         ("waiting", _) if run.job.is_none() && run.round > 1 => ("Recurring", Tone::Good),
         ("waiting", _) if run.job.is_none() => ("Scheduled", Tone::Info),
         ("waiting", _) => ("Waiting", Tone::Info),

@@ -3,9 +3,11 @@
 use crate::serving::backlog::Urgency;
 use crate::serving::shared::SharedState;
 use engine::inputs::ChannelState;
+use engine::policy::run_hours;
 use engine::state::sending::parking::{Congestion, Lane};
 use engine::turn::Command;
-use playbook::{Name, Timestamp};
+use engine::turn::outcome::Outcome;
+use playbook::{Name, Playbook, Timestamp};
 use std::cell::Cell;
 use std::fmt;
 
@@ -21,9 +23,12 @@ impl<'a> TurnChannels<'a> {
         TurnChannels { shared, command, now, must_wait: Cell::new(false) }
     }
 
-    /// Whether the turn is to be discarded.
-    pub fn must_wait(&self) -> bool {
-        self.must_wait.get()
+    /// Whether the turn is to be discarded. That includes a run's turn that was under way when long quiet hours began.
+    pub fn must_wait(&self, outcome: &Outcome, playbook: &Playbook) -> bool {
+        let is_outlasted = outcome.has_new_unsent
+            && matches!(self.command, Command::Decide(request)
+                if request.run.is_some() && run_hours::wait_until(request, playbook, self.now, self.now).is_some());
+        self.must_wait.get() || is_outlasted
     }
 
     fn is_from_scan(&self) -> bool {

@@ -337,7 +337,7 @@ impl Shard {
             let refusal = Outcome::refused("customer_too_large", too_large_message(snapshot.len()));
             return Ok((refusal, EntryUpdate::Unchanged));
         }
-        if channels.must_wait() {
+        if channels.must_wait(&outcome, &playbook.playbook) {
             let refusal = Outcome::refused(CHANNEL_BUSY, "the channel can't send now");
             return Ok((refusal, EntryUpdate::Unchanged));
         }

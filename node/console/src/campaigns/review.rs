@@ -67,6 +67,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
             Ok((sample, check)) => {
                 @for entry in &check.findings { (launch_check::finding(context, entry, |key| Some(message_editor(wizard, key)))) }
                 (forecast(context, wizard.playbook, &wizard.plan, sample, check.starts_at))
+                @if let Some(at) = check.ends_at { p.quiet { "Expected end of sending: " (context.formatter.timestamp(at)) "." } }
             }
             Err(error) if error.status.is_client_error() => {
                 (ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail())))

@@ -74,6 +74,9 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (CONSOLE_PREFIX) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
+            @if let Some(wait) = &run.waits_for {
+                (ui::notice(Tone::Warn, html! { "The campaign is waiting for " (wait.describe()) " " (context.formatter.timestamp(wait.until)) "." }))
+            }
             @if let Some(draft) = open_drafts.iter().find(|draft| draft.id == run.run) {
                 (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))
             }

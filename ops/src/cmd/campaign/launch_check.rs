@@ -33,7 +33,7 @@ pub fn describe(check: &LaunchCheck) -> String {
     lines.join("\n")
 }
 
-/// The lines for the sample's languages, its example messages and the findings.
+/// The lines for the sample's languages, its example messages, the estimated end and the findings.
 pub fn describe_messages(check: &LaunchCheck) -> Vec<String> {
     let mut lines = Vec::new();
 
@@ -53,6 +53,7 @@ pub fn describe_messages(check: &LaunchCheck) -> Vec<String> {
         lines.push(format!("  {} to {}: {}", example.channel.show(), example.to.show(), text.show()));
     }
 
+    lines.extend(check.ends_at.map(|at| format!("  the last message leaves at about {}", at.show())));
     for finding in &check.findings {
         lines.push(format!(
             "  {}: {}",

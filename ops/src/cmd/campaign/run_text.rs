@@ -132,9 +132,12 @@ fn state(run: &CampaignAnswer) -> String {
         _ if run.ranking => ", ranking the customers",
         _ => "",
     };
-    let hold = run.held_by.as_ref().map_or(String::new(), |hold| format!(" for the release of {hold}"));
-    let hold = if run.state == "waiting" { hold.as_str() } else { "" };
-    format!("{}{hold}{detail}{}", run.state, if run.cancelled { ", unsent messages cancelled" } else { "" })
+    let cause = match (&run.held_by, &run.waits_for) {
+        (Some(hold), _) if run.state == "waiting" => format!(" for the release of {hold}"),
+        (_, Some(wait)) => format!(" for {} {}", wait.describe(), wait.until.show()),
+        _ => String::new(),
+    };
+    format!("{}{cause}{detail}{}", run.state, if run.cancelled { ", unsent messages cancelled" } else { "" })
 }
 
 fn percent(run: &CampaignAnswer) -> String {
