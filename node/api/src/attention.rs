@@ -23,7 +23,7 @@ pub struct AttentionAnswer {
 
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
 /// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
-/// for lack of consent to profiling, or whose daily entries outlasted their round.
+/// for lack of consent to profiling, or whose daily entries outlasted their round. Also any step or run with expired messages.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
     /// `journey`, `campaign`, `order` or `offer`.

@@ -5,7 +5,7 @@ pub(crate) mod decide;
 pub mod campaign;
 pub mod send_and_retry;
 pub(crate) mod sending_order;
-pub(crate) mod deferral;
+pub mod deferral;
 pub(crate) mod message_refresh;
 pub(crate) mod message_routing;
 pub mod dispatch_report;

@@ -6,6 +6,7 @@ use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::regulatory::CANCELLATION_CODES;
 use engine::sending::at_most_once::DOUBTFUL;
+use engine::sending::deferral::EXPIRED;
 use futures_util::future::try_join_all;
 use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER};
 use node_delivery::gateway::holds::run_key;
@@ -61,6 +62,13 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
         let origin = Origin::Campaign(RunRound { run, round: 0 });
         items.extend(confirmed_silence(&core, &origin, &week, rounding).await?);
     }
+    for origin in week.unsent.keys() {
+        let Some(item) = expired_messages(&core, &mask, origin, &week).await? else { continue };
+        if !items.iter().any(|other| other.subject() == item.subject() && other.reason == EXPIRED) {
+            items.push(item);
+        }
+    }
+
     items.sort_by_key(|item| std::cmp::Reverse(item.failed));
     Ok(reply::json(&AttentionAnswer { from: days[0].clone(), to: today.to_string(), items }))
 }
@@ -114,6 +122,33 @@ fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<Atten
         failed,
         reason: String::clone(reason),
     })
+}
+
+/// `origin` is the key of a run or a journey's step; any other is not listed.
+async fn expired_messages(
+    core: &Core,
+    mask: &TagMask,
+    origin: &str,
+    week: &Activity,
+) -> Result<Option<AttentionItem>, Problem> {
+    let expired = week.unsent[origin].get(EXPIRED).and_then(|count| u64::try_from(*count).ok());
+    let Some((expired, (kind, name))) = expired.zip(origin.split_once(':')) else { return Ok(None) };
+    let (id, step, rounding) = match (kind, name.split_once('/')) {
+        ("campaign", _) => (name, None, mask.rounding_for_stored_run(&*core.store, &run_key(name)).await?),
+        ("journey", Some((journey, step))) => (journey, Some(step.into()), Rounding::default()),
+        _ => return Ok(None),
+    };
+
+    let failed = rounding.apply(expired);
+    let sent = week.breakdown.get(&format!("origin:{origin}")).map_or(0, |counts| counts.sent);
+    Ok((failed > 0).then(|| AttentionItem {
+        kind: kind.to_owned().into(),
+        id: id.into(),
+        step,
+        total: failed + rounding.apply(sent),
+        failed,
+        reason: EXPIRED.to_owned(),
+    }))
 }
 
 fn is_silent(total: u64, failed: u64) -> bool {

@@ -15,7 +15,7 @@ use playbook::Timestamp;
 use playbook::contact_rules::OnQuiet;
 
 /// The code of a message that has waited, or would wait, for longer than it may.
-pub(crate) const EXPIRED: &str = "expired";
+pub const EXPIRED: &str = "expired";
 
 /// What keeps a message from being sent now.
 #[derive(Clone, Copy)]
