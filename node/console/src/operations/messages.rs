@@ -35,13 +35,23 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         *counts.entry((&*message.reason, &*message.channel)).or_insert(0) += 1;
     }
     let counts: Vec<((&str, &str), u64)> = counts.into_iter().collect();
+    let is_complete = next_cursor.is_none();
+    let empty = if is_complete {
+        ui::empty("No queued messages", "Deferred and retried messages are listed here.", "")
+    } else {
+        ui::empty(
+            "The count is incomplete",
+            "Messages may be queued for customers who were not read in time.",
+            "",
+        )
+    };
     let reasons = Table::new("reasons", &counts)
         .title("Why messages are queued")
         .without_download()
         .column("Reason", |((reason, _), _)| Cell::text(capitalize(&waiting(reason))))
         .column("Channel", |((_, channel_id), _)| Cell::text(capitalize(&channel(channel_id))))
-        .column("Messages", |(_, count)| Cell::count(*count))
-        .empty(ui::empty("No queued messages", "Deferred and retried messages are listed here.", ""));
+        .column(if is_complete { "Messages" } else { "Messages, at least" }, |(_, count)| Cell::count(*count))
+        .empty(empty);
     let messages = Table::new("messages", &queued)
         .title("Messages")
         .column("Customer", |message| {
@@ -58,11 +68,14 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))
         .column("Next attempt", |message| Cell::time(&context.formatter, message.next_at));
     let body = html! {
+        @if !is_complete {
+            (ui::notice(ui::Tone::Warn, html! {
+                "These counts are lower bounds, from the first " (pluralize(coverage.scanned, "customer")) " with scheduled work. "
+                code { "rapport message waiting" } " counts all."
+            }))
+        }
         (reasons.render(&context))
         @if !queued.is_empty() { (messages.render(&context)) }
-        @if next_cursor.is_some() {
-            p.quiet { "From a sample of " (pluralize(coverage.scanned, "customer")) ". " code { "rapport message waiting" } " lists all." }
-        }
     };
     Ok(super::page(&context, "Queued messages", &body))
 }
