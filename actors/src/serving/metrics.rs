@@ -203,7 +203,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::MoveJourney(_) => turns!("move_journey"),
         Command::EnterJourney(_) => turns!("enter_journey"),
         Command::LeaveJourney(_) => turns!("leave_journey"),
-        Command::SendAgain(_) => turns!("send_anew"),
+        Command::SendAgain(_) | Command::Revive(_) => turns!("send_anew"),
         Command::ReceiveText(_) => turns!("hear_text"),
         Command::RecordExternalContact(_) => turns!("note_contact"),
         Command::Dispatched(_) => turns!("dispatched"),

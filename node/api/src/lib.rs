@@ -46,6 +46,7 @@ pub mod decision;
 pub mod dry_run;
 pub mod explanation;
 pub mod outbound;
+pub mod unsent;
 pub mod delivery;
 pub mod order;
 pub mod voucher;

@@ -22,6 +22,7 @@ mod deliveries;
 mod export;
 mod scans;
 mod counts;
+mod bulk_retry;
 mod message_index;
 mod warehouse;
 mod tag_quality;
@@ -40,7 +41,7 @@ pub const FEATURE: Feature = Feature {
         message_index::start_job(core);
         erasure_requests::start_job(core);
     },
-    scans: &[counts::KIND, message_index::BACKFILL],
+    scans: &[counts::KIND, bulk_retry::KIND, message_index::BACKFILL],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(message_index::erase(core, ids))),
     export: Some(("erasure_requests", |core, ids| Box::pin(erasure_requests::export(core, ids)))),

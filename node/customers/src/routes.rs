@@ -253,6 +253,14 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/unsent", "listUnsent", SeeMessages, scans::unsent)
         .summary("List all abandoned messages and the reasons. Paginated.")
         .errors(&[400, 503]),
+    route!(Post, "/v1/unsent/retries", "beginRetry", Release, crate::bulk_retry::start)
+        .summary(
+            "Resend abandoned messages in bulk, as a job on all nodes. Joins an identical running retry.",
+        )
+        .errors(&[400, 409, 413, 503]),
+    route!(Get, "/v1/unsent/retries/{id}", "showRetry", Release, crate::bulk_retry::show)
+        .summary("Get the progress and the outcomes of a bulk retry.")
+        .errors(&[400, 404, 503]),
     route!(Get, "/v1/engaged", "listEngaged", List, scans::engaged)
         .summary(
             "List the time until which each customer counts as engaged by Rapport's own contacts. Paginated.",

@@ -17,6 +17,7 @@ use node_api::scan::{
     UnsentMessage, UnsentPage,
 };
 use node_api::time::Time;
+use node_api::unsent::UnsentQuery;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::health::GatewayStatus;
@@ -112,7 +113,8 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
 }
 
 /// `GET /v1/unsent`: all abandoned messages, with reasons.
-pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<UnsentPage> {
+pub async fn unsent(core: web::Data<Core>, query: web::Query<UnsentQuery>) -> ApiResult<UnsentPage> {
+    query.filter.check()?;
     let page = IndexPage::new(Index::Unsent, query.limit, query.cursor.as_ref())?;
     let scan = page.read(&core, move |customer: Customer| {
         let with_customer = |message| UnsentMessage {
@@ -123,7 +125,7 @@ pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> A
             .outbox
             .unsent()
             .iter()
-            .filter(|message| message.needs_attention())
+            .filter(|message| query.filter.selects(message))
             .map(with_customer)
             .collect();
         (!abandoned.is_empty()).then_some(abandoned)

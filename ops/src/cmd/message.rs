@@ -1,19 +1,17 @@
-//! `rapport message`: lists queued and abandoned messages, resends one, and pauses sending.
+//! `rapport message`: lists queued and abandoned messages, resends them, and pauses sending.
 
 mod waiting;
+mod unsent;
 
-use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::{self, HoldArgs};
 use crate::error::Failure;
-use crate::output::{OutputFormat, Show, Table, print, print_json, print_status, show_or};
+use crate::output::{Show, print_status, show_or};
 use clap::Subcommand;
 use node_api::message_test::{MessageTest, MessageTestAnswer};
 use node_api::outbound::ResendAnswer;
-use node_api::scan::{EngagedQuery, UnsentMessage, UnsentPage};
 use node_api::url::{customer_path, encode};
 use playbook::Name;
-use serde_json::json;
 
 /// `rapport message`.
 #[derive(Debug, Subcommand)]
@@ -46,13 +44,23 @@ pub enum MessageCommand {
         channel: Option<String>,
     },
     /// List messages that could not be sent (dead letters), and why
-    Unsent,
-    /// Retry an unsent message: the node re-evaluates it and assigns a new contact id
+    Unsent(unsent::FilterArgs),
+    /// Retry one unsent message, or many: the node re-evaluates each and assigns a new contact id
     Retry {
         /// The customer's id
-        id: String,
+        #[arg(required_unless_present = "all", conflicts_with_all = ["all", "filter", "dry_run"])]
+        id: Option<String>,
         /// The contact id of the unsent message
-        contact_id: String,
+        #[arg(required_unless_present = "all")]
+        contact_id: Option<String>,
+        /// Retry all messages that the filters select, as fast as their channels allow
+        #[arg(long)]
+        all: bool,
+        #[command(flatten)]
+        filter: unsent::FilterArgs,
+        /// Only count the messages
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -62,24 +70,7 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
         MessageCommand::Hold(args) => hold::hold(args, call)?,
         MessageCommand::Release { hold } => hold::release(hold, call)?,
         MessageCommand::Waiting { channel } => waiting::run(channel.as_deref(), call)?,
-        MessageCommand::Unsent => {
-            let unsent_pages = pages(|cursor| {
-                client.query::<UnsentPage>("/v1/unsent", &EngagedQuery { limit: None, cursor })
-            });
-            let mut unsent = Vec::new();
-            let mut raw = Vec::new();
-            for page in unsent_pages {
-                let page = page?;
-                match format {
-                    OutputFormat::Json => raw.extend(raw_items!(page.unsent)),
-                    OutputFormat::Text => unsent.extend(page.into_inner().unsent),
-                }
-            }
-            match format {
-                OutputFormat::Json => print_json(&json!({ "unsent": raw })),
-                OutputFormat::Text => print(&render(&unsent)),
-            }
-        }
+        MessageCommand::Unsent(filter) => unsent::list(filter, call)?,
         MessageCommand::Test { offer, to, customer, channel } => {
             let test = MessageTest {
                 offer: offer.as_str().into(),
@@ -97,7 +88,7 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
             }
             print_status(&format_args!("sent to {} by {}, marked as a test", response.to, response.channel));
         }
-        MessageCommand::Retry { id, contact_id } => {
+        MessageCommand::Retry { id: Some(id), contact_id: Some(contact_id), .. } => {
             let path = customer_path(id, &format!("/contacts/{}/retry", encode(contact_id)));
             let response = client.post_empty::<ResendAnswer>(&path)?;
             let queued = response.contact_id.as_ref().map(|contact| format!("queued as contact {contact}"));
@@ -105,24 +96,7 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
                 "not sent: the message waits for the end of quiet hours, or it may not be sent any more";
             response.print(format, &show_or(&queued, not_sent));
         }
+        MessageCommand::Retry { filter, dry_run, .. } => unsent::retry(filter, *dry_run, call)?,
     }
     Ok(())
-}
-
-fn render(unsent: &[UnsentMessage]) -> String {
-    let mut table = Table::new(&["failed at", "customer", "contact", "channel", "why", "attempts>", ""]);
-    for UnsentMessage { customer, unsent: message } in unsent {
-        let caveat = if message.doubtful { "may have been sent; " } else { "" };
-        let detail = format!("{caveat}{}", message.detail);
-        table.push(&[
-            &message.at,
-            customer,
-            &message.contact_id,
-            &message.channel,
-            &message.code,
-            &message.attempts,
-            &detail,
-        ]);
-    }
-    table.or_if_empty("no unsent messages")
 }

@@ -34,7 +34,7 @@ pub fn run_count<T: DeserializeOwned>(
     }
     bar.finish_and_clear();
     if job(&response).state != ScanState::Complete {
-        return Err(Failure::Failed(format!("{id} was cancelled; repeat the command to count again")));
+        return Err(Failure::Failed(format!("{id} was cancelled; repeat the command to start again")));
     }
     Ok(response)
 }

@@ -10,8 +10,10 @@ use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::journey::RecentExit;
-use crate::state::{Customer, JourneyInstance, JourneyRef, Order};
+use crate::state::{Customer, JourneyInstance, JourneyRef, Order, UnsentMessage};
 use playbook::base::command_error::CommandError;
+use playbook::base::origin::Origin;
+use playbook::base::word::InternedStr;
 use playbook::journeys::ExitCondition;
 use playbook::{Journey, Name};
 use std::sync::Arc;
@@ -173,6 +175,46 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
+    /// Refuses an abandoned message of a journey that the customer has left by an exit, or may have.
+    pub(crate) fn check_no_exit(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Result<(), InternedStr> {
+        let Some((id, _)) = unsent.origin.as_ref().and_then(Origin::step) else { return Ok(()) };
+        let journey = turn.active.playbook.journeys.get(id).ok_or("journey_gone")?;
+        if self.find_exit(journey, None, turn).is_some() {
+            return Err(JOURNEY_EXITED);
+        }
+
+        let draft = unsent.contact_id.as_ref().and_then(|contact_id| self.outbox.draft(contact_id));
+        let sender = draft.and_then(|draft| draft.step.as_ref()?.instance.as_ref());
+        let may_have_sent = |other: &Name, key: &Option<Name>, entered_at| {
+            other == id
+                && sender.map_or(entered_at <= unsent.at, |sender| {
+                    (&sender.key, sender.entered_at) == (key, entered_at)
+                })
+        };
+        let mut is_known = self
+            .journeys
+            .running()
+            .any(|running| may_have_sent(&running.journey, &running.key, running.entered_at));
+
+        for past in
+            self.journeys.past().filter(|past| may_have_sent(&past.journey, &past.key, past.entered_at))
+        {
+            if sender.is_none() && past.ended_at < unsent.at {
+                continue;
+            }
+            if *past.reason != *"end"
+                || self.journeys.has_exit_after(id, past.key.as_ref(), past.entered_at, turn.now)
+            {
+                return Err(JOURNEY_EXITED);
+            }
+
+            // An exit event after the instance's end is remembered only for so long.
+            is_known |= !journey.entry.is_historical(past.ended_at, turn.now)
+                || journey.exits.iter().all(|exit| exit.on.is_none());
+        }
+        if is_known { Ok(()) } else { Err("journey_ended") }
+    }
+
     /// The first exit condition that holds. Without an event, only those with a rule alone can.
     pub(super) fn find_exit<'j>(
         &self,

@@ -1,19 +1,40 @@
-//! Resends an abandoned message at an operator's request.
+//! Resends an abandoned message at an operator's request: one as a message of its own, or many as those of their runs and journeys.
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::clearance::check_audience;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
+use crate::sending::campaign::RUN_ENDED;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::OutboundContent;
+use crate::state::sending::outbox::DeferredMessage;
+use crate::state::{Customer, Deferral, DeferredRequest, OutboundContent, UnsentMessage};
 use playbook::Name;
 use playbook::base::command_error::CommandError;
-use playbook::base::decision_request::{DecisionRequest, RunParams};
+use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::hold::HoldAttributes;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
+use playbook::base::word::InternedStr;
 
 impl SendingMut<'_> {
+    /// Takes an abandoned message back, and treats it like one whose deferral has ended.
+    /// Returns the reason if it is abandoned again.
+    pub(crate) fn revive_message(
+        &mut self,
+        unsent: &UnsentMessage,
+        deferred: DeferredRequest,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Option<Name> {
+        self.outbox_mut().remove_unsent(unsent);
+        effects.emit(unsent.retraction(turn.now));
+
+        let unsent_count = self.outbox.unsent().len();
+        self.decide_again(deferred, turn, effects);
+        self.outbox.unsent().get(unsent_count).map(|again| Name::clone(&again.code))
+    }
+
     /// Resends as a new contact. A request is decided again; a fixed message passes the pre-send checks again.
     /// Returns the new contact's id, unless nothing may be sent now.
     pub(crate) fn resend_message(
@@ -83,5 +104,61 @@ impl SendingMut<'_> {
         effects.absorb(sent);
         effects.changed = true;
         Ok(contact_id)
+    }
+}
+
+impl Customer {
+    /// The request that sends an abandoned message after all, or the code of the reason not to.
+    pub(crate) fn revived_request(
+        &self,
+        unsent: &UnsentMessage,
+        turn: Turn<'_>,
+    ) -> Result<DeferredRequest, InternedStr> {
+        let holds = &turn.active.holds;
+        let run = unsent.origin.as_ref().and_then(Origin::run).map(|round| &round.run);
+        let hold_attributes =
+            HoldAttributes { run: run.cloned(), ..HoldAttributes::for_channel(&unsent.channel) };
+
+        if !self.outbox.unsent().contains(unsent) {
+            return Err("unknown_message");
+        } else if unsent.doubtful {
+            return Err("may_have_been_sent");
+        } else if run.and_then(|run| holds.deadline(run)).is_some_and(|deadline| deadline.at <= turn.now) {
+            return Err(RUN_ENDED);
+        } else if holds.find_blocking(&hold_attributes).is_some() {
+            return Err(CODE);
+        } else if self.outbox.is_full() {
+            return Err("outbox_full");
+        }
+
+        let deferral =
+            Deferral { since: turn.now, next_at: turn.now, give_up_at: turn.now.plus_ms(CONTACT_TTL_MS) };
+        match (unsent.payload.as_deref(), &unsent.contact_id) {
+            (Some(OutboundContent::Message { content, purpose, subject }), Some(contact_id)) => {
+                let request = DecisionRequest {
+                    purpose: Some(Name::clone(purpose)),
+                    explicit_origin: unsent.origin.clone().map(Box::new),
+                    ..DecisionRequest::new(Name::clone(&unsent.channel), Direction::Outbound)
+                };
+                let message = DeferredMessage {
+                    key: format!("again\n{contact_id}"),
+                    journey: Name::clone(subject),
+                    content: content.clone(),
+                    step: self.outbox.draft(contact_id).and_then(|draft| draft.step.clone()),
+                    fallback_channels: Vec::new(),
+                };
+                Ok(DeferredRequest {
+                    message: Some(Box::new(message)),
+                    ..DeferredRequest::new(request, deferral)
+                })
+            }
+            // A text that expired while it was deferred leaves a request too, which would choose any offer.
+            (Some(OutboundContent::Request(request)), _)
+                if unsent.contact_id.is_some() || request.run.is_some() =>
+            {
+                Ok(DeferredRequest::new(DecisionRequest { request_id: None, ..request.clone() }, deferral))
+            }
+            _ => Err("no_content"),
+        }
     }
 }

@@ -13,6 +13,7 @@ use crate::profile::{audiences, products, tag_row, undated};
 use crate::sending::at_most_once::AttemptClaim;
 use crate::sending::dispatch_report::DispatchReport;
 use crate::state::Override;
+use crate::state::UnsentMessage;
 use crate::state::sending::parking::Place;
 use crate::turn::journal::{ErasureRequestChange, JournalRecord};
 use playbook::base::consent::ConsentRecord;
@@ -95,6 +96,8 @@ pub enum Command {
     ImportPurchases(Vec<products::ImportedPurchase>),
     /// Send what is parked in this place. The reply is [`super::Reply::TimerFired`]. Since `ClusterVersion::V4`.
     Unpark(Place),
+    /// Send an abandoned message after all, as part of its run or journey. Since `ClusterVersion::V4`.
+    Revive(Box<UnsentMessage>),
 }
 
 impl Command {
@@ -138,7 +141,7 @@ impl Command {
             // A retry finds that the customer has already entered.
             Command::EnterJourney(_) => true,
             // A retry would find no abandoned message.
-            Command::SendAgain(_) => false,
+            Command::SendAgain(_) | Command::Revive(_) => false,
             // A second claim is refused, and a second copy would be sent.
             Command::ClaimAttempt(_) | Command::Relay(..) => false,
             // Keyed by order; the later timestamp wins.

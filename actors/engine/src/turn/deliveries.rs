@@ -5,9 +5,10 @@ use crate::inputs::Turn;
 use crate::orders::OrderReport;
 use crate::orders::settlement::result_event;
 use crate::sending::dispatch_report::DispatchReport;
-use crate::state::Customer;
+use crate::state::{Customer, DeferredRequest, UnsentMessage};
 use crate::turn::reply::Reply;
 use playbook::base::command_error::CommandError;
+use playbook::base::word::InternedStr;
 use playbook::orders::RESULT_EVENT;
 
 /// Maximum rounds per turn in which a failed order makes a journey place another. The rest run in the next turn.
@@ -56,6 +57,31 @@ impl Customer {
             self.apply_order_results(turn, effects);
         }
         recorded
+    }
+
+    /// The request with which a bulk retry sends an abandoned message, or the code of the reason to skip it.
+    pub fn plan_revival(
+        &self,
+        unsent: &UnsentMessage,
+        turn: Turn<'_>,
+    ) -> Result<DeferredRequest, InternedStr> {
+        let request = self.revived_request(unsent, turn)?;
+        self.check_no_exit(unsent, turn).map(|()| request)
+    }
+
+    pub(super) fn on_revive(
+        &mut self,
+        unsent: &UnsentMessage,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Reply {
+        let refusal_code = match self.plan_revival(unsent, turn) {
+            Ok(request) => {
+                self.as_sending().revive_message(unsent, request, turn, effects).map(|code| code.to_string())
+            }
+            Err(code) => Some(code.to_owned()),
+        };
+        Reply::Revived { refusal_code }
     }
 
     pub(super) fn on_order_result(

@@ -104,6 +104,7 @@ impl Customer {
             Command::SendAgain(contact_id) => {
                 Reply::SentAgain { contact_id: self.as_sending().resend_message(contact_id, turn, effects)? }
             }
+            Command::Revive(unsent) => self.on_revive(unsent, turn, effects),
             Command::ReportOrder(report) => self.on_order_result(report, turn, effects)?,
             Command::CancelPlan(cancel) => {
                 let applied = self.as_offers().on_plan_cancelled(cancel, turn, effects)?;

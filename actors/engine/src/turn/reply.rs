@@ -159,6 +159,11 @@ pub enum Reply {
         /// Queued messages cancelled.
         cancelled: usize,
     },
+    /// To [`Command::Revive`]. Since `ClusterVersion::V4`.
+    Revived {
+        /// `None` if the message is on its way.
+        refusal_code: Option<String>,
+    },
 }
 
 /// Proof of an erasure that does not identify the customer.

@@ -34,7 +34,7 @@ impl<'a> TurnChannels<'a> {
     fn is_from_scan(&self) -> bool {
         match self.command {
             Command::Decide(request) => request.run.is_some(),
-            command => matches!(command, Command::EnterJourney(_)),
+            command => matches!(command, Command::EnterJourney(_) | Command::Revive(_)),
         }
     }
 

@@ -247,6 +247,10 @@ impl Outbox {
         Some(self.unsent.remove(ix))
     }
 
+    pub fn remove_unsent(&mut self, unsent: &UnsentMessage) {
+        self.unsent.retain(|other| other != unsent);
+    }
+
     /// Removes the latest message that a journey step has withheld since this time.
     pub fn take_withheld(&mut self, origin: &Origin, since: Timestamp) -> Option<UnsentMessage> {
         let is_match = |message: &UnsentMessage| {
