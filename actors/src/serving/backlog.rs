@@ -3,9 +3,12 @@
 //! Work that nobody waits for may queue what its channel sends in half a second, so a live message finds little ahead of it. Service
 //! messages overtake marketing, which therefore never makes them wait. While a gateway is down, one message per probe is admitted.
 
+pub(crate) mod parked;
+
 use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
 use engine::state::sending::parking::{Congestion, Lane};
+use parked::ParkedQueue;
 use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
@@ -31,6 +34,8 @@ const BUSY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub struct Backlog {
+    /// Never locked while `channels` is.
+    pub(crate) parked: Mutex<ParkedQueue>,
     channels: Mutex<BTreeMap<Name, ChannelBacklog>>,
     is_closed: AtomicBool,
 }
@@ -107,6 +112,11 @@ impl Backlog {
     pub fn enter(self: &Arc<Self>, channel: &Name, lane: Lane) -> BacklogEntry {
         self.update(channel, |backlog| backlog.waiting[level(lane)] += 1);
         BacklogEntry { backlog: Arc::clone(self), channel: Name::clone(channel), lane }
+    }
+
+    /// How many messages are parked, as far as they fit in memory, and when the first of them expires.
+    pub fn count_parked(&self, channel: &Name) -> (usize, Option<Timestamp>) {
+        self.parked.lock().count(channel)
     }
 
     /// Measures the channel's speed.

@@ -1,6 +1,7 @@
 //! State shared by all shards of a node.
 
 use crate::serving::activation_limit::ActivationLimit;
+use crate::serving::backlog::Backlog;
 use crate::serving::bulk_turns::{BulkTurnLimiter, BulkTurnPermit};
 use crate::serving::call::CallPriority;
 use crate::serving::future_dates::FutureDates;
@@ -43,6 +44,10 @@ pub(crate) struct SharedState {
 }
 
 impl SharedState {
+    pub fn backlog(&self) -> &Arc<Backlog> {
+        &self.options.dispatcher.backlog
+    }
+
     /// The store handle for calls of this priority.
     pub fn store_for(&self, priority: CallPriority) -> &dyn Store {
         match priority {

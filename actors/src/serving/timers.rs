@@ -4,11 +4,9 @@
 //! [`crate::serving::region::timers`].
 
 pub(crate) mod queue;
-pub(crate) mod parked;
 
 use crate::serving::call::CallPriority;
 use engine::state::schedule::TimerClass;
-use parked::ParkedQueue;
 use parking_lot::{Mutex, MutexGuard};
 use queue::TimerQueue;
 use storage::BULK_TIMERS_OFFSET;
@@ -17,15 +15,11 @@ pub(crate) const CLASSES: [TimerClass; 2] = [TimerClass::Service, TimerClass::Bu
 
 pub(crate) struct Timers {
     queues: [Mutex<TimerQueue>; CLASSES.len()],
-    pub parked: Mutex<ParkedQueue>,
 }
 
 impl Timers {
     pub fn new(shard_count: u32) -> Self {
-        Timers {
-            queues: CLASSES.map(|_| Mutex::new(TimerQueue::new(shard_count))),
-            parked: Mutex::new(ParkedQueue::new(shard_count)),
-        }
+        Timers { queues: CLASSES.map(|_| Mutex::new(TimerQueue::new(shard_count))) }
     }
 
     pub fn queue(&self, class: TimerClass) -> MutexGuard<'_, TimerQueue> {

@@ -116,10 +116,11 @@ impl Gateway {
                 _pending: weak.upgrade().unwrap_or_default(),
             });
         });
+        let health = Arc::new(GatewayHealth::new(Arc::clone(&backlog)));
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let inbox = Mutex::new(inbox);
-        Gateway { health: Arc::default(), links, test_sender, sink, inbox, pending }
+        Gateway { health, links, test_sender, sink, inbox, pending }
     }
 
     /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.

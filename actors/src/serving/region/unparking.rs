@@ -1,14 +1,14 @@
-//! Reads the [parked messages](crate::serving::timers::parked) of this node's shards, and unparks them as their channels have room.
+//! Reads the [parked messages](crate::serving::backlog::parked) of this node's shards, and unparks them as their channels have room.
 //!
 //! The loop of the [timers](super::timers) drives this, within their rate.
 
+use crate::serving::backlog::parked::ParkedRow;
 use crate::serving::backlog::{BacklogEntry, Urgency};
 use crate::serving::call::CallPriority;
 use crate::serving::identity::{self, EntryRouter};
 use crate::serving::metrics;
 use crate::serving::region::Region;
 use crate::serving::region::timers::{READ_TIMEOUT, READS_IN_FLIGHT, READS_PER_ROUND};
-use crate::serving::timers::parked::ParkedRow;
 use engine::sending::campaign::CHANNEL_BUSY;
 use engine::state::sending::parking::{Congestion, Lane, Place};
 use engine::turn::{Command, Reply};
@@ -28,11 +28,13 @@ impl Region {
         if !self.may_fire() {
             return;
         }
-        let parked = &self.shared.timers.parked;
+        let parked = &self.shared.backlog().parked;
         let now = (self.shared.clock)();
         let placement = self.shared.ownership.placement();
-        parked.lock().update_ownership(|shard| placement.owned_epoch(shard, self.shared.ownership.node()));
-        self.shared.options.dispatcher.backlog.expire_results(now);
+        parked.lock().update_ownership(placement.shard_count().get(), |shard| {
+            placement.owned_epoch(shard, self.shared.ownership.node())
+        });
+        self.shared.backlog().expire_results(now);
 
         let read = |shard: u32| async move {
             let query =
@@ -50,15 +52,19 @@ impl Region {
 
     /// Whether something is parked for a channel that is sending.
     pub(super) fn has_moving_backlog(&self) -> bool {
-        let parked = self.shared.timers.parked.lock();
+        let parked = self.shared.backlog().parked.lock();
         parked.has_in_flight()
             || parked.first_places().any(|place| self.congestion(place) != Some(Congestion::Down))
     }
 
     pub(super) fn take_parked(&self, now_ms: i64) -> Option<Unparking> {
-        let row =
-            self.shared.timers.parked.lock().take_next(now_ms, |place| self.congestion(place).is_none())?;
-        let room = self.shared.options.dispatcher.backlog.enter(&row.place.channel, row.place.lane);
+        let row = self
+            .shared
+            .backlog()
+            .parked
+            .lock()
+            .take_next(now_ms, |place| self.congestion(place).is_none())?;
+        let room = self.shared.backlog().enter(&row.place.channel, row.place.lane);
         Some(Unparking { row, _room: room })
     }
 
@@ -77,12 +83,12 @@ impl Region {
         let is_done = result.is_ok_and(|response| matches!(response.reply, Reply::TimerFired { .. }));
 
         metrics::record_timer(if is_done { CHANNEL_BUSY } else { "failed" });
-        self.shared.timers.parked.lock().record_turn(row, is_done, (self.shared.clock)().ms());
+        self.shared.backlog().parked.lock().record_turn(row, is_done, (self.shared.clock)().ms());
         is_done
     }
 
     fn congestion(&self, place: &Place) -> Option<Congestion> {
-        let backlog = &self.shared.options.dispatcher.backlog;
+        let backlog = self.shared.backlog();
         backlog.congestion(&place.channel, place.lane, Urgency::Backlog, (self.shared.clock)())
     }
 }

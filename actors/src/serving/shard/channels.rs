@@ -61,10 +61,10 @@ impl ChannelState for TurnChannels<'_> {
             if is_from_scan { parked <= lane } else { lane == Lane::Marketing && parked < lane }
         };
 
-        let backlog = &self.shared.options.dispatcher.backlog;
+        let backlog = self.shared.backlog();
         let congestion = backlog.congestion(channel, lane, urgency, self.now).or_else(|| {
             self.shared
-                .timers
+                .backlog()
                 .parked
                 .lock()
                 .first_lane(channel)
@@ -80,7 +80,7 @@ impl ChannelState for TurnChannels<'_> {
 
     fn is_outstanding(&self, key: &str, attempt: u32) -> bool {
         let is_reported = matches!(self.command, Command::Dispatched(report) if report.contact_id == key && report.attempt == attempt);
-        !is_reported && self.shared.options.dispatcher.backlog.is_outstanding(key, attempt, self.now)
+        !is_reported && self.shared.backlog().is_outstanding(key, attempt, self.now)
     }
 }
 

@@ -2,13 +2,13 @@
 //!
 //! A failure can leave an extra row but never loses one. An extra row only fires a spurious timer.
 
+use crate::serving::backlog::parked::ParkedRow;
 use crate::serving::call::{CallPriority, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use crate::serving::span::TraceSpan;
-use crate::serving::timers::parked::ParkedRow;
 use crate::serving::timers::queue::Row;
 use crate::serving::timers::{self, stored_shard};
 use engine::state::schedule::{Timer, TimerClass};
@@ -58,7 +58,7 @@ impl Shard {
         for place in changes.parked.iter().filter(|_| ClusterVersion::V4.is_active()) {
             let parked = self.parked_row(call, place);
             self.store_row(call, parked.to_stored()).await?;
-            self.shared.timers.parked.lock().add(parked);
+            self.shared.backlog().parked.lock().add(parked);
         }
         Ok(())
     }
@@ -124,7 +124,7 @@ impl Shard {
 
         for place in &changes.unparked {
             let parked = self.parked_row(call, place);
-            self.shared.timers.parked.lock().remove(&parked);
+            self.shared.backlog().parked.lock().remove(&parked);
             immediate.push(parked.to_stored());
         }
 

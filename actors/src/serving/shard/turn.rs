@@ -109,7 +109,7 @@ impl Shard {
         stages.enter(Stage::Apply);
         let (mut outcome, update, addresses) = self.apply_within_quotas(call, &customer).await?;
         timers.clone_from(&outcome.timers);
-        let backlog = &self.shared.options.dispatcher.backlog;
+        let backlog = self.shared.backlog();
         let room = Vec::from_iter(
             outcome.effects.dispatches.iter().map(|message| backlog.enter(&message.channel, message.lane())),
         );
@@ -148,7 +148,7 @@ impl Shard {
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
         }
 
-        let backlog = &self.shared.options.dispatcher.backlog;
+        let backlog = self.shared.backlog();
         match &*call.command {
             Command::Dispatched(report) => {
                 backlog.record_result(&report.contact_id, report.attempt..=report.attempt, &report.result);

@@ -1,10 +1,11 @@
 //! This node's view of each channel's gateway: whether it is up, since when it is down, and its backlog.
 //!
 //! Pure data: the caller supplies the time. A message is in the backlog from its first attempt until the gateway accepts or
-//! rejects it. One that is not retried in time was abandoned, is in quiet hours, or has moved to another node. The complete list
+//! rejects it. One that is not retried in time was abandoned or parked, is in quiet hours, or has moved to another node. The complete list
 //! of waiting messages is in the customers' outboxes.
 
 use crate::gateway::breaker::FAILURES_MAX;
+use actors::serving::backlog::Backlog;
 use engine::effects::outbound::OutboundMessage;
 use engine::sending::attempts::retry_delay_ms;
 use engine::sending::dispatch_report::DispatchResult;
@@ -15,6 +16,7 @@ use playbook::{Adapter, Playbook};
 use std::collections::hash_map::RandomState;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
+use std::sync::Arc;
 
 /// A gateway is down if nothing succeeds for this long after a failed attempt. The first retry comes after 30 seconds by default, and an
 /// operator should know within a minute.
@@ -28,6 +30,8 @@ const TRACKED_MESSAGES_MAX: usize = 100_000;
 #[derive(Default)]
 pub struct GatewayHealth {
     hasher: RandomState,
+    /// Counts the parked messages.
+    admission: Arc<Backlog>,
     gateways: Mutex<BTreeMap<Name, GatewayRecord>>,
 }
 
@@ -75,6 +79,10 @@ pub struct GatewayChange {
 }
 
 impl GatewayHealth {
+    pub fn new(admission: Arc<Backlog>) -> Self {
+        GatewayHealth { admission, ..GatewayHealth::default() }
+    }
+
     /// Adds a dispatched message to the backlog, or extends its entry.
     pub fn record_dispatch(&self, message: &OutboundMessage, adapter: &Adapter) {
         let key = self.hasher.hash_one(&message.contact_id);
@@ -99,6 +107,9 @@ impl GatewayHealth {
         let Some(gateway) = gateways.get_mut(&message.channel) else { return };
         match result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => {
+                gateway.backlog.remove(&key);
+            }
+            _ if result.congestion().is_some() => {
                 gateway.backlog.remove(&key);
             }
             DispatchResult::NotSent { not_before: Some(not_before), .. } => {
@@ -136,7 +147,8 @@ impl GatewayHealth {
             let is_down = gateway.is_down(now);
             if is_down != gateway.is_outage_logged {
                 gateway.is_outage_logged = is_down;
-                changes.push(GatewayChange { channel: Name::clone(channel), status: gateway.status(now) });
+                let status = gateway.status(self.admission.count_parked(channel).0, now);
+                changes.push(GatewayChange { channel: Name::clone(channel), status });
             }
         }
         changes
@@ -153,7 +165,14 @@ impl GatewayHealth {
             if playbook.adapter(name).is_none() {
                 *gateway = GatewayRecord::default();
             }
-            (Name::clone(name), gateway.status(now))
+
+            let (parked_count, first_expiry) = self.admission.count_parked(name);
+            let parked_since = first_expiry
+                .zip(playbook.adapter(name))
+                .map(|(at, adapter)| at.plus_ms(-adapter.give_up_after_ms));
+            let mut status = gateway.status(parked_count, now);
+            status.waiting_since = status.waiting_since.into_iter().chain(parked_since).min();
+            (Name::clone(name), status)
         };
         gateways.iter_mut().map(status).collect()
     }
@@ -169,13 +188,16 @@ impl GatewayRecord {
         has_timed_out || self.failures >= FAILURES_MAX
     }
 
-    fn status(&mut self, now: Timestamp) -> GatewayStatus {
-        self.backlog.retain(|_, record| now < record.until);
+    fn status(&mut self, parked_count: usize, now: Timestamp) -> GatewayStatus {
+        // A message whose retry is overdue may be among the parked ones.
+        let cutoff = if parked_count > 0 { now.plus_ms(RETRY_GRACE_MS) } else { now };
+        self.backlog.retain(|_, record| cutoff < record.until);
+
         GatewayStatus {
             down_since: self.failing_since.filter(|_| self.is_down(now)),
             last_error: self.last_error.clone(),
             last_response_at: self.last_response_at,
-            waiting: self.backlog.len(),
+            waiting: self.backlog.len() + parked_count,
             waiting_since: self.backlog.values().map(|record| record.since).min(),
         }
     }

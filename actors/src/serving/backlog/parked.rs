@@ -50,6 +50,7 @@ impl ParkedRow {
     }
 }
 
+#[derive(Debug, Default)]
 pub struct ParkedQueue {
     /// By shard; `None` if another node owns it.
     epochs: Vec<Option<Epoch>>,
@@ -63,7 +64,7 @@ pub struct ParkedQueue {
     finished_count: usize,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct LaneRows {
     rows: BTreeSet<ParkedRow>,
     /// The shards with rows that did not fit.
@@ -71,19 +72,10 @@ struct LaneRows {
 }
 
 impl ParkedQueue {
-    pub fn new(shard_count: u32) -> Self {
-        ParkedQueue {
-            epochs: vec![None; shard_count as usize],
-            unread: BTreeMap::new(),
-            channels: BTreeMap::new(),
-            failed: BTreeSet::new(),
-            taken_count: 0,
-            finished_count: 0,
-        }
-    }
-
     /// Has shards with a new epoch read, and drops the rows of lost ones.
-    pub fn update_ownership(&mut self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) {
+    pub fn update_ownership(&mut self, shard_count: u32, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) {
+        self.epochs.resize(shard_count as usize, None);
+
         let mut has_lost = false;
         for (shard, known) in (0..).zip(&mut self.epochs) {
             let epoch = owned_epoch(ShardId(shard));
@@ -124,7 +116,7 @@ impl ParkedQueue {
     }
 
     pub fn add(&mut self, row: ParkedRow) {
-        if self.epochs[row.shard as usize].is_none() {
+        if self.epochs.get(row.shard as usize).is_none_or(Option::is_none) {
             return;
         }
 
@@ -143,6 +135,13 @@ impl ParkedQueue {
     /// The most urgent lane in which something is parked.
     pub fn first_lane(&self, channel: &Name) -> Option<Lane> {
         Some(first_row(self.channels.get(channel)?)?.place.lane)
+    }
+
+    /// A channel's rows in memory, and the first of their expiries.
+    pub fn count(&self, channel: &Name) -> (usize, Option<Timestamp>) {
+        let lanes = self.channels.get(channel).into_iter().flat_map(BTreeMap::values);
+        let first_expiry = lanes.clone().filter_map(|lane| Some(lane.rows.first()?.place.until)).min();
+        (lanes.map(|lane| lane.rows.len()).sum(), first_expiry)
     }
 
     /// The place that is next in each channel.
@@ -203,8 +202,8 @@ mod tests {
     const SHARDS: u32 = 8;
 
     fn owned_queue() -> ParkedQueue {
-        let mut queue = ParkedQueue::new(SHARDS);
-        queue.update_ownership(|_| Some(Epoch(1)));
+        let mut queue = ParkedQueue::default();
+        queue.update_ownership(SHARDS, |_| Some(Epoch(1)));
         queue
     }
 
@@ -226,7 +225,7 @@ mod tests {
         }
         assert_eq!(queue.take_next(RETRY_MS, |_| true).as_ref(), Some(&rows[0]));
 
-        queue.update_ownership(|_| None);
+        queue.update_ownership(SHARDS, |_| None);
         assert_eq!((queue.take_next(RETRY_MS, |_| true), queue.take_read(RETRY_MS)), (None, None));
     }
 
