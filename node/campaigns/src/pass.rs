@@ -22,6 +22,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::PlaybookState;
 use node_api::campaign::CampaignReject;
 use node_delivery::gateway::Gateway;
+use node_runtime::call_error::CallError;
 use node_runtime::jobs::{JobContext, JobResult};
 use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
@@ -115,6 +116,8 @@ struct PageState {
     density: f64,
     dedup: Deduplication,
     counters: ScanCounters,
+    /// A customer's owner has found the gateway down, which interrupts the page.
+    has_met_outage: bool,
 }
 
 impl WritingScan for Worker<'_> {
@@ -123,6 +126,10 @@ impl WritingScan for Worker<'_> {
     type Outcome = Option<EvaluationOutcome>;
 
     async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Selection>>> {
+        if self.page.borrow().has_met_outage {
+            self.job.idle().await;
+        }
+
         loop {
             let step = self.step().await?;
             let run = self.run();
@@ -165,7 +172,9 @@ impl WritingScan for Worker<'_> {
         let Some(member) = member(selection) else { return Ok(None) };
         let run = self.run();
         let dedup = self.page.borrow().dedup;
-        let outcome = self.evaluator.evaluate(&run, member, dedup).await?;
+        let outcome = self.evaluator.evaluate(&run, member, dedup).await.inspect_err(|error| {
+            self.page.borrow_mut().has_met_outage |= *error == CallError::GATEWAY_DOWN;
+        })?;
         let EvaluationOutcome::Refused(refusal) = &outcome else { return Ok(Some(outcome)) };
 
         match refusal.code.as_str() {
@@ -186,7 +195,7 @@ impl WritingScan for Worker<'_> {
     /// Sleeps, but returns false as soon as the run may not go on.
     async fn pause(&self, delay: Duration) -> JobResult<bool> {
         let until = Instant::now() + delay;
-        while self.step().await? == RunStep::Evaluate {
+        while self.step().await? == RunStep::Evaluate && !self.page.borrow().has_met_outage {
             let remaining = until.saturating_duration_since(Instant::now());
             if remaining.is_zero() {
                 return Ok(true);
@@ -264,6 +273,7 @@ impl<'a> Worker<'a> {
             density: 1.0,
             dedup: Deduplication::Reliable,
             counters: ScanCounters::new(),
+            has_met_outage: false,
         });
         let worker = Worker {
             core,
@@ -290,7 +300,14 @@ impl<'a> Worker<'a> {
         let member_count = page.items.iter().filter_map(member).count();
         let density = (member_count as f64 + 1.0) / (page.scanned as f64 + 1.0);
         let (dedup, counters) = self.deduplication(part);
-        self.page.replace(PageState { started_at, node_share, density, dedup, counters });
+        self.page.replace(PageState {
+            started_at,
+            node_share,
+            density,
+            dedup,
+            counters,
+            has_met_outage: false,
+        });
         Ok(Some(page))
     }
 

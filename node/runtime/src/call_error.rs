@@ -92,6 +92,10 @@ impl CallError {
     pub const CHANNEL_BUSY: CallError =
         CallError::Turn(TurnError::Overloaded { queue: "the channel's queue", retry_after_ms: 100 });
 
+    /// The same, for a channel whose gateway the customer's owner finds down.
+    pub const GATEWAY_DOWN: CallError =
+        CallError::Turn(TurnError::Overloaded { queue: "the channel's queue", retry_after_ms: 1_000 });
+
     /// The machine-readable error code.
     pub fn code(&self) -> &'static str {
         self.advice().code

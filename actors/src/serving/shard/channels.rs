@@ -15,20 +15,20 @@ pub(super) struct TurnChannels<'a> {
     shared: &'a SharedState,
     command: &'a Command,
     now: Timestamp,
-    must_wait: Cell<bool>,
+    wait: Cell<Option<Congestion>>,
 }
 
 impl<'a> TurnChannels<'a> {
     pub fn new(shared: &'a SharedState, command: &'a Command, now: Timestamp) -> Self {
-        TurnChannels { shared, command, now, must_wait: Cell::new(false) }
+        TurnChannels { shared, command, now, wait: Cell::default() }
     }
 
-    /// Whether the turn is to be discarded. That includes a run's turn that was under way when long quiet hours began.
-    pub fn must_wait(&self, outcome: &Outcome, playbook: &Playbook) -> bool {
+    /// Why the turn is to be discarded. That includes a run's turn that was under way when long quiet hours began.
+    pub fn find_wait(&self, outcome: &Outcome, playbook: &Playbook) -> Option<Congestion> {
         let is_outlasted = outcome.has_new_unsent
             && matches!(self.command, Command::Decide(request)
                 if request.run.is_some() && run_hours::wait_until(request, playbook, self.now, self.now).is_some());
-        self.must_wait.get() || is_outlasted
+        self.wait.get().or(is_outlasted.then_some(Congestion::Busy))
     }
 
     fn is_from_scan(&self) -> bool {
@@ -73,7 +73,7 @@ impl ChannelState for TurnChannels<'_> {
         })?;
 
         if is_from_scan && (congestion == Congestion::Busy || self.waits_for_gateway(channel)) {
-            self.must_wait.set(true);
+            self.wait.set(Some(congestion));
         }
         Some(congestion)
     }

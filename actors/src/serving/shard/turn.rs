@@ -337,8 +337,8 @@ impl Shard {
             let refusal = Outcome::refused("customer_too_large", too_large_message(snapshot.len()));
             return Ok((refusal, EntryUpdate::Unchanged));
         }
-        if channels.must_wait(&outcome, &playbook.playbook) {
-            let refusal = Outcome::refused(CHANNEL_BUSY, "the channel can't send now");
+        if let Some(congestion) = channels.find_wait(&outcome, &playbook.playbook) {
+            let refusal = Outcome::refused(CHANNEL_BUSY, congestion.as_str());
             return Ok((refusal, EntryUpdate::Unchanged));
         }
         Ok((outcome, update))

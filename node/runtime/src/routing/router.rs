@@ -26,6 +26,7 @@ use actors::serving::slow_calls::SlowCalls;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
 use engine::sending::campaign::CHANNEL_BUSY;
+use engine::state::sending::parking::Congestion;
 use engine::turn::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
@@ -193,7 +194,12 @@ impl Router {
                 actors::serving::identity::call(&self.admit_scan()?, customer, Arc::new(command)).await?;
             match &response.reply {
                 // Owners of every release send this as a reply.
-                Reply::Refused(refusal) if refusal.code == CHANNEL_BUSY => Err(CallError::CHANNEL_BUSY),
+                Reply::Refused(refusal) if refusal.code == CHANNEL_BUSY => {
+                    match Congestion::from_name(&refusal.detail) {
+                        Some(Congestion::Down) => Err(CallError::GATEWAY_DOWN),
+                        _ => Err(CallError::CHANNEL_BUSY),
+                    }
+                }
                 _ => Ok(response),
             }
         })

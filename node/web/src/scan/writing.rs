@@ -64,7 +64,7 @@ pub enum NoOutcome {
 
 impl From<CallError> for NoOutcome {
     fn from(error: CallError) -> Self {
-        NoOutcome::Call(error)
+        if error == CallError::GATEWAY_DOWN { NoOutcome::Later } else { NoOutcome::Call(error) }
     }
 }
 
