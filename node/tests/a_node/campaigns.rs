@@ -2,6 +2,9 @@
 
 mod tenant;
 mod backpressure;
+mod backlogs;
+mod bulk_retry;
+mod waits;
 mod dry_runs;
 mod forecasts;
 mod dependencies;
@@ -19,7 +22,7 @@ mod listing;
 mod attention;
 mod notices;
 mod daily_entry;
-mod daily_recipes;
+mod recipes_at_size;
 mod late_activation;
 mod stale_pages;
 mod future_dated;

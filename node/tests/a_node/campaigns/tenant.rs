@@ -86,6 +86,48 @@ impl Tenant {
         }
     }
 
+    /// Like [`Tenant::populate`] with equal scores, but quick.
+    pub fn import(&self, count: usize) {
+        self.send_lines(
+            "/v1/imports/tags",
+            count,
+            |customer| json!({"customer": customer, "source": "crm", "set": {"score": 5}}),
+        );
+        for purpose in ["marketing", "profiling"] {
+            self.send_lines("/v1/imports/consents", count, |customer| {
+                json!({"customer": customer, "purpose": purpose, "channel": "any", "state": "granted"})
+            });
+        }
+    }
+
+    /// Sends a line for each of the first so many customers.
+    pub fn send_lines(&self, path: &str, count: usize, line: impl Fn(String) -> Json) {
+        let lines = Vec::from_iter((0..count).map(|number| line(format!("c{number}")).to_string()));
+        for lines in lines.chunks(1_000) {
+            assert_eq!(self.client().lines(path, &lines.join("\n")).ok()["rejected"], json!([]));
+        }
+    }
+
+    /// With `None`, the gateway takes messages again.
+    pub fn set_gateway_status(&self, status: Option<u16>) {
+        self.gateway.lock().unwrap().status = status;
+    }
+
+    /// Moves the clock, and waits for what is then due.
+    pub fn pass(&self, seconds: u64) {
+        self.clock.advance(Duration::from_secs(seconds));
+        self.nodes.cluster.settle_within(Duration::from_secs(300)).unwrap();
+    }
+
+    /// All pages of a list of messages. `path` ends with `?` or `&`.
+    pub fn list(&self, path: &str, field: &str) -> Vec<Json> {
+        let page = |cursor: &str| self.client().get(&format!("{path}limit=1000{cursor}")).ok();
+        let pages = std::iter::successors(Some(page("")), |last| {
+            Some(page(&format!("&cursor={}", last["next_cursor"].as_str()?)))
+        });
+        pages.flat_map(|page| page[field].as_array().unwrap().clone()).collect()
+    }
+
     /// A run by text message for `sale` at a high rate, unless `fields` say otherwise.
     pub fn body(run: &str, fields: &Json) -> Json {
         let mut body = json!({"run": run, "channel": "sms", "offers": ["sale"], "rate": 10_000});
