@@ -31,7 +31,7 @@ use world::{DAY, World};
 
 type Action = fn(&mut World);
 
-/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every 19 days.
+/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every 20 days.
 const ACTIONS: &[Action] = &[
     campaigns::launch_once,
     campaigns::launch_once,
@@ -58,6 +58,7 @@ const ACTIONS: &[Action] = &[
     charging::pause_orders,
     charging::kill_node_with_open_orders,
     service::send_bills,
+    service::send_bills_into_outage,
     service::remind_debtors,
     service::sign_contracts,
     service::send_notice,

@@ -241,10 +241,10 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
         let messages = &shown["messages"];
         // Deferred customers have a reason too, and are among the messages.
         let accounted = check(&run.origin(), messages) + sum(&counts["reasons"]) - count(&counts["deferred"]);
-        found.compare(
-            format_args!("{name} {counts} {messages} accounts for"),
-            &accounted,
-            &count(&counts["asked"]),
+        let evaluated = count(&counts["asked"]);
+        found.require(
+            (evaluated..=evaluated + run.uncounted_max).contains(&accounted),
+            format_args!("{name} {counts} {messages} accounts for: {accounted}"),
         );
         let is_done = shown["state"] == "ended" && count(&messages["waiting"]) == 0;
         found.require(

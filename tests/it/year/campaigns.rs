@@ -10,8 +10,9 @@ use super::site::{Deployment, count, items, text};
 use super::world::{DAY, World, time};
 use super::{QUIET_HOUR, control_groups, gateway, operations, predictions};
 use crate::harness::until;
+use playbook::Timestamp;
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// After a run's end, its last messages have been sent or abandoned within this time.
 pub const DRAIN_HOURS: u64 = 2 * DAY;
@@ -29,6 +30,15 @@ pub struct Run {
     evaluated: u64,
     /// How many rounds each customer was in the audience of.
     rounds: BTreeMap<usize, usize>,
+    interrupted: Option<InterruptedRound>,
+    /// Customers who may have a message without being counted: a page is counted when it is complete, without those who are gone by then.
+    pub uncounted_max: u64,
+}
+
+/// A round that an outage has interrupted, so that its audience may change on the way.
+struct InterruptedRound {
+    always_members: BTreeSet<usize>,
+    ever_members: BTreeSet<usize>,
 }
 
 impl Run {
@@ -241,15 +251,28 @@ pub fn finish_rounds(world: &mut World) {
         let if_done = || Some(world.site.get(&path)).filter(|shown| !is_busy(shown));
         let catch_up = || {
             world.site.catch_up();
-            if_done()
+            if_done().or_else(|| awaits_gateway(world, &path).then(|| world.site.get(&path)))
         };
         let shown = if_done().unwrap_or_else(|| until(&format!("the round of {path}"), catch_up));
         world.runs[index].is_over = shown["state"] == "ended";
-        if count(&shown["counts"]["asked"]) != world.runs[index].evaluated {
+        if !shown["job"].is_null() || world.runs[index].interrupted.is_some() {
+            book_interrupted_round(world, index, &shown);
+        } else if count(&shown["counts"]["asked"]) != world.runs[index].evaluated {
             book_round(world, index, &shown);
         }
     }
     gateway::collect(world);
+}
+
+/// Whether a node's probe has failed, so that the run can't finish before the clock moves.
+fn awaits_gateway(world: &World, path: &str) -> bool {
+    let is_down = || {
+        world.site.clients.iter().any(|client| {
+            let probe_at = client.get(path).json()["waits_for"]["until"].as_str().and_then(Timestamp::parse);
+            probe_at > Some(time(world.hour))
+        })
+    };
+    is_down() && world.site.cluster.settle().is_ok() && is_down()
 }
 
 pub fn cohort_rule(cohort: u64) -> String {
@@ -328,11 +351,51 @@ fn book_round(world: &mut World, index: usize, shown: &Json) {
         found.compare(what, &shown["counts"]["reasons"], &json!(reasons));
     }
     run.evaluated = evaluated;
-    members.iter().for_each(|member| *run.rounds.entry(*member).or_default() += 1);
     let run = &world.runs[index];
     // The predictions check that exactly these members are held out.
     let held_out = members.iter().filter(|member| run.holds_out(**member)).count();
     control_groups::check_share(world, &run.name, run.control_share(), held_out, members.len());
+    expect_messages(world, index, members);
+}
+
+/// The round evaluates at least those who were members throughout, and at most those who ever were.
+fn book_interrupted_round(world: &mut World, index: usize, shown: &Json) {
+    let run = &mut world.runs[index];
+    let members = BTreeSet::from_iter(world.books.customers(|person| run.selects(person, &world.catalogue)));
+    if run.interrupted.is_none() && run.request["every"].is_null() {
+        (run.evaluated, run.rounds) = (0, BTreeMap::new());
+    }
+
+    let round = run.interrupted.get_or_insert_with(|| InterruptedRound {
+        always_members: members.clone(),
+        ever_members: BTreeSet::new(),
+    });
+    round.always_members.retain(|member| members.contains(member));
+    let new_members = Vec::from_iter(members.into_iter().filter(|member| round.ever_members.insert(*member)));
+    run.uncounted_max += new_members.len() as u64;
+
+    if let Some(round) = run.interrupted.take_if(|_| shown["job"].is_null()) {
+        let is_cut_short = shown["ended_by"].is_string() && shown["ended_by"] != "done";
+        let expected = if is_cut_short { 0 } else { round.always_members.len() }..=round.ever_members.len();
+        let evaluated = count(&shown["counts"]["asked"]) - run.evaluated;
+        world.discrepancies.require(
+            expected.contains(&(evaluated as usize)),
+            format_args!("{} evaluated: {evaluated}, not {expected:?}", run.name),
+        );
+
+        run.evaluated += evaluated;
+        run.uncounted_max -= round.always_members.len() as u64;
+    }
+
+    let origin = run.origin();
+    expect_messages(world, index, new_members);
+    world.predictions.waive_if(|message| message.origin == origin);
+}
+
+fn expect_messages(world: &mut World, index: usize, members: Vec<usize>) {
+    let run = &mut world.runs[index];
+    members.iter().for_each(|member| *run.rounds.entry(*member).or_default() += 1);
+
     let message = Message::new(
         0,
         &run.origin(),

@@ -121,7 +121,7 @@ pub fn drop_purchase_file(world: &mut World) {
     });
 }
 
-fn throttle(world: &mut World, percent: u64, hours: u64) {
+pub fn throttle(world: &mut World, percent: u64, hours: u64) {
     world.log(format_args!("the gateway throttles {percent} % for {hours} h"));
     world.carrier.throttle(percent, world.hour);
     world.after(hours, |world| world.carrier.throttle(0, world.hour));

@@ -16,6 +16,14 @@ pub fn send_bills(world: &mut World) {
     }
 }
 
+/// More than an idle channel's queue admits, and ten times its share for a backlog.
+pub fn send_bills_into_outage(world: &mut World) {
+    super::operations::throttle(world, 100, 2);
+    for number in choose(world, "get bills in an outage", 160, |person| person.phone.is_some()) {
+        send_bill(world, number, "a monthly bill");
+    }
+}
+
 pub fn send_bill(world: &mut World, person: usize, label: &str) {
     let request =
         json!({"channel": "shortcode", "direction": "outbound", "purpose": "service", "deliver": true});
