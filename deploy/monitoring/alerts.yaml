@@ -345,7 +345,7 @@ groups:
         annotations:
           summary: "The {{ $labels.class }} timers of {{ $labels.instance }} are {{ $value | humanizeDuration }} late"
           description: >-
-            Journey steps, retries and deferred messages wait, and may expire. Raise wakes_per_second_max, or the rate of a busy channel.
+            Journey steps, retries and deferred messages wait, and may expire. Raise wakes_per_second_max.
           runbook_url: docs/how-to/slow-or-failing-requests.md#late-timers
 
       - alert: RapportCertificateEnds

@@ -7,7 +7,7 @@ use playbook::base::hold::Holds;
 storage::declare_metrics! {
     counter MESSAGES = "node_messages_total", "delivery attempts";
     gauge GATEWAY_UP = "node_gateway_up", "0 while a channel's gateway, or billing, is down";
-    gauge GATEWAY_WAITING = "node_gateway_waiting_messages", "queued messages, counted up to 100,000";
+    gauge GATEWAY_WAITING = "node_gateway_waiting_messages", "queued messages; a lower bound beyond 100,000";
     gauge GATEWAY_WAIT = "node_gateway_longest_wait_seconds" in Seconds,
         "age of the oldest queued message, at most the node's uptime";
     gauge BOUNCE_PAUSE = "node_gateway_paused_by_bounces", "1 while paused after a bounce surge";
