@@ -16,7 +16,6 @@ pub mod waiting;
 pub(crate) mod waiting_counts;
 pub mod at_most_once;
 pub mod attempts;
-pub(crate) mod parking;
 pub mod addresses;
 pub(crate) mod clearance;
 pub(crate) mod receipts;

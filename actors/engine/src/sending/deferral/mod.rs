@@ -3,6 +3,7 @@
 //! A request or a message waits in the outbox. A paused message step, and any offer step, waits in its journey instance. For the times
 //! at which a backlog leaves, see [`spreading`].
 
+pub(crate) mod parking;
 pub(crate) mod questions;
 pub(crate) mod spreading;
 

@@ -1,4 +1,4 @@
-//! The places of parked messages and orders in their channels' backlogs. See [`crate::sending::parking`].
+//! The places of parked messages and orders in their channels' backlogs. See [`crate::sending::deferral::parking`].
 
 use crate::state::profile::consent::is_service;
 use crate::state::{ContactHistory, DeliveryState, Order, OrderState, Section, WaitingMessage};
@@ -28,6 +28,7 @@ impl Lane {
 
 playbook::string_enum! {
     /// Why a channel takes no message now. As the last error, the text marks a message as parked, so it must never change.
+    /// Since `ClusterVersion::V4`; earlier releases take it for the error of an attempt.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Congestion {
         Busy = "it waited for room in its channel's queue",

@@ -104,7 +104,7 @@ impl SendingMut<'_> {
         }
     }
 
-    pub(super) fn unpark(&mut self, contact_id: &str, now: Timestamp) {
+    pub(crate) fn unpark(&mut self, contact_id: &str, now: Timestamp) {
         if let Some(message) = self.outbox_mut().message_mut(contact_id) {
             message.update_attempts(|attempts| attempts.unpark(now));
         }
