@@ -42,7 +42,7 @@ pub const CONTACTS_MAX: usize = 3;
 /// A call's deadline is this much later than the timeout of a store request.
 const DEADLINE_MARGIN_MS: u64 = 200;
 
-static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| compile_with(""));
+pub static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| compile_with(""));
 
 fn compile_with(cap: &str) -> Arc<Playbook> {
     let text = include_str!("playbook.yaml").replace("caps:\n", &format!("caps:\n{cap}"));

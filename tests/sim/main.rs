@@ -10,9 +10,9 @@
 //! writes (I10), and every sent message is recorded. After all faults heal, everything must be served again, every timer
 //! must fire (I14), and the visible rows must be those of the committed turns.
 //!
-//! The fact log has its own simulation (`fact_log`).
+//! The fact log has its own simulation (`fact_log`), and so have consents between `retries`.
 //!
-//! Not covered: consents, refusals and the top recommendation (I5 to I7), which are tested within a turn; evidence; the router; and
+//! Not covered: the effect of consents, refusals and the top recommendation (I5 to I7), which are tested within a turn; evidence; the router; and
 //! how `storage::scylla` encodes a customer ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
@@ -30,6 +30,7 @@ mod history;
 mod linearizability;
 mod late_write;
 mod fact_log;
+mod retries;
 
 use scenario::{Defects, Scenario};
 use std::hash::{BuildHasher, Hasher, RandomState};
