@@ -33,5 +33,6 @@ mod consumers;
 mod campaigns;
 mod upgrade;
 mod upgrade_opt_outs;
+mod upgrade_backlogs;
 
 pub use fleet::Fleet;
