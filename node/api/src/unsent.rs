@@ -13,6 +13,7 @@ pub const RESENT: &str = "resent";
 
 /// Selects abandoned messages. All conditions must hold.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct UnsentFilter {
     /// Only those of this channel.
     pub channel: Option<String>,
@@ -47,8 +48,8 @@ pub struct UnsentQuery {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RetryBody {
-    /// The messages to send.
-    #[serde(flatten)]
+    /// The messages to send; by default all that have expired.
+    #[serde(default, deserialize_with = "strict::nested_object")]
     pub filter: UnsentFilter,
     /// Only count the messages that would be tried or skipped.
     #[serde(default)]

@@ -124,6 +124,10 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ),
     ("*", "context", Kind::EmptyMap, "nothing is known of the moment"),
     ("beginCount", "", Kind::EmptyMap, "all customers are counted"),
+    ("beginRetry", "", Kind::EmptyMap, "all expired messages are sent"),
+    ("beginRetry", "filter", Kind::EmptyMap, "all expired messages are sent"),
+    ("beginRetry", "filter.from", Kind::Early, "a period may be open"),
+    ("beginRetry", "filter.to", Kind::Late, "a period may be open"),
     ("addAlias", "", Kind::EmptyMap, "which line it belongs to need not be known"),
     (
         "nameHeldCustomers",

@@ -618,6 +618,25 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             json!({"segment": "t.age < 30", "channel": "sms"}),
             &["segment", "channel"],
         ),
+        object(
+            "beginRetry",
+            "POST",
+            "/v1/unsent/retries".into(),
+            json!({"dry_run": true, "filter": {
+                "channel": "sms", "run": "spring", "journey": "dunning", "reason": "expired",
+                "from": "2026-03-01T00:00:00Z", "to": "2026-03-02T00:00:00Z",
+            }}),
+            &[
+                "dry_run",
+                "filter",
+                "filter.channel",
+                "filter.run",
+                "filter.journey",
+                "filter.reason",
+                "filter.from",
+                "filter.to",
+            ],
+        ),
         object("beginWhatIf", "POST", "/v1/what-ifs".into(), json!({"edits": edits}), &[]),
         object(
             "beginBacktest",
