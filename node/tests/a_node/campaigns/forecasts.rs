@@ -114,10 +114,16 @@ fn check(case: &Case) -> u64 {
     let launch = tenant.post("/v1/campaign-checks", &body);
     assert_eq!(page, reach, "{case:?}");
 
-    tenant.begin("spring", &body);
+    // A run that waits for the morning defers nothing.
+    let mut at_start = reach.clone();
+    if tenant.begin("spring", &body)["waits_for"].is_object() {
+        tenant.advance_to(MORNING);
+        at_start["gets_now"] =
+            at_start["out"].as_object_mut().unwrap().remove("quiet_hours").unwrap_or(json!(0));
+    }
     let counts = tenant.ended("spring")["counts"].take();
     assert_eq!(
-        [&reach["customers"], &reach["gets_now"], &reach["out"]],
+        [&at_start["customers"], &at_start["gets_now"], &at_start["out"]],
         [&counts["asked"], &counts["delivered"], &counts["reasons"]],
         "{case:?}"
     );
@@ -154,7 +160,10 @@ fn customers_on_a_blocklist_are_excluded() {
 #[test]
 fn a_deferred_message_counts_unless_it_expires_first() {
     assert_eq!(check(&Case { is_night: true, ..plain_case() }), 10);
-    assert_eq!(check(&Case { is_night: true, quiet_hours: "defer, expire: 2h", ..plain_case() }), 0);
+
+    let expiring = Case { is_night: true, quiet_hours: "defer, expire: 2h", ..plain_case() };
+    assert_eq!(check(&expiring), 10, "the run waits");
+    assert_eq!(check(&Case { channel: "preferred", ..expiring }), 0);
 }
 
 #[test]
