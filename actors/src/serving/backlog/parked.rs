@@ -35,7 +35,7 @@ impl ParkedRow {
         }
     }
 
-    pub fn from_stored(row: TimerRow) -> Option<ParkedRow> {
+    pub fn from_stored(row: &TimerRow) -> Option<ParkedRow> {
         let (lane, channel) = row.key.split_once('/')?;
         let place = Place {
             channel: channel.into(),
@@ -217,7 +217,7 @@ mod tests {
         let rows = [(Lane::Regulatory, 9), (Lane::Service, 2), (Lane::Service, 3), (Lane::Marketing, 1)]
             .map(|(lane, number)| row("a/b", lane, number));
         let mut queue = owned_queue();
-        rows.iter().rev().for_each(|row| queue.add(ParkedRow::from_stored(row.to_stored()).unwrap()));
+        rows.iter().rev().for_each(|row| queue.add(ParkedRow::from_stored(&row.to_stored()).unwrap()));
 
         for row in &rows {
             assert_eq!(queue.take_next(0, |_| true).as_ref(), Some(row));

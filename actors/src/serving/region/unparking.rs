@@ -41,7 +41,7 @@ impl Region {
                 self.shared.store_for(CallPriority::Bulk).due(shard + PARKED_OFFSET, i64::MAX, usize::MAX);
             match timeout(READ_TIMEOUT, query).await {
                 Ok(Ok(rows)) => {
-                    rows.into_iter().filter_map(ParkedRow::from_stored).for_each(|row| parked.lock().add(row))
+                    rows.iter().filter_map(ParkedRow::from_stored).for_each(|row| parked.lock().add(row));
                 }
                 _ => parked.lock().read_later(shard, now.ms()),
             }
