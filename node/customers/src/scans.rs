@@ -211,12 +211,15 @@ fn describe_waiting(
 
 /// Updates the reason stored at the last attempt with this node's current view of the gateway's health.
 fn current_wait_reason(pending: &PendingDispatch, gateway: Option<&GatewayStatus>) -> WaitReason {
+    let awaits_channel = pending.reason.awaits_gateway() || pending.reason == WaitReason::QueueFull;
     match gateway {
-        Some(gateway) if gateway.down_since.is_some() && pending.reason.awaits_gateway() => {
-            WaitReason::GatewayDown
-        }
+        Some(gateway) if gateway.down_since.is_some() && awaits_channel => WaitReason::GatewayDown,
         Some(gateway) if gateway.last_response_at.is_some() && pending.reason == WaitReason::GatewayDown => {
-            WaitReason::Retry
+            if pending.attempts == 0 {
+                WaitReason::QueueFull
+            } else {
+                WaitReason::Retry
+            }
         }
         _ => pending.reason,
     }

@@ -1,6 +1,7 @@
 //! Messages and orders wait for a channel that is busy or down, without attempts and without doubt.
 
 use super::{DAY, Duration, Json, Tenant, json};
+use futures_util::FutureExt;
 use storage::faulty::{Fault, Gate, Operation};
 use storage::{PARKED_OFFSET, TimerIndex};
 use tests::harness::wait_until;
@@ -97,7 +98,9 @@ fn outlast_outage(node_count: usize, settings: &str, count: usize) {
 
     let attempts: u64 = waiting(&tenant).iter().map(|message| message["attempts"].as_u64().unwrap()).sum();
     assert!(attempts < 2 * count as u64, "{attempts} attempts");
-    assert_eq!(waiting(&tenant).len(), 2 * count);
+    let reasons = Vec::from_iter(waiting(&tenant).iter().map(|message| message["reason"].clone()));
+    assert_eq!(reasons.len(), 2 * count);
+    assert!(node_count > 1 || reasons.iter().all(|reason| reason == "gateway_down"));
 
     tenant.nodes.restart(0);
     tenant.nodes.wait_for_shards();
@@ -158,6 +161,26 @@ fn refused_and_queued_messages_are_not_in_doubt_although_the_store_is_slow() {
     let unsent = tenant.list("/v1/unsent?", "unsent");
     let doubtful = unsent.iter().filter(|message| message["doubtful"] == true).count();
     assert_eq!((unsent.len(), doubtful), (40, 0));
+    tenant.stop();
+}
+
+#[test]
+fn the_console_says_when_it_has_not_counted_all_queued_messages() {
+    let tenant = start(1, "");
+    let page = || String::from_utf8(tenant.client().get("/console/operations/messages").body).unwrap();
+    assert!(page().contains("No queued messages"));
+
+    send_events(&tenant, "overdue", 1_001);
+    let gate = Gate::new();
+    tenant.nodes.store_of(0).queue(Operation::Load, Fault::HoldBefore(gate.clone()));
+    let slow_page = std::thread::scope(|scope| {
+        let response = scope.spawn(page);
+        wait_until("it reads customers", || gate.wait_for_arrival().now_or_never().is_some());
+        std::thread::sleep(Duration::from_millis(1_600));
+        gate.open();
+        response.join().unwrap()
+    });
+    assert!(slow_page.contains("lower bounds") && !slow_page.contains("No queued messages"));
     tenant.stop();
 }
 

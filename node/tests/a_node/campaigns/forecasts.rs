@@ -163,7 +163,9 @@ fn a_deferred_message_counts_unless_it_expires_first() {
 
     let expiring = Case { is_night: true, quiet_hours: "defer, expire: 2h", ..plain_case() };
     assert_eq!(check(&expiring), 10, "the run waits");
-    assert_eq!(check(&Case { channel: "preferred", ..expiring }), 0);
+
+    let by_attribute = "defer}, {match: 't.score > 0', local: ['21:00-08:15'], expire: 2h";
+    assert_eq!(check(&Case { quiet_hours: by_attribute, ..expiring }), 0);
 }
 
 #[test]
