@@ -111,12 +111,15 @@ impl Deployment {
         self.cluster.catch_up().unwrap();
     }
 
-    /// Starts the scans that are due, and waits for them.
+    /// Starts the scans that are due, and waits for them. A run may be waiting for its gateway instead.
     pub fn finish_scans(&self) {
         self.catch_up();
         until("all scans to end", || {
             self.catch_up();
-            items(&self.get("/v1/jobs")["scans"]).iter().all(|scan| scan["state"] != "running").then_some(())
+            items(&self.get("/v1/jobs")["scans"])
+                .iter()
+                .all(|scan| scan["state"] != "running" || scan["kind"] == "campaign")
+                .then_some(())
         });
     }
 
