@@ -11,7 +11,7 @@ use crate::release::V4;
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a sickness must last. Members notice a common fault within this time of each other, and a dead one is lost sooner.
+/// How long a sickness must last. Members notice a common fault within this time of each other.
 const SICK_AFTER_MS: u64 = 3_000;
 /// After most members have failed to use the store, the last ones get this long to reconnect.
 const STORE_RECOVERY_MS: u64 = 30_000;
@@ -157,9 +157,17 @@ impl Monitor {
 
     /// The members whose sickness has lasted, evicted or not.
     pub fn sick(&self) -> impl Iterator<Item = (&NodeId, &Sickness)> {
-        let lasting =
-            self.conditions.iter().filter(|(_, condition)| self.now_ms >= condition.since_ms + SICK_AFTER_MS);
+        let lasting = self.conditions.iter().filter(|(node, condition)| self.has_lasted(node, condition));
         lasting.filter_map(|(node, condition)| Some((node, condition.sickness.as_ref()?)))
+    }
+
+    /// A link is broken only if both ends still report. With a long lease, the last report of a stopped member outlasts the wait.
+    fn has_lasted(&self, node: &NodeId, condition: &Condition) -> bool {
+        let still_reports = |end| self.reports.get(end).is_some_and(|(_, at_ms)| *at_ms > condition.since_ms);
+        let peer = condition.sickness.as_ref().and_then(Sickness::peer);
+
+        self.now_ms >= condition.since_ms + SICK_AFTER_MS
+            && peer.is_none_or(|peer| still_reports(node) && still_reports(peer))
     }
 
     /// The next command to propose, if any.

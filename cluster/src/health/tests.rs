@@ -125,6 +125,20 @@ fn a_tenth_is_evicted_one_at_a_time_and_a_recovered_member_makes_room() {
 }
 
 #[test]
+fn a_stopped_member_with_a_long_lease_is_no_broken_link() {
+    for (stopped, other) in [(2, 3), (3, 2)] {
+        let mut bench = Bench::new(3, 4);
+        bench.monitor = Monitor::new(node(1), 30_000);
+        bench.run(1);
+
+        bench.health.remove(&node(stopped));
+        bench.health(other).unreachable.insert(node(stopped));
+        bench.run(10);
+        assert_eq!(bench.monitor.sick().count(), 0);
+    }
+}
+
+#[test]
 fn a_freeze_and_an_unfinalised_upgrade_allow_only_a_warning() {
     let mut frozen = Bench::new(3, 3);
     frozen.request(OperatorRequest::Freeze);
