@@ -41,7 +41,7 @@ const FIXED: std::ops::Range<u64> = 0..24;
 /// Seeds that are run over replicas that seldom agree.
 const STRAGGLING_COUNT: u64 = 6;
 /// Seeds that are run with slow writes.
-const SLOW_WRITES_COUNT: u64 = 16;
+const SLOW_WRITES_COUNT: u64 = 20;
 /// Random seeds per run.
 const FRESH_COUNT: u64 = 3;
 /// Deaths whose consequences are timed, half of them of leaders.
