@@ -5,10 +5,10 @@
 use crate::http::validate_definition;
 use actix_web::HttpRequest;
 use engine::forecast::run::{ExpectedResult, RunForecast};
+use engine::forecast::run_hours;
 use engine::inputs::Turn;
 use engine::inputs::addresses::AddressLookups;
 use engine::journeys::entry::RunEntry;
-use engine::policy::run_hours;
 use engine::profile::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
 use engine::state::Customer;

@@ -2,7 +2,7 @@
 
 use crate::audience::Member;
 use crate::run::{CampaignRun, RunState};
-use engine::policy::run_hours;
+use engine::forecast::run_hours;
 use engine::policy::windows::quiet_until;
 use engine::sending::waiting::WaitReason;
 use node_api::campaign::CampaignWait;

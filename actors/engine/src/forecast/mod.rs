@@ -1,6 +1,7 @@
 //! What a playbook or a campaign would do, found on copies of customers. Nothing is stored.
 
 pub mod run;
+pub mod run_hours;
 pub mod reach;
 mod offer_screen;
 pub mod preflight;

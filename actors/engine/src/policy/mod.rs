@@ -7,7 +7,6 @@ pub mod candidate;
 pub mod checks;
 pub mod clearance;
 pub mod quiet_hours;
-pub mod run_hours;
 pub mod holdout;
 pub mod holds;
 pub(crate) mod off_limits;

@@ -2,8 +2,8 @@
 
 use crate::serving::backlog::Urgency;
 use crate::serving::shared::SharedState;
+use engine::forecast::run_hours;
 use engine::inputs::ChannelState;
-use engine::policy::run_hours;
 use engine::state::sending::parking::{Congestion, Lane};
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
