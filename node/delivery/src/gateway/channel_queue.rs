@@ -48,10 +48,10 @@ use tokio::time::sleep;
 const REPORTS_MAX: usize = 64;
 /// Attempts to deliver a report, whose loss would duplicate a message or leave it in doubt. They take at least 20 seconds.
 const REPORT_TRIES_MAX: u32 = 21;
-/// For how many times `retry_first` the result of a relayed attempt is expected. The node that has it may have died.
-const RELAY_TIMEOUT_FACTOR: i64 = 3;
 /// The delay between those attempts, multiplied by the attempt's number.
 const REPORT_RETRY_DELAY: Duration = Duration::from_millis(100);
+/// For how many times `retry_first` the result of a relayed attempt is expected. The node that has it may have died.
+const RELAY_TIMEOUT_FACTOR: i64 = 3;
 /// How long a turn's consent check stays valid for a queued marketing message.
 const CONSENT_CHECK_TTL_MS: i64 = 1_000;
 /// How often idle connections are closed. They would count against `connections` after another node has taken over.
