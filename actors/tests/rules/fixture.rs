@@ -197,6 +197,10 @@ impl Subject {
         Command::Respond(Response { shown: response.shown.or(found.map(offers)), presentation, ..response })
     }
 
+    pub fn owns(&self, product: &str) -> bool {
+        self.customer().owns(product, self.now)
+    }
+
     pub fn wait(&mut self, ms: i64) {
         self.now = self.now.plus_ms(ms);
     }

@@ -116,7 +116,7 @@ fn attributes_take_newer_values() {
         ] {
             assert_eq!(tag(&mut ann, id), Some(expected), "{id}, {skew_ms} ms ahead");
         }
-        assert!(ann.customer().owns("gold"), "{skew_ms} ms ahead");
+        assert!(ann.owns("gold"), "{skew_ms} ms ahead");
 
         // Late data is ordered by its time again.
         with_skew(&mut ann, -5 * MINUTE_MS, |ann| drop(ann.tag("age", Value::Int(29))));
@@ -135,7 +135,7 @@ fn removals_and_decaying_sums_follow_the_present() {
     ann.event("dropped", &[("value", text("gold"))]);
     ann.event("used", &[("value", Value::Int(64))]);
     assert_eq!(tag(&mut ann, "plan"), None);
-    assert!(!ann.customer().owns("gold"));
+    assert!(!ann.owns("gold"));
     assert_eq!(tag(&mut ann, "mb_recent"), Some(Value::Number(64.0)));
 }
 

@@ -7,7 +7,7 @@ use engine::inputs::response::Response;
 use engine::policy::imported_response::ImportedResponse;
 use engine::profile::products::ImportedPurchase;
 use engine::state::Customer;
-use engine::state::profile::ownership_times::REMOVALS_MAX;
+use engine::state::profile::holdings::ENDED_PRODUCTS_MAX;
 use engine::state::profile::purchases::{DAYS_MAX, PRODUCTS_MAX};
 use engine::state::section::SectionFormat;
 use engine::turn::{Command, Reply};
@@ -16,6 +16,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp};
 use proptest::prelude::*;
 
@@ -71,7 +72,7 @@ fn event(subject: &mut Subject, kind: &str, product: &str) {
 }
 
 fn bought(subject: &Subject) -> Vec<String> {
-    subject.customer().purchases.iter().map(|(product, _)| product.to_string()).collect()
+    subject.customer().latest_purchases().iter().map(|(product, _)| product.to_string()).collect()
 }
 
 fn many(prefix: &str, count: usize, from: i64, to: Option<i64>) -> Vec<ImportedPurchase> {
@@ -79,13 +80,13 @@ fn many(prefix: &str, count: usize, from: i64, to: Option<i64>) -> Vec<ImportedP
 }
 
 #[test]
-fn the_latest_change_decides_ownership_in_any_order() {
+fn any_row_that_covers_the_present_makes_an_owner_in_any_order() {
     let check = |rows: &[(i64, Option<i64>)], is_owned: bool| {
         let mut rows = Vec::from_iter(rows.iter().map(|(from, to)| row("tv", *from, *to)));
         for _ in 0..2 {
             let mut ann = subject("ann");
             import(&mut ann, &rows);
-            assert_eq!(ann.customer().owns("tv"), is_owned, "{rows:?}");
+            assert_eq!(ann.owns("tv"), is_owned, "{rows:?}");
             assert_eq!(import(&mut ann, &rows), 0, "{rows:?}");
             rows.reverse();
         }
@@ -96,6 +97,8 @@ fn the_latest_change_decides_ownership_in_any_order() {
     check(&[(1, None), (1, Some(5))], false);
     check(&[(1, None), (1, Some(1))], false);
     check(&[(1, Some(5)), (5, None)], true);
+    check(&[(1, Some(5)), (3, None)], true);
+    check(&[(1, None), (3, Some(5))], true);
     check(&[(1, Some(5)), (9, None)], true);
 }
 
@@ -128,9 +131,15 @@ fn ownership_is_never_evicted_and_the_list_keeps_the_latest_products_and_days() 
     import(&mut ann, &Vec::from_iter((2000..2040).map(|number| row("p1000", number, None))));
 
     let customer = ann.customer();
-    assert_eq!((customer.products.len(), customer.purchases.iter().count()), (1188, PRODUCTS_MAX));
-    assert!(customer.purchases.get("p931").is_none() && customer.purchases.get("p932").is_some());
-    let days = customer.purchases.get("p1000").unwrap().days();
+    assert_eq!(
+        (customer.owned_products(ann.now).count(), customer.latest_purchases().iter().count()),
+        (1188, PRODUCTS_MAX)
+    );
+    assert!(
+        customer.latest_purchases().get("p931").is_none()
+            && customer.latest_purchases().get("p932").is_some()
+    );
+    let days = customer.latest_purchases().get("p1000").unwrap().days();
     assert_eq!((days.len(), days[0]), (DAYS_MAX, day(2008).utc_day()));
 }
 
@@ -145,7 +154,8 @@ fn an_import_never_undoes_a_later_removal() {
         if has_tombstones {
             // The state that cluster version 2 left.
             let mut customer = ann.customer();
-            customer.ownership_times = Default::default();
+            customer.holdings = Default::default();
+            customer.products.insert("fibre".into());
             for product in ["tv", "fibre"] {
                 customer.derivations.tombstones.record_product(&product.into(), ann.now);
             }
@@ -157,11 +167,7 @@ fn an_import_never_undoes_a_later_removal() {
         event(&mut ann, "bought", "router");
         import(&mut ann, &many("p", 600, 1, Some(2)));
         import(&mut ann, &[row("tv", 1, None), simultaneous, row("fibre", 1, Some(2))]);
-        assert_eq!(
-            ["tv", "fibre"].map(|product| ann.customer().owns(product)),
-            [false, true],
-            "{has_tombstones}"
-        );
+        assert_eq!(["tv", "fibre"].map(|product| ann.owns(product)), [false, true], "{has_tombstones}");
     }
 }
 
@@ -169,11 +175,11 @@ fn an_import_never_undoes_a_later_removal() {
 fn a_removal_holds_after_its_time_is_evicted() {
     let mut ann = subject("ann");
     import(&mut ann, &[row("tv", 1, Some(2))]);
-    import(&mut ann, &many("p", REMOVALS_MAX, 1, Some(3)));
+    import(&mut ann, &many("p", ENDED_PRODUCTS_MAX, 1, Some(3)));
     import(&mut ann, &[row("tv", 1, None)]);
-    assert!(!ann.customer().owns("tv"));
+    assert!(!ann.owns("tv"));
     import(&mut ann, &[row("tv", 4, None)]);
-    assert!(ann.customer().owns("tv"));
+    assert!(ann.owns("tv"));
 }
 
 #[test]
@@ -186,7 +192,7 @@ fn an_import_changes_the_next_decision_but_enters_no_journey_and_emits_nothing()
     assert_eq!(ann.top_offer("app"), "sports");
 
     let logged = ann.logged.last().unwrap();
-    assert!(Customer::decode(&ann.id, &logged.snapshot).unwrap().purchases.get("tv").is_some());
+    assert!(Customer::decode(&ann.id, &logged.snapshot).unwrap().latest_purchases().get("tv").is_some());
     logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).unwrap();
 
     let mut bob = subject("bob");
@@ -206,7 +212,7 @@ fn events_and_acceptances_join_the_list() {
     import_response(&mut ann, ResponseKind::Rejected, 1);
 
     assert_eq!(bought(&ann), ["router", "tv"]);
-    assert_eq!(ann.customer().purchases.get("router").unwrap().days().len(), 2);
+    assert_eq!(ann.customer().latest_purchases().get("router").unwrap().days().len(), 2);
 }
 
 #[test]
@@ -219,7 +225,7 @@ fn imported_responses_are_kept_however_old_with_one_for_each_day() {
     let customer = ann.customer();
     let responses = Vec::from_iter(customer.past_responses.iter().map(|(_, day, accepted)| (day, accepted)));
     assert_eq!(responses, [(day(1).utc_day(), true), (day(2).utc_day(), false)]);
-    assert!(customer.purchases.is_empty());
+    assert!(customer.latest_purchases().is_empty());
 
     for number in 10..80 {
         import_response(&mut ann, Ignored, number);
@@ -248,8 +254,7 @@ fn an_unmerge_takes_back_the_merged_history_and_restores_what_it_evicted() {
 
     ann.release(proof);
     let after = ann.customer();
-    assert_eq!((&after.purchases, &after.past_responses), (&before.purchases, &before.past_responses));
-    assert_eq!((&after.products, &after.ownership_times), (&before.products, &before.ownership_times));
+    assert_eq!((&after.holdings, &after.past_responses), (&before.holdings, &before.past_responses));
 }
 
 #[test]
@@ -266,6 +271,7 @@ fn a_purchase_made_while_merged_stays_with_the_survivor() {
 #[test]
 fn the_sections_keep_their_bytes() {
     let mut ann = subject("ann");
+    ann.version = Some(ClusterVersion::V3);
     import(&mut ann, &[row("tv-l", 1, None), row("tv-l", 4, None), row("tv-s", 2, Some(3))]);
     import_response(&mut ann, ResponseKind::Accepted, 1);
     let customer = Customer::decode(&id("ann"), &ann.snapshot).unwrap();

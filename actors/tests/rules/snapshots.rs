@@ -112,8 +112,15 @@ fn check_newer_sections(snapshot: &[u8]) {
 fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     let sections = Snapshot::check(snapshot.into()).expect("readable").sections();
     // `purchases.rs`, `first_places.rs` and `future_dated.rs` pin the bytes of all but the first.
-    let exempt =
-        ["retirements", "purchases", "past_responses", "ownership_times", "first_places", "future_contacts"];
+    let exempt = [
+        "retirements",
+        "holdings",
+        "purchases",
+        "past_responses",
+        "ownership_times",
+        "first_places",
+        "future_contacts",
+    ];
     let missing: Vec<_> =
         SECTIONS.iter().filter(|name| !sections.contains(name) && !exempt.contains(name)).collect();
     assert!(
@@ -124,16 +131,23 @@ fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     );
 }
 
+/// The sample's products are in its holdings, and the golden file's in the section that precedes them.
+fn with_legacy_product() -> Customer {
+    let mut customer = with_history().customer();
+    customer.products.insert("phone-case".into());
+    customer
+}
+
 #[test]
 fn the_newest_golden_file_holds_every_section_there_is() {
-    check_holds_every_section("the sample", with_history().snapshot);
+    check_holds_every_section("the sample", with_legacy_product().encode());
     check_holds_every_section("the golden file", std::fs::read(golden(VERSION)).expect("a golden file"));
 }
 
 #[test]
 #[should_panic(expected = "has nothing in [\"feedback\"]")]
 fn check_detects_a_section_missing_from_the_golden_files() {
-    let mut without = Customer::decode(&id("ann"), &with_history().snapshot).expect("readable");
+    let mut without = with_legacy_product();
     *without.feedback = engine::state::sending::feedback::Feedback::default();
     check_holds_every_section("a customer", without.encode());
 }

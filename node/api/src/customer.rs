@@ -10,7 +10,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::order::OrderAnswer;
 use crate::outbound::OutboxAnswer;
 use crate::overrides::OverrideAnswer;
-use crate::purchase::PurchaseAnswer;
+use crate::purchase::{HoldingAnswer, PurchaseAnswer};
 use crate::response::{ByWord, ResponseWord};
 use crate::time::Time;
 use crate::{strict, value};
@@ -66,6 +66,9 @@ pub struct CustomerAnswer {
     pub merges: Vec<MergedAnswer>,
     /// Owned products.
     pub products: Vec<Name>,
+    /// Current and past holdings, sorted by product and start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holdings: Vec<HoldingAnswer>,
     /// The latest 256 distinct products that were bought, owned or not, sorted by product.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub purchases: Vec<PurchaseAnswer>,
@@ -257,6 +260,7 @@ impl CustomerAnswer {
             links: view.links.iter().map(LinkAnswer::from_link).collect(),
             merges: view.merges.iter().map(MergedAnswer::from_view).collect(),
             products: view.products.clone(),
+            holdings: view.holdings.iter().map(HoldingAnswer::from).collect(),
             purchases: view.purchases.iter().map(PurchaseAnswer::from_view).collect(),
             audiences: view.audiences.clone(),
             outbox: OutboxAnswer::from_outbox(&view.outbox),

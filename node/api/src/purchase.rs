@@ -1,8 +1,9 @@
-//! Purchases: the lines of an import, and a customer's latest ones.
+//! Purchases: the lines of an import, and a customer's holdings and latest purchases.
 
 use crate::limits::{self, FieldError};
 use crate::time::Time;
 use engine::profile::products::{ImportedPurchase, PRODUCT_BYTES_MAX};
+use engine::state::profile::holdings::Holding;
 use engine::turn::view::PurchaseView;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::timestamp::DAY_MS;
@@ -20,7 +21,7 @@ pub struct PurchaseLine {
     pub product: String,
     /// When the customer got it.
     pub at: Time,
-    /// When the customer gave it up. Without it, or if it is in the future, the customer still owns the product.
+    /// When the holding ends, which may be in the future.
     pub ended_at: Option<Time>,
 }
 
@@ -39,22 +40,54 @@ impl PurchaseLine {
     }
 }
 
+/// A period in which a customer owns a product.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HoldingAnswer {
+    /// The product's id.
+    pub product: Name,
+    /// Null if it is not known.
+    pub start: Option<Time>,
+    /// Null while it has no end.
+    pub end: Option<Time>,
+    /// The day of `start` in the tenant's zone: `2026-01-31`.
+    pub start_date: Option<String>,
+    /// The day of `end`.
+    pub end_date: Option<String>,
+    /// What reported it, such as `sale`, `import` or `event`.
+    pub source: String,
+}
+
+impl From<&Holding> for HoldingAnswer {
+    fn from(holding: &Holding) -> Self {
+        HoldingAnswer {
+            product: Name::clone(&holding.product),
+            start: holding.start.map(Time),
+            end: holding.end.map(Time),
+            start_date: holding.days[0].map(date),
+            end_date: holding.days[1].map(date),
+            source: holding.source.as_str().to_owned(),
+        }
+    }
+}
+
 /// The purchases of one product.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PurchaseAnswer {
     /// The product's id.
     pub product: Name,
-    /// The latest 32 days on which it was bought, in UTC, oldest first: `2026-01-31`.
+    /// The latest 32 days on which it was bought, in the tenant's zone, oldest first: `2026-01-31`.
     pub days: Vec<String>,
 }
 
 impl PurchaseAnswer {
     pub(crate) fn from_view(view: &PurchaseView) -> Self {
-        let date =
-            |day: &i32| Day::from_timestamp(Timestamp::from_ms(i64::from(*day) * DAY_MS), &TimeZone::UTC);
         PurchaseAnswer {
             product: Name::clone(&view.product),
-            days: view.days.iter().map(|day| date(day).to_string()).collect(),
+            days: view.days.iter().copied().map(date).collect(),
         }
     }
+}
+
+fn date(day: i32) -> String {
+    Day::from_timestamp(Timestamp::from_ms(i64::from(day) * DAY_MS), &TimeZone::UTC).to_string()
 }

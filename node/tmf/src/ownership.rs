@@ -8,7 +8,7 @@ use super::party::Party;
 use super::resource_store::{PRODUCTS, Resource, is_customer};
 use actix_web::http::StatusCode;
 use engine::inputs::event::Event;
-use engine::profile::event::INVENTORY;
+use engine::profile::products::INVENTORY;
 use node_api::event::EventData;
 use node_api::strict;
 use node_ingest::events::apply_each;
@@ -39,6 +39,8 @@ struct Effect<'a> {
     /// The product that supplies the event's price and term.
     pricing_product: &'a Json,
     event_id: String,
+    /// Whether the inventory had reported the product. Otherwise its end concerns what other sources have reported.
+    is_own: bool,
 }
 
 /// A customer's other products of an offering.
@@ -57,6 +59,11 @@ pub fn customer_of(product: &Json) -> Result<Option<CustomerId>, Problem> {
     let customer_party =
         parties.and_then(Json::as_array).and_then(|parties| parties.iter().find(is_customer));
     ids::parse_party(customer_party.or(parties), "relatedParty")
+}
+
+/// The last dot separates customer and product, so dots in the product name are replaced.
+pub fn product_id(customer: &CustomerId, product: &str) -> String {
+    ids::resource_id(customer, &product.replace('.', "~"))
 }
 
 pub fn offering_of(product: &Json) -> Option<&str> {
@@ -79,11 +86,25 @@ pub async fn apply_change(
     (owner, product): (Option<&Party>, &Json),
     event_id: &str,
 ) -> Result<(), Problem> {
+    let is_own = before.is_some_and(|before| {
+        let is_generated = offering_of(&before.body)
+            .is_some_and(|offering| before.name == product_id(&before.holder, offering));
+        !before.is_partial && (!is_generated || before.fingerprint.is_some())
+    });
+
     let mut effects = Vec::new();
     if let (Some(party), Some(offering)) = (owner, offering_of(product)) {
         let status = status_of(product);
         let event_id = event_id.to_owned();
-        effects.push(Effect { party, resource: after, offering, status, pricing_product: product, event_id });
+        effects.push(Effect {
+            party,
+            resource: after,
+            offering,
+            status,
+            pricing_product: product,
+            event_id,
+            is_own,
+        });
     }
     let previous_owner;
     if let Some(before) = before.filter(|before| is_customer(&before.holder) && !has_ended(&before.body))
@@ -97,14 +118,30 @@ pub async fn apply_change(
             Some(party) => {
                 effects.insert(
                     0,
-                    Effect { party, resource: before, offering, status, pricing_product: product, event_id },
+                    Effect {
+                        party,
+                        resource: before,
+                        offering,
+                        status,
+                        pricing_product: product,
+                        event_id,
+                        is_own,
+                    },
                 );
             }
             None => {
                 previous_owner = Party::resolve(core, &before.holder).await?;
                 let party = &previous_owner;
                 let pricing_product = &before.body;
-                effects.push(Effect { party, resource: before, offering, status, pricing_product, event_id });
+                effects.push(Effect {
+                    party,
+                    resource: before,
+                    offering,
+                    status,
+                    pricing_product,
+                    event_id,
+                    is_own,
+                });
             }
         }
     }
@@ -222,7 +259,7 @@ impl Effect<'_> {
         at: Timestamp,
         siblings: &SiblingProducts,
     ) -> Result<(), Problem> {
-        let inventory = json!({"still_owned": siblings.rank() > rank(status), "as_of": siblings.changed_ms});
+        let inventory = json!({"still_owned": siblings.rank() > rank(status), "as_of": siblings.changed_ms, "is_own": self.is_own});
         let mut data = json!({"offer": self.offering, "status": status, (INVENTORY): inventory});
         let amount = |kind: &str| self.pricing_product["productPrice"][0]["price"][kind]["value"].as_f64();
         if let Some(price) = amount("taxIncludedAmount").or_else(|| amount("dutyFreeAmount")) {

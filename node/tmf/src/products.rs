@@ -5,7 +5,7 @@
 
 use super::ids::IdPath;
 use super::notifications::ResourceChange;
-use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
+use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of, product_id};
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{
@@ -23,7 +23,6 @@ use node_web::personal_rows::{RowWrites, digest};
 use node_web::reply::ApiResult;
 use node_web::request::Body;
 use playbook::Timestamp;
-use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "productInventory/v4/product";
@@ -368,11 +367,6 @@ fn fill_defaults(request: &HttpRequest, product: &mut Json, id: &str, owner: Opt
             product[name] = default_value;
         }
     }
-}
-
-/// The last dot separates customer and product, so dots in the product name are replaced.
-fn product_id(customer: &CustomerId, product: &str) -> String {
-    ids::resource_id(customer, &product.replace('.', "~"))
 }
 
 async fn load_stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {

@@ -183,7 +183,7 @@ mod tests {
         let invalid = Snapshot::unchecked([&[2, 1, 6, 1, 0xff][..], &[0; 8]].concat());
         let stored = stored(&invalid.open(&CustomerId::new("ann").unwrap()));
         assert_eq!(visit_customer("ann", &stored, |customer| customer.id().len()), Some(3));
-        assert_eq!(visit_customer("ann", &stored, |customer| customer.owns("pass")), None);
+        assert_eq!(visit_customer("ann", &stored, |customer| customer.products.contains("pass")), None);
     }
 
     #[test]

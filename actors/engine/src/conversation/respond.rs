@@ -147,7 +147,7 @@ impl ConversationMut<'_> {
                 .offer_or_removed(offer)
                 .is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
             {
-                self.as_profile().record_purchase(offer, at);
+                self.as_profile().record_sale(offer, at, 0, turn);
             }
         }
         if let Some(purchase) = purchase {

@@ -216,7 +216,7 @@ impl MeasurementMut<'_> {
                 groups.extend(
                     self.holdout_group(holdout, &holdouts, turn).filter(|_| holdout.matches.is_some()),
                 );
-                let products = self.products.clone();
+                let products = Vec::from_iter(self.owned_products(turn.now).cloned());
                 self.experiments_mut()
                     .results
                     .record_divergence(divergence_key(holdout, turn), products.iter());
@@ -284,7 +284,7 @@ impl MeasurementMut<'_> {
             let Some(group) = self.holdout_group(holdout, &universal, turn) else { continue };
             if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
-                let products = self.products.clone();
+                let products = Vec::from_iter(self.owned_products(turn.now).cloned());
                 self.experiments_mut().results.record_divergence(&holdout.id, products.iter());
             }
             let segments = self.segments(turn);

@@ -156,7 +156,7 @@ impl Customer {
         }
         let mut excluded = offer.extras.as_ref()?.relations.excludes.iter();
         excluded
-            .any(|other| self.owns(other) || self.has_ordered(other, path.presented_at))
+            .any(|other| self.owns(other, turn.now) || self.has_ordered(other, path.presented_at))
             .then_some(EXCLUDED)
     }
 

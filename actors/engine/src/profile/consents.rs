@@ -173,6 +173,7 @@ impl Customer {
             || self.consents.history().iter().any(|record| !record.state.is_opt_out())
             || !self.tags.is_empty()
             || !self.contacts.is_empty()
+            || !self.holdings.is_empty()
             || !self.products.is_empty()
             || !self.purchases.is_empty()
             || !self.past_responses.is_empty()

@@ -96,11 +96,11 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product)
+        self.customer.owns(product, self.now())
     }
 
     fn has_bought(&self, product: &str) -> bool {
-        self.basis == Basis::Full && self.customer.purchases.get(product).is_some()
+        self.basis == Basis::Full && self.customer.latest_purchases().get(product).is_some()
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

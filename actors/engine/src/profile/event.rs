@@ -12,7 +12,6 @@ use crate::state::profile::derived_tags::thresholds::ThresholdUnit;
 use crate::state::profile::derived_tags::{TagInput, value_hash};
 use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::base::command_error::CommandError;
-use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
@@ -20,9 +19,6 @@ use playbook::{
     TagNumber, TagValue, Timestamp, Update, Value, affinity,
 };
 
-/// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of
-/// them is still owned, and `as_of`, the time in milliseconds of the latest change to any of them.
-pub const INVENTORY: &str = "_inventory";
 /// Larger amounts could overflow a sum.
 const AMOUNT_MAX: f64 = 1e200;
 
@@ -44,14 +40,14 @@ impl ProfileMut<'_> {
         self.check_values(event_type, &applied_event)?;
 
         for update in &event_type.updates {
-            self.on_update(update, &applied_event, source);
+            self.on_update(update, &applied_event, source, turn);
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         Ok(applied_event)
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
-    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
+    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name, turn: Turn<'_>) {
         if update
             .change
             .target_tag()
@@ -124,21 +120,8 @@ impl ProfileMut<'_> {
                     Some(Scalar::Text(text)) => Name::from(text),
                     _ => return,
                 };
-                let inventory = |field: &str| event.data.at(INVENTORY)?.at(field);
-                let owned = matches!(update.change, EventChange::Own(_));
-                let at = match inventory("as_of") {
-                    Some(Value::Int(ms)) => {
-                        Timestamp::from_ms(*ms).min(event.local_now.now.plus_ms(FUTURE_MAX_MS)).max(event.at)
-                    }
-                    _ => event.at,
-                };
-                if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
-                    self.forget_future_ownership(&product, event.local_now.now);
-                    self.record_ownership(&product, owned, at);
-                }
-                if owned {
-                    self.record_purchase(&product, event.at);
-                }
+                let is_owned = matches!(update.change, EventChange::Own(_));
+                self.on_ownership_event(&product, is_owned, event, turn);
             }
         }
     }
@@ -370,7 +353,7 @@ impl RuleInputs for EventInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product)
+        self.customer.owns(product, self.now())
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

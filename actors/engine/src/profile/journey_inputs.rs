@@ -81,7 +81,7 @@ impl RuleInputs for JourneyInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product)
+        self.customer.owns(product, self.now())
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

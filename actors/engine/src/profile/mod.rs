@@ -25,6 +25,7 @@ use crate::state::area::area;
 use crate::state::journey::ChangedTags;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
+use crate::state::profile::holdings::Holdings;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
@@ -38,6 +39,7 @@ area! {
         tags_mut: tags as Section<TagVector>,
         derivations_mut: derivations as Section<Derivations>,
         consents_mut: consents as Section<Consents>,
+        holdings_mut: holdings as Section<Holdings>,
         products_mut: products as Section<BTreeSet<Name>>,
         ownership_times_mut: ownership_times as Section<OwnershipTimes>,
         purchases_mut: purchases as Section<Purchases>,

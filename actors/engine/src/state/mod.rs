@@ -21,6 +21,7 @@ pub mod profile {
     pub(crate) mod identity;
     pub mod alias;
     pub(crate) mod merges;
+    pub mod holdings;
     pub mod purchases;
     pub mod ownership_times;
 }
@@ -121,6 +122,7 @@ use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::derived_tags::calendar::Calendar;
+use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::ownership_times::OwnershipTimes;
@@ -152,7 +154,7 @@ pub struct Customer {
     pub consents: Section<Consents>,
     pub contacts: Section<ContactHistory>,
     pub refusals: Section<Records<Refusals>>,
-    /// Products owned.
+    /// Products owned, until they are converted to `holdings`.
     pub products: Section<BTreeSet<Name>>,
     /// Recently received ids, for deduplication.
     pub recent: Section<RecentIds>,
@@ -190,7 +192,7 @@ pub struct Customer {
     pub(crate) log_chain: Section<log_chain::LogChain>,
     /// Since `ClusterVersion::V2`.
     pub retirements: Section<retirements::Retirements>,
-    /// The latest products bought, owned or not. Since `ClusterVersion::V3`.
+    /// The latest products bought, until they are converted to `holdings`. Since `ClusterVersion::V3`.
     pub purchases: Section<Purchases>,
     /// Imported responses, for training. Since `ClusterVersion::V3`.
     pub past_responses: Section<PastResponses>,
@@ -200,6 +202,8 @@ pub struct Customer {
     pub first_places: Section<FirstPlaces>,
     /// Since `ClusterVersion::V3`.
     pub future_contacts: Section<FutureContacts>,
+    /// Since `ClusterVersion::V4`.
+    pub holdings: Section<Holdings>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.
@@ -248,8 +252,18 @@ impl Customer {
         &self.billing.orders
     }
 
-    pub fn owns(&self, product: &str) -> bool {
-        self.products.contains(product)
+    pub fn owns(&self, product: &str, now: Timestamp) -> bool {
+        self.holdings.owns(product, now) || self.products.contains(product)
+    }
+
+    /// Sorted.
+    pub fn owned_products(&self, now: Timestamp) -> impl Iterator<Item = &Name> {
+        self.holdings.owned(now).chain(self.products.iter())
+    }
+
+    /// The latest products bought, owned or not.
+    pub fn latest_purchases(&self) -> &Purchases {
+        if self.holdings.is_empty() { &self.purchases } else { self.holdings.purchases() }
     }
 
     /// The zone of the customer's calendar: the customer's own, else the tenant's.

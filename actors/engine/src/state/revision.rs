@@ -31,7 +31,7 @@ impl Revision {
     /// A contact that is dated more than a week ahead counts in caps from when that was noticed.
     /// Reasons' contributions have five significant digits. Below the first item, so have a model's `shown_probability` and a fact's propensity.
     pub const R3: Revision = Revision(3);
-    /// Release 0.5. It decides like `R3`.
+    /// Release 0.5. Ownership and purchases follow from the holdings, which end on time.
     pub const R4: Revision = Revision(4);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

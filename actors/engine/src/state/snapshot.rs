@@ -111,6 +111,8 @@ sections! {
     49 => first_places,
     // Since `ClusterVersion::V3`.
     50 => future_contacts,
+    // Since `ClusterVersion::V4`.
+    51 => holdings,
 }
 
 /// The only MessagePack section that grows with a customer's age: the orders.

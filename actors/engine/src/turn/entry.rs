@@ -91,7 +91,7 @@ impl StoredEntry {
             }
             StoredEntry::Alias(alias) => {
                 let before = alias.next_due(id);
-                let (mut outcome, update) = alias.apply(id, command);
+                let (mut outcome, update) = alias.apply(id, command, turn.now);
                 let mut places = BTreeSet::new();
                 let next_at = match &update {
                     EntryUpdate::Unchanged => before,
@@ -213,7 +213,7 @@ fn freeze(customer: &Customer, merge: &MergeRef, turn: Turn<'_>) -> (Outcome, En
 }
 
 impl Alias {
-    fn apply(mut self, id: &CustomerId, command: &Command) -> (Outcome, EntryUpdate) {
+    fn apply(mut self, id: &CustomerId, command: &Command, now: Timestamp) -> (Outcome, EntryUpdate) {
         let done = || Outcome::unchanged(Reply::Identity(IdentityReply::Done));
         let step = match command {
             Command::Identity(step) => step,
@@ -259,7 +259,7 @@ impl Alias {
                 if is_own_link(link_number) && merged.joined =>
             {
                 let restored = Customer::decode(id, &merged.frozen_state).and_then(|mut customer| {
-                    customer.restore_after_split(*link_number, released)?;
+                    customer.restore_after_split(*link_number, released, now)?;
                     customer.end_log_chain();
                     Ok(customer.snapshot())
                 });

@@ -136,7 +136,10 @@ impl Customer {
                 Reply::TimerFired { next_at: None }
             }
             Command::Plans => Reply::Plans(Box::new(self.issued_plans())),
-            Command::View => Reply::View(Box::new(self.view(playbook, turn.now))),
+            Command::View => {
+                self.as_profile().adopt_holdings(turn);
+                Reply::View(Box::new(self.view(playbook, turn.now)))
+            }
             Command::Export => Reply::Export(Box::new(self.export(playbook, turn.now))),
             Command::Identity(step) => {
                 let outcome = self.on_identity(step, turn);

@@ -16,6 +16,7 @@ use crate::state::policy::first_places::FirstPlaces;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::derived_tags::Derivations;
+use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::ownership_times::OwnershipTimes;
@@ -120,6 +121,9 @@ pub struct ExportState {
     /// The first places that count towards a suppression. Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "FirstPlaces::is_empty")]
     pub first_places: FirstPlaces,
+    /// The reports behind the holdings. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Holdings::is_empty")]
+    pub holdings: Holdings,
 }
 
 /// A tag that the active playbook does not declare.
@@ -166,6 +170,7 @@ impl Customer {
             past_responses,
             ownership_times,
             first_places,
+            holdings,
             future_contacts: _,
             log_chain: _,
             pending_changes: _,
@@ -216,8 +221,13 @@ impl Customer {
             trace: feedback.trace.clone(),
             retirements: (**retirements).clone(),
             past_responses: (**past_responses).clone(),
-            ownership_times: (**ownership_times).clone(),
+            ownership_times: if holdings.is_empty() {
+                (**ownership_times).clone()
+            } else {
+                holdings.change_times(now)
+            },
             first_places: (**first_places).clone(),
+            holdings: (**holdings).clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

@@ -8,6 +8,7 @@ use crate::state::journey::MissedJourney;
 use crate::state::offers::recommendations::ChannelPresentation;
 use crate::state::policy::contact_history::ContactView;
 use crate::state::policy::suppression::OfferSuppression;
+use crate::state::profile::holdings::Holding;
 use crate::state::profile::tags::TagEntry;
 use crate::state::sending::feedback::AgentFeedback;
 use crate::state::sending::trace::TraceStep;
@@ -74,13 +75,16 @@ pub struct CustomerView {
     /// The latest purchases, sorted by product. Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub purchases: Vec<PurchaseView>,
+    /// Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holdings: Vec<Holding>,
 }
 
 /// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct PurchaseView {
     pub product: Name,
-    /// Since 1970, UTC; ascending.
+    /// Since 1970; ascending.
     pub days: Vec<i32>,
 }
 
@@ -246,7 +250,8 @@ impl Customer {
             overrides: self.overrides.in_effect(now).cloned().collect(),
             feedback: self.feedback.all().to_vec(),
             open_decisions: self.open_decisions(now, title),
-            products: self.products.iter().cloned().collect(),
+            products: self.owned_products(now).cloned().collect(),
+            holdings: self.holdings.list(playbook, now),
             audiences: self.lists(playbook),
             links,
             merges: self.identity.merges().map(merge).collect(),
@@ -255,7 +260,7 @@ impl Customer {
             missed_journey: self.journeys.missed().cloned(),
             orders: self.orders().all().to_vec(),
             purchases: self
-                .purchases
+                .latest_purchases()
                 .iter()
                 .map(|(product, purchase)| PurchaseView {
                     product: Name::clone(product),

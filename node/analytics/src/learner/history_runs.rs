@@ -245,7 +245,7 @@ async fn read_sample(
 
 /// `None` for a customer without a history, or without consent to profiling.
 fn customer_history(mut customer: Customer, playbook: &Playbook, now: Timestamp) -> Option<CustomerHistory> {
-    if customer.purchases.is_empty() && customer.past_responses.is_empty() {
+    if customer.latest_purchases().is_empty() && customer.past_responses.is_empty() {
         return None;
     }
     customer.refresh(playbook, now);
@@ -253,7 +253,7 @@ fn customer_history(mut customer: Customer, playbook: &Playbook, now: Timestamp)
         return None;
     }
 
-    let purchases = customer.purchases.iter();
+    let purchases = customer.latest_purchases().iter();
     let responses = customer.past_responses.iter();
     Some(CustomerHistory {
         hash: CustomerId::hash_of(customer.id()),

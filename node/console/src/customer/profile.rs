@@ -5,6 +5,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::customer::CustomerAnswer;
+use node_api::purchase::HoldingAnswer;
 use node_api::time::Time;
 use playbook::Timestamp;
 
@@ -68,12 +69,19 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
 pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let products = &customer.products;
     let orders = &customer.orders;
+    let now = Time(context.formatter.now().timestamp().into());
+    let (current, ended): (Vec<_>, Vec<_>) =
+        customer.holdings.iter().partition(|holding| holding.end.is_none_or(|end| end > now));
+
     html! {
         section.card {
             h2 { "Products and orders" }
             @if products.is_empty() && orders.is_empty() { p.quiet { "None." } }
             ul.plain {
-                @for product in products { li { bdi { (context.formatter.offer(product)) } } }
+                @for holding in &current { (holding_item(context, holding)) }
+                @if customer.holdings.is_empty() {
+                    @for product in products { li { bdi { (context.formatter.offer(product)) } } }
+                }
                 @for order in orders {
                     li {
                         (capitalize(&humanize(&order.order)))
@@ -85,8 +93,27 @@ pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnsw
                     }
                 }
             }
+            @if !ended.is_empty() {
+                details {
+                    summary { "Earlier products (" (ended.len()) ")" }
+                    ul.plain { @for holding in ended { (holding_item(context, holding)) } }
+                }
+            }
         }
     }
+}
+
+fn holding_item(context: &PageContext, holding: &HoldingAnswer) -> Markup {
+    let date = |text: &Option<String>| {
+        Some(text.as_ref()?.parse::<jiff::civil::Date>().ok()?.strftime("%-d %b %Y").to_string())
+    };
+    let period = match (date(&holding.start_date), date(&holding.end_date)) {
+        (Some(start), Some(end)) => format!(" · {start} to {end}"),
+        (Some(start), None) => format!(" · since {start}"),
+        (None, Some(end)) => format!(" · until {end}"),
+        (None, None) => String::new(),
+    };
+    html! { li { bdi { (context.formatter.offer(&holding.product)) } span.quiet { (period) } } }
 }
 
 fn order_state(state: &str) -> &str {

@@ -195,7 +195,7 @@ pub(super) static SECTIONS: &[Section] = &[
         items: |playbook| from_ids(playbook.offers.iter().map(|offer| &offer.id)),
         state: State::Customers(|customer, _| {
             let mut ids = suppressed_ids(customer);
-            ids.extend(customer.products.iter().cloned());
+            ids.extend(customer.holdings.products().chain(customer.products.iter()).cloned());
             ids.extend(customer.overrides.all().iter().map(|entry| entry.offer.clone()));
             ids.extend(customer.contacts.entries().map(|entry| entry.subject.offer.clone()));
             ids

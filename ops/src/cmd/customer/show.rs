@@ -31,6 +31,7 @@ pub fn render(view: &CustomerAnswer, preview: Option<&ExplanationAnswer>) -> Str
         ("Waiting to be sent", waiting(view)),
         ("Not sent", unsent(view)),
         ("Products", products(view)),
+        ("Holdings", holdings(view)),
         ("Latest purchases", purchases(view)),
         ("Not offered now", refusals(view)),
         ("Manual overrides", overrides(view)),
@@ -121,6 +122,14 @@ fn consents(view: &CustomerAnswer) -> Table {
 fn products(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["owns"]).indented(2);
     view.products.iter().for_each(|product| table.push(&[product]));
+    table
+}
+
+fn holdings(view: &CustomerAnswer) -> Table {
+    let mut table = Table::new(&["product", "from", "until", "source"]).indented(2);
+    for holding in &view.holdings {
+        table.push(&[&holding.product, &holding.start_date, &holding.end_date, &holding.source]);
+    }
     table
 }
 

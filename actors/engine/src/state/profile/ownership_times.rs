@@ -1,6 +1,7 @@
 //! When each product was last acquired or given up, so that an import or a late event never undoes a later change.
 //!
 //! Unlike tombstones, these times do not expire. No decision reads them, so they are not logged.
+//! From `ClusterVersion::V4` on, [`super::holdings`] replaces them.
 
 use crate::state::encoding::compact::{Input, put_count, put_signed, put_text};
 use crate::state::section::{SectionBytes, SectionFormat};
@@ -18,7 +19,7 @@ pub const REMOVALS_MAX: usize = 4096;
 pub struct OwnershipTimes {
     pub(crate) products: BTreeMap<Name, ChangeTime>,
     /// The latest removal that was evicted. It stands in for the time of every product that has none.
-    evicted: Option<ChangeTime>,
+    pub(crate) evicted: Option<ChangeTime>,
 }
 
 /// Orders the changes of one product's ownership. Since `ClusterVersion::V3`.

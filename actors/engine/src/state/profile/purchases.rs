@@ -1,4 +1,6 @@
 //! The customer's latest purchases, which models and affinities read. Rules read ownership instead, which is never evicted.
+//!
+//! They are derived from [`super::holdings`], and were stored before `ClusterVersion::V4`.
 
 use crate::state::encoding::compact::{Input, put_count, put_signed, put_text};
 use crate::state::section::{SectionBytes, SectionFormat};
@@ -20,10 +22,12 @@ pub struct Purchases(Vec<(Name, Purchase)>);
 
 /// The purchases of one product.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Purchase(SmallVec<[i32; 4]>);
+pub struct Purchase(Days);
+
+pub(crate) type Days = SmallVec<[i32; 4]>;
 
 impl Purchase {
-    /// The latest [`DAYS_MAX`] distinct days (since 1970, UTC), ascending. Never empty.
+    /// The latest [`DAYS_MAX`] distinct days (since 1970), ascending. Never empty.
     #[inline]
     pub fn days(&self) -> &[i32] {
         &self.0
@@ -36,6 +40,15 @@ impl Purchase {
 }
 
 impl Purchases {
+    /// Takes sorted products with their [days](Purchase::days), and keeps the latest.
+    pub(crate) fn from_days<'a>(products: impl Iterator<Item = (&'a Name, Days)>) -> Self {
+        let bought = products.filter(|(_, days)| !days.is_empty());
+        let mut purchases =
+            Purchases(bought.map(|(product, days)| (Name::clone(product), Purchase(days))).collect());
+        purchases.evict();
+        purchases
+    }
+
     #[inline]
     pub fn get(&self, product: &str) -> Option<&Purchase> {
         self.position(product).ok().map(|ix| &self.0[ix].1)
@@ -80,26 +93,22 @@ impl Purchases {
         self.0.binary_search_by(|(name, _)| (**name).cmp(product))
     }
 
-    /// The last purchase of the oldest product, if the list is full.
+    /// The last purchase of the oldest product that has room, if the list is full.
     fn horizon(&self) -> Option<(i32, &Name)> {
-        if self.0.len() < PRODUCTS_MAX {
-            return None;
-        }
-        self.iter().map(|(product, purchase)| (purchase.last_day(), product)).min()
+        let excess = self.0.len().checked_sub(PRODUCTS_MAX)?;
+        let mut latest =
+            Vec::from_iter(self.0.iter().map(|(_, purchase)| purchase.last_day()).zip(0_usize..));
+        let (day, ix) = *latest.select_nth_unstable(excess).1;
+        Some((day, &self.0[ix].0))
     }
 
     fn evict(&mut self) {
-        while let Some((first_day, oldest)) = self.horizon() {
-            let oldest = Name::clone(oldest);
-            if self.0.len() > PRODUCTS_MAX {
-                self.0.retain(|(product, _)| *product != oldest);
-                continue;
-            }
-            for (product, purchase) in self.0.iter_mut().filter(|(_, purchase)| purchase.0[0] <= first_day) {
-                purchase.0.retain(|day| (*day, &*product) >= (first_day, &oldest));
-            }
-            return;
-        }
+        let Some((first_day, oldest)) = self.horizon() else { return };
+        let oldest = Name::clone(oldest);
+        self.0.retain_mut(|(product, purchase)| {
+            purchase.0.retain(|day| (*day, &*product) >= (first_day, &oldest));
+            !purchase.0.is_empty()
+        });
     }
 }
 

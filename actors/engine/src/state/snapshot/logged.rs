@@ -16,7 +16,7 @@ pub const DERIVATIONS: u8 = NUMBERS[1];
 const UNDIVIDED: u8 = 0;
 
 /// Sections that a decision reads, directly or to refresh its inputs.
-const DECISION_SECTIONS: [&str; 14] = [
+const DECISION_SECTIONS: [&str; 15] = [
     "tags",
     "derivations",
     "consents",
@@ -31,6 +31,7 @@ const DECISION_SECTIONS: [&str; 14] = [
     "targets",
     "purchases",
     "future_contacts",
+    "holdings",
 ];
 
 /// The sections of an encoded customer that a decision reads. `summary`, if given, replaces the contact history.

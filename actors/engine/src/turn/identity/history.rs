@@ -1,11 +1,11 @@
-//! Merging and unmerging purchases, past responses and the times of ownership.
+//! Merging and unmerging holdings and past responses, and the purchases and times of ownership that precede holdings.
 //!
 //! The undo record has both customers' history as it was before the merge. An unmerge takes back what only the merged customer had, and
 //! restores what the merge evicted. What was bought while they were merged stays with the survivor.
 
 use crate::state::profile::merges::MergeUndo;
 use crate::state::{Customer, Section};
-use playbook::Name;
+use playbook::{Name, Timestamp};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
 
@@ -14,8 +14,18 @@ type HistoryEntry = (Name, i32, Option<bool>);
 
 impl Customer {
     /// `undo_states` receive the other customer's history and this one's.
-    pub(super) fn merge_history(&mut self, other: &Customer, undo_states: [&mut Customer; 2]) {
+    pub(super) fn merge_history(
+        &mut self,
+        other: &Customer,
+        undo_states: [&mut Customer; 2],
+        now: Timestamp,
+    ) {
         let [merged, replaced] = undo_states;
+        if !other.holdings.is_empty() {
+            replaced.holdings.clone_from(&self.holdings);
+            merged.holdings = self.holdings.absorb(&other.holdings, now).into();
+        }
+
         let entries = other.history();
         if entries.is_empty() && other.ownership_times.is_empty() {
             return;
@@ -27,7 +37,36 @@ impl Customer {
         self.ownership_times.absorb(&other.ownership_times);
     }
 
-    /// Reverts [`Customer::merge_history`], except for what the other merges have brought too.
+    /// Takes back the holdings that only this merge has brought.
+    pub(super) fn revert_holdings(
+        &mut self,
+        undo: &MergeUndo,
+        [merged, replaced]: [&Customer; 2],
+        other_undos: &mut [&mut MergeUndo],
+        now: Timestamp,
+    ) {
+        if self.holdings.is_empty() {
+            return;
+        }
+
+        let others = Vec::from_iter(other_undos.iter().filter_map(|undo| undo.merged(&self.id)));
+        let remaining = Vec::from_iter([replaced].into_iter().chain(&others).map(|state| &*state.holdings));
+        self.holdings.revert(&merged.holdings, &remaining);
+
+        let added = &merged.history() - &replaced.history();
+        let days =
+            added.iter().filter(|(.., response)| response.is_none()).map(|(product, day, _)| (product, *day));
+        self.holdings.revert_legacy(&undo.products, days, now);
+
+        // Undoing a later merge must not keep them.
+        for undo in other_undos {
+            let Some(mut before) = undo.replaced(&self.id) else { continue };
+            before.holdings.revert(&merged.holdings, &[&replaced.holdings]);
+            undo.replaced = ByteBuf::from(before.encode());
+        }
+    }
+
+    /// Reverts the rest of [`Customer::merge_history`], except for what the other merges have brought too.
     pub(super) fn revert_history(
         &mut self,
         merged: &Customer,
@@ -45,7 +84,9 @@ impl Customer {
                 continue;
             };
             self.add_history(&other.history());
-            self.ownership_times.absorb(&other.ownership_times);
+            if self.holdings.is_empty() {
+                self.ownership_times.absorb(&other.ownership_times);
+            }
 
             // Undoing a later merge must not restore this one's history.
             before.remove_merged_history(merged, replaced);
@@ -92,7 +133,7 @@ impl Customer {
         for (name, day, response) in entries {
             match response {
                 Some(accepted) => self.past_responses.record(name, *day, *accepted),
-                None => self.purchases.record(name, *day),
+                None => self.holdings.is_empty() && self.purchases.record(name, *day),
             };
         }
     }

@@ -13,6 +13,7 @@ use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use playbook::Name;
+use playbook::Timestamp;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, IdKind, IdentityReply, MergeRef, ReleasedState};
@@ -106,6 +107,10 @@ impl Customer {
             return Outcome::refused("too_many_aliases", detail);
         }
         let assignment_fact = self.as_measurement().count_merge(&other, turn);
+        if !self.holdings.is_empty() || !other.holdings.is_empty() {
+            self.as_profile().convert_to_holdings();
+            other.as_profile().convert_to_holdings();
+        }
         let undo = self.merge_from(&other, &turn.active.playbook, turn.now);
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();
@@ -151,7 +156,7 @@ impl Customer {
     }
 
     /// Splits off the absorbed state. A retry releases the same data, with up-to-date opt-outs, refusals and contacts.
-    pub(super) fn release(&mut self, link_number: u64) -> Outcome {
+    pub(super) fn release(&mut self, link_number: u64, now: Timestamp) -> Outcome {
         let Some(merge) = self.identity.merge(link_number).cloned() else {
             return identity_outcome(IdentityReply::NotFound);
         };
@@ -165,7 +170,7 @@ impl Customer {
                     .filter(|other| other.link_number != link_number)
                     .map(|other| &mut other.undo)
                     .collect();
-                let removed_products = self.revert_merge(&merge.undo, &mut other_undos);
+                let removed_products = self.revert_merge(&merge.undo, &mut other_undos, now);
                 self.identity.merges = merges;
                 if let Some(merge) = self.identity.merge_mut(link_number) {
                     (merge.stage, merge.removed_products) = (MergeStage::Released, removed_products);
@@ -228,15 +233,16 @@ impl Customer {
         &mut self,
         link_number: u64,
         released: &ReleasedState,
+        now: Timestamp,
     ) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
         let grants =
             survivor.identity.merge(link_number).map(|merge| merge.undo.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
-            self.split_from(&survivor, grants, &released.removed_products);
+            self.split_from(&survivor, grants, &released.removed_products, now);
         } else {
             // This customer contains merges itself, so a consent granted since can't be attributed and must be obtained again.
-            self.split_from(&survivor, &[], &released.removed_products);
+            self.split_from(&survivor, &[], &released.removed_products, now);
             let later_grants: Vec<ConsentRecord> =
                 grants.iter().filter(|grant| self.consents.is_new(grant)).cloned().collect();
             self.consents.deactivate(&later_grants);

@@ -74,7 +74,7 @@ impl Customer {
         }
         self.as_profile().purge_tags_without_basis(playbook, now);
         self.merge_lifecycle(other, playbook, [&mut merged, &mut replaced]);
-        self.merge_history(other, [&mut merged, &mut replaced]);
+        self.merge_history(other, [&mut merged, &mut replaced], now);
         self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
         if !products.is_empty() {
@@ -84,13 +84,18 @@ impl Customer {
             merged: ByteBuf::from(merged.encode()),
             replaced: ByteBuf::from(replaced.encode()),
             products,
-            owned: (*other.products).clone(),
+            owned: other.owned_products(now).cloned().collect(),
             grants,
         }
     }
 
     /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
-    pub(crate) fn revert_merge(&mut self, undo: &MergeUndo, other_undos: &mut [&mut MergeUndo]) -> Vec<Name> {
+    pub(crate) fn revert_merge(
+        &mut self,
+        undo: &MergeUndo,
+        other_undos: &mut [&mut MergeUndo],
+        now: Timestamp,
+    ) -> Vec<Name> {
         self.as_offers().invalidate_recommendations();
         self.consents.deactivate(&undo.grants);
         let (Some(merged), Some(replaced)) = (undo.merged(&self.id), undo.replaced(&self.id)) else {
@@ -111,9 +116,10 @@ impl Customer {
                 later.rebase_tag(&self.id, &merged, &replaced, tag);
             }
         }
-        self.revert_history(&merged, &replaced, other_undos);
         let removed_products =
-            undo.owned.iter().filter(|product| !self.products.contains(*product)).cloned().collect();
+            undo.owned.iter().filter(|product| !self.owns(product, now)).cloned().collect();
+        self.revert_holdings(undo, [&merged, &replaced], other_undos, now);
+        self.revert_history(&merged, &replaced, other_undos);
         for product in &undo.products {
             self.products.remove(product);
         }
@@ -126,6 +132,7 @@ impl Customer {
         survivor: &Customer,
         grants: &[ConsentRecord],
         removed_products: &[Name],
+        now: Timestamp,
     ) {
         self.absorb_protective_state(survivor);
         let denials =
@@ -149,7 +156,11 @@ impl Customer {
         }
         self.journeys.split_from(&survivor.journeys);
         self.as_offers().invalidate_recommendations();
+        if !survivor.holdings.is_empty() {
+            self.as_profile().convert_to_holdings();
+        }
         for product in removed_products {
+            self.holdings.end_like(&survivor.holdings, product, now);
             self.products.remove(product);
             if let Some(time) = survivor.ownership_times.products.get(product) {
                 self.ownership_times.record(product, *time);

@@ -123,13 +123,15 @@ impl Target {
 impl DiscoverySearch {
     fn record(&mut self, customer: &Customer, now: Timestamp) {
         let Some(mut profile) = tag_profile(customer, &self.playbook, now) else { return };
-        let products = customer.products.iter().filter(|product| self.playbook.is_learnable_product(product));
+        let products =
+            customer.owned_products(now).filter(|product| self.playbook.is_learnable_product(product));
         profile.products = products.cloned().collect();
 
         match &mut self.target {
             Target::Buyers { offer, has_bought } => {
                 profile.products.retain(|product| product != offer);
-                has_bought.push(customer.owns(offer) || customer.purchases.get(offer).is_some());
+                has_bought
+                    .push(customer.owns(offer, now) || customer.latest_purchases().get(offer).is_some());
             }
             Target::Underserved { forecast, propensities, .. } => {
                 propensities.push(forecast.evaluate(customer, now));

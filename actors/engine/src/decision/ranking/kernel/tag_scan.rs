@@ -32,7 +32,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
         scan_batch(cx, index, scratch, &batch);
     }
     if inputs.basis == Basis::Full && index.affinity.reads_purchases() {
-        let purchases = inputs.customer.purchases.iter();
+        let purchases = inputs.customer.latest_purchases().iter();
         for feature in purchases.filter_map(|(product, _)| index.affinity.purchase_feature(product)) {
             scratch.strengths[feature as usize] = 1.0;
             scratch.active.push(ActiveFeature { feature, strength: 1.0 });
@@ -44,7 +44,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
         group.unknown_if_missing.add_to(&mut scratch.unknown[group.layer as usize], index.offer_count);
         group.fail_if_missing.add_to(&mut scratch.fail[group.layer as usize], index.offer_count);
     }
-    for product in inputs.customer.products.iter() {
+    for product in inputs.customer.owned_products(inputs.now) {
         for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
             members.add_to(&mut scratch.fail[layer], index.offer_count);
         }

@@ -1,27 +1,15 @@
-//! What a customer owns and has bought, from events, acceptances and imports.
-//!
-//! An imported purchase is history: it enters no journey, places no order and counts as no outcome.
+//! Writes ownership and purchases as the previous release does, until the upgrade is finalised, and converts them afterwards.
 
-use crate::effects::Effects;
-use crate::inputs::event::check_timestamp;
-use crate::inputs::{EventOutcome, Turn};
+use super::ImportedPurchase;
+use crate::inputs::Turn;
 use crate::profile::ProfileMut;
 use crate::state::Section;
+use crate::state::profile::holdings::Holdings;
 use crate::state::profile::ownership_times::{ChangeTime, Precedence, REMOVALS_MAX};
 use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
-
-/// The maximum length of a product name.
-pub const PRODUCT_BYTES_MAX: usize = 256;
-
-/// Since `ClusterVersion::V3`.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct ImportedPurchase {
-    pub product: Name,
-    pub at: Timestamp,
-    /// Not before `at`. An end that is still to come is ignored.
-    pub ended_at: Option<Timestamp>,
-}
+use std::mem::take;
 
 impl ImportedPurchase {
     /// Whether the product is owned at `now` according to this row, and since when that is so.
@@ -35,24 +23,29 @@ impl ImportedPurchase {
 }
 
 impl ProfileMut<'_> {
-    /// Returns an outcome for each purchase. One that changes nothing is a duplicate.
-    pub(crate) fn on_imported_purchases(
-        &mut self,
-        purchases: &[ImportedPurchase],
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> Vec<EventOutcome> {
-        let outcomes = Vec::from_iter(purchases.iter().map(|purchase| self.import_purchase(purchase, turn)));
-        effects.changed |= outcomes.contains(&EventOutcome::Accepted);
-        outcomes
+    /// Whether changes go to the holdings. If so, converts the customer.
+    pub(crate) fn adopt_holdings(&mut self, turn: Turn<'_>) -> bool {
+        let is_adopted = turn.version >= ClusterVersion::V4 || !self.holdings.is_empty();
+        if is_adopted {
+            self.convert_to_holdings();
+        }
+        is_adopted
     }
 
-    fn import_purchase(&mut self, purchase: &ImportedPurchase, turn: Turn<'_>) -> EventOutcome {
-        // A product may have been bought any number of years ago.
-        if let Err(refusal) = check_timestamp("at", purchase.at.max(turn.now), turn.now) {
-            return EventOutcome::Rejected(refusal);
+    pub(crate) fn convert_to_holdings(&mut self) {
+        if self.holdings.is_empty() {
+            self.keep_product_tombstones();
+            let holdings = Holdings::from_legacy(
+                &take(self.products_mut()),
+                &take(self.purchases_mut()),
+                &take(self.ownership_times_mut()),
+            );
+            *self.holdings_mut() = holdings.into();
         }
+    }
 
+    /// Returns whether anything changed.
+    pub(super) fn import_legacy_row(&mut self, purchase: &ImportedPurchase, turn: Turn<'_>) -> bool {
         let product = &purchase.product;
         let (owned, time) = purchase.ownership(turn.now);
         self.forget_future_ownership(product, turn.now);
@@ -62,7 +55,7 @@ impl ProfileMut<'_> {
         }
 
         let is_new_day = self.record_purchase(product, purchase.at);
-        if is_latest || is_new_day { EventOutcome::Accepted } else { EventOutcome::Duplicate }
+        is_latest || is_new_day
     }
 
     /// Applies an event's `own` or `disown`. The latest timestamp wins, regardless of arrival order.
@@ -84,7 +77,7 @@ impl ProfileMut<'_> {
     }
 
     /// Adds a product to the latest purchases. Returns whether they changed.
-    pub(crate) fn record_purchase(&mut self, product: &Name, at: Timestamp) -> bool {
+    pub(super) fn record_purchase(&mut self, product: &Name, at: Timestamp) -> bool {
         let changed = self.purchases_mut().record(product, at.utc_day());
         if changed {
             self.invalidate_recommendations();
@@ -95,6 +88,9 @@ impl ProfileMut<'_> {
     /// Keeps the times that earlier cluster versions recorded as tombstones, before those expire.
     pub(crate) fn keep_product_tombstones(&mut self) {
         let tombstones = Section::clone(&self.derivations.tombstones);
+        if tombstones.products().is_empty() || !self.holdings.is_empty() {
+            return;
+        }
         for (product, at) in tombstones.products() {
             self.record_change_time(product, ChangeTime::from_event(*at));
         }

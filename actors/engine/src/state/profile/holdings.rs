@@ -1,0 +1,158 @@
+//! What a customer has and had.
+//!
+//! The record keeps what each source has reported. Ownership, the ends of holdings and the latest purchases follow from it when they are
+//! read, so the order of arrival does not matter, and a report can be taken back.
+
+mod product;
+mod merging;
+mod legacy;
+mod encoding;
+
+use crate::state::profile::purchases::{Days, Purchases};
+use playbook::{Name, Playbook, Timestamp};
+use product::ProductReports;
+pub use product::{Holding, REPORTS_MAX, Report, ReportKind};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+/// The products that are no longer owned and keep their reports: about 50 KB with short ids.
+pub const ENDED_PRODUCTS_MAX: usize = 4096;
+
+/// Since `ClusterVersion::V4`.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Holdings {
+    products: BTreeMap<Name, ProductReports>,
+    /// The latest end among the evicted products. It stands in for a `disown` of every product without reports.
+    evicted_until: Option<Timestamp>,
+    #[serde(skip)]
+    purchases: OnceLock<Purchases>,
+}
+
+impl PartialEq for Holdings {
+    fn eq(&self, other: &Self) -> bool {
+        self.products == other.products && self.evicted_until == other.evicted_until
+    }
+}
+
+impl Holdings {
+    pub fn is_empty(&self) -> bool {
+        self.products.is_empty() && self.evicted_until.is_none()
+    }
+
+    pub fn owns(&self, product: &str, now: Timestamp) -> bool {
+        self.covering(product, now).next().is_some()
+    }
+
+    /// The reports that make the customer an owner.
+    pub(crate) fn covering(&self, product: &str, now: Timestamp) -> impl Iterator<Item = &Report> {
+        self.products.get(product).into_iter().flat_map(move |reports| reports.covering(now))
+    }
+
+    /// Sorted.
+    pub(crate) fn owned(&self, now: Timestamp) -> impl Iterator<Item = &Name> {
+        self.products.iter().filter(move |(_, reports)| reports.is_owned(now)).map(|(product, _)| product)
+    }
+
+    /// Every product with a report, owned or not.
+    pub fn products(&self) -> impl Iterator<Item = &Name> {
+        self.products.keys()
+    }
+
+    /// Oldest first.
+    pub fn reports(&self, product: &str) -> &[Report] {
+        self.products.get(product).map_or(&[], |reports| &reports.0)
+    }
+
+    /// Sorted by product and start.
+    pub fn list(&self, playbook: &Playbook, now: Timestamp) -> Vec<Holding> {
+        self.products.iter().flat_map(|(product, reports)| reports.list(product, playbook, now)).collect()
+    }
+
+    pub(crate) fn purchases(&self) -> &Purchases {
+        self.purchases.get_or_init(|| {
+            Purchases::from_days(
+                self.products.iter().map(|(product, reports)| (product, reports.purchase_days())),
+            )
+        })
+    }
+
+    pub(crate) fn purchase_days(&self, product: &str) -> Days {
+        self.products.get(product).map(ProductReports::purchase_days).unwrap_or_default()
+    }
+
+    /// Whether time alone has ended the ownership of a product.
+    pub(crate) fn has_lapsed_since(&self, earlier: Timestamp, now: Timestamp) -> bool {
+        self.products.values().any(|reports| !reports.is_owned(now) && reports.is_owned(earlier))
+    }
+
+    /// Returns whether the record changed.
+    pub(crate) fn record(&mut self, product: &Name, report: Report, now: Timestamp) -> bool {
+        let evicted_until = self.evicted_until.filter(|until| report.at <= *until);
+        self.update(product, |reports| {
+            if let Some(until) = evicted_until.filter(|_| reports.0.is_empty()) {
+                reports.insert(Report::in_utc(ReportKind::Disown, until));
+            }
+            reports.record(report, now);
+        })
+    }
+
+    /// Takes back an imported row, or what an earlier release kept of it. Returns whether there was either.
+    pub(crate) fn remove_row(&mut self, product: &Name, at: Timestamp, ended_at: Option<Timestamp>) -> bool {
+        self.remove(product, &|report| match report.kind {
+            ReportKind::Import => report.at == at,
+            ReportKind::Unknown => report.at.utc_day() == at.utc_day(),
+            ReportKind::UnknownEnd => Some(report.at) == ended_at,
+            _ => false,
+        })
+    }
+
+    /// Takes back a sale, or the day that an earlier release kept of it.
+    pub(crate) fn remove_sale(&mut self, product: &Name, at: Timestamp) -> bool {
+        self.remove(product, &|report| match report.kind {
+            ReportKind::Sale => report.at == at,
+            ReportKind::Unknown => report.is_instant() && report.at.utc_day() == at.utc_day(),
+            _ => false,
+        })
+    }
+
+    pub(crate) fn remove_all_rows(&mut self) {
+        for product in Vec::from_iter(self.products.keys().cloned()) {
+            self.remove(&product, &|report| report.kind == ReportKind::Import);
+        }
+    }
+
+    /// Evicts the products that ended first, beyond [`ENDED_PRODUCTS_MAX`].
+    pub(crate) fn evict(&mut self, now: Timestamp) {
+        if self.products.len() <= ENDED_PRODUCTS_MAX {
+            return;
+        }
+
+        let ended = self.products.iter().filter(|(_, reports)| !reports.is_owned(now));
+        let mut ended =
+            Vec::from_iter(ended.map(|(product, reports)| (reports.changed_at(now), Name::clone(product))));
+        ended.sort_unstable();
+        for (at, product) in ended.iter().rev().skip(ENDED_PRODUCTS_MAX) {
+            self.remove(product, &|_| true);
+            self.evicted_until = self.evicted_until.max(Some(*at));
+        }
+    }
+
+    fn remove(&mut self, product: &Name, is_removed: &dyn Fn(&Report) -> bool) -> bool {
+        self.update(product, |reports| reports.0.retain(|report| !is_removed(report)))
+    }
+
+    /// Every change goes through here. Returns whether it had an effect.
+    fn update(&mut self, product: &Name, change: impl FnOnce(&mut ProductReports)) -> bool {
+        let reports = self.products.entry(Name::clone(product)).or_default();
+        let before = reports.clone();
+        change(reports);
+        let is_changed = *reports != before;
+
+        if reports.0.is_empty() {
+            self.products.remove(product);
+        }
+        self.purchases.take();
+        is_changed
+    }
+}
