@@ -8,7 +8,7 @@ offers:
     channels: [app, desk]
     price: 7.99
     value: {clv: 32}
-    rules: {applicable: "!owns('video-option')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Your series, wherever you are", text: "Our film and series library, for {{ price | money }} a month."}
@@ -19,7 +19,7 @@ offers:
     channels: [app, desk]
     price: 8.99
     value: {clv: 30}
-    rules: {applicable: "!owns('music-option')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Every song, no interruptions", text: "Listen offline and without ads, for {{ price | money }} a month."}
@@ -30,7 +30,7 @@ offers:
     channels: [app, desk]
     price: 6.99
     value: {clv: 28}
-    rules: {applicable: "!owns('calls-abroad')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Call 50 countries for one price", text: "300 minutes to family and friends abroad, for {{ price | money }} a month."}
@@ -41,7 +41,7 @@ offers:
     channels: [app, desk]
     price: 4.99
     value: {clv: 20}
-    rules: {applicable: "!owns('second-sim')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Bring your tablet or watch", text: "Share your data with a second device, for {{ price | money }} a month."}
@@ -52,7 +52,7 @@ offers:
     channels: [app, desk]
     price: 2.99
     value: {clv: 12}
-    rules: {applicable: "!owns('cloud-backup')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Never lose a photo", text: "500 GB of automatic backup, for {{ price | money }} a month."}
@@ -63,7 +63,7 @@ offers:
     channels: [app, desk]
     price: 1.99
     value: {clv: 8}
-    rules: {applicable: "!owns('call-filter')"}
+    lasts: forever
     order: book-add-on
     content:
       app: {title: "Stop scam calls before they ring", text: "We block fraudulent calls and texts, for {{ price | money }} a month."}

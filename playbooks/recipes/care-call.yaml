@@ -8,7 +8,8 @@ offers:
     group: retention
     channels: [desk]
     value: {clv: 100}
-    rules: {applicable: "c.reason == 'cancel' && !owns('loyalty-data')"}
+    rules: {applicable: "c.reason == 'cancel'"}
+    lasts: 365d
     order: add-monthly-data
     content:
       desk: {script: "We would like you to stay. I can add 10 GB a month for a year, at no charge."}
@@ -19,7 +20,7 @@ offers:
     channels: [desk]
     price: 5.99
     value: {clv: 24}
-    rules: {applicable: "!owns('monthly-data')"}
+    lasts: forever
     order: add-monthly-data
     content:
       desk: {script: "With 10 GB more you stay at full speed for longer. It costs {{ price | money }} a month."}

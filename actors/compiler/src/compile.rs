@@ -22,6 +22,7 @@ mod tag_advice;
 mod extras;
 mod relations;
 mod purchases;
+mod lasts;
 pub(crate) mod orders;
 mod order_texts;
 mod messages;
@@ -349,6 +350,7 @@ fn compile_sections(
 
     journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
+    lasts::advise(source, &offers, &mut cx);
     orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
     order_texts::check(&orders, &offers, &journeys, &channels, &preferred_channel, &mut cx);
 

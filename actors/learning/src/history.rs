@@ -212,8 +212,13 @@ fn repeat_inputs(count: usize, recency: f32) -> [f32; 3] {
     [1.0, (count as f32).ln(), recency]
 }
 
-/// Whether an offer can be shown to a customer who owns it.
+/// Whether an offer can be shown to a customer who has bought it.
 fn is_repeatable(playbook: &Playbook, offer_ix: usize) -> bool {
+    let lasts_ms = playbook.offers[offer_ix].lasts_ms();
+    if lasts_ms > 0 {
+        return lasts_ms != playbook::extras::FOREVER_MS;
+    }
+
     let failing = playbook.index.rules.failed_by_owning(&playbook.offers[offer_ix].id);
     !failing.into_iter().flatten().any(|offers| offers.contains(offer_ix as u32))
 }

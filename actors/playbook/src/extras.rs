@@ -53,7 +53,12 @@ pub struct Extras {
     pub accepted_by: Option<Box<AcceptedBy>>,
     /// Whether the offer has `learn: false`.
     pub is_kept_from_learning: bool,
+    /// How long a sale makes an owner: 0 if it makes none, or [`FOREVER_MS`].
+    pub lasts_ms: i64,
 }
+
+/// `lasts: forever`
+pub const FOREVER_MS: i64 = i64::MAX;
 
 /// Events that accept an offer when their sum reaches a target.
 #[derive(Clone, Debug)]
@@ -115,6 +120,7 @@ impl Extras {
             order_texts: _,
             accepted_by: _,
             is_kept_from_learning: _,
+            lasts_ms: _,
         } = self;
         [requires, excludes, follows, components, bundles].into_iter().any(|ids| !ids.is_empty())
             || volume_fit.is_some()

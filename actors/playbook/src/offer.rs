@@ -132,6 +132,22 @@ impl Offer {
             && !rules.any(Rule::reads_private_tag)
     }
 
+    /// How long a sale makes an owner; 0 if it makes none.
+    pub fn lasts_ms(&self) -> i64 {
+        self.extras.as_ref().map_or(0, |extras| extras.lasts_ms)
+    }
+
+    /// Whether accepting it is a purchase.
+    pub fn is_product(&self) -> bool {
+        matches!(self.kind, OfferKind::Offer | OfferKind::Retention) || self.lasts_ms() > 0
+    }
+
+    /// Whether a rule fails for everybody who owns the offer's product.
+    pub fn excludes_owners(&self) -> bool {
+        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        rules.any(|rule| rule.rest().is_some_and(|rest| rest.rules_out_owning(&self.id, true)))
+    }
+
     /// The offer's texts for other languages and tones.
     #[inline]
     pub fn variants(&self) -> &[crate::extras::Variant] {

@@ -118,6 +118,8 @@ pub fn not_sent(code: &str) -> String {
         "offer_gone" => "the offer was removed",
         "order_limit" => "the customer has reached the order's limit",
         "order_budget" => "the order's budget is used up",
+        "already_owned" => "the customer already owns it",
+        "already_ordered" => "the customer has already ordered it",
         "order_in_doubt" => "an earlier order has no result yet",
         "journey_gone" => "the journey was removed",
         "journey_exited" => "the customer left the journey first",

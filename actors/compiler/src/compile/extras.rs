@@ -156,6 +156,7 @@ pub fn extras(
             None => response_windows(raw, label, cx),
         },
         accepted_by,
+        lasts_ms: raw.lasts.as_ref().and_then(|text| super::lasts::lasts_ms(text, label, cx)).unwrap_or(0),
         is_kept_from_learning: raw.learn.as_ref().is_some_and(|flag| !flag.value),
         order: raw.order.as_ref().and_then(|id| orders::resolve(id, dependencies.orders, label, cx)),
         order_texts: order_texts(

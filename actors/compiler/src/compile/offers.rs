@@ -168,6 +168,7 @@ fn offer(
         let rule = accepted_by::suitable(raw, offer.accepted_by());
         offer.suitable = cx.optional_rule(rule.as_ref(), format_args!("{label}, accepted_by"));
     }
+    super::lasts::exclude_owners(&mut offer, raw, &label, cx);
     if let Some(campaign) = &raw.campaign {
         offer.extras.get_or_insert_default().campaign = Some(cx.intern(&campaign.value));
     }

@@ -44,6 +44,9 @@ sections! {
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outcome: Option<Text>,
+        /// Since `ClusterVersion::V4`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lasts: Option<Text>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -113,6 +116,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         on_done: fields.inner("on_done").and_then(order_text),
         on_failed: fields.inner("on_failed").and_then(order_text),
         outcome: fields.text("outcome"),
+        lasts: fields.text("lasts"),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }

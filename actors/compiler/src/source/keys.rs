@@ -488,6 +488,8 @@ keys! {
         "answer_within": Either(&Text, &Map(&Text)), title("duration or map by channel");
         /// The order that an acceptance places.
         "order": Text, title("order");
+        /// How long a sale [makes an owner](../holdings.md#sales): a duration, or `forever`. Owners can't buy it again.
+        "lasts": Text, title("duration"), since(ClusterVersion::V4) => "0s";
         /// Replaces `on_done` of the order that fulfils an acceptance.
         "on_done": Object(&ORDER_TEXT), since(ClusterVersion::V3);
         /// Replaces its `on_failed`.

@@ -23,7 +23,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
-use playbook::offer::{Offer, OfferKind};
+use playbook::offer::Offer;
 
 impl ConversationMut<'_> {
     /// Applies a response. `reached_target` is set if events have accepted the offer.
@@ -52,8 +52,14 @@ impl ConversationMut<'_> {
         let is_proved = reached_target.is_some();
         let void_reason =
             if is_proved { None } else { self.void_reason(response, &target, purchase.as_ref(), turn) };
-        let refusable = if is_proved || void_reason.is_some() { None } else { purchase.as_ref() };
-        if let Some(code) = refusable.and_then(|purchase| self.recheck(purchase, turn)) {
+        let may_refuse = response.kind == ResponseKind::Accepted && !is_proved && void_reason.is_none();
+        let refusable = purchase.as_ref().filter(|_| may_refuse);
+        let second_sale =
+            || self.find_second_sale(&target.subject.offer, refusable.map(|purchase| &purchase.path), turn);
+        if may_refuse
+            && let Some(code) =
+                refusable.and_then(|purchase| self.recheck(purchase, turn)).or_else(second_sale)
+        {
             return Ok(self.refuse_purchase(response, &target, code, turn, effects));
         }
 
@@ -142,12 +148,14 @@ impl ConversationMut<'_> {
 
         if may_buy {
             effects.units.taken = judged.stock;
-            if turn
-                .active
-                .offer_or_removed(offer)
-                .is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
-            {
-                self.as_profile().record_sale(offer, at, 0, turn);
+            if let Some(product) = turn.active.offer_or_removed(offer).filter(|offer| offer.is_product()) {
+                let awaits_order = purchase.is_some() && judged.reached_target.is_none();
+                self.as_profile().record_sale(
+                    offer,
+                    at,
+                    if awaits_order { 0 } else { product.lasts_ms() },
+                    turn,
+                );
             }
         }
         if let Some(purchase) = purchase {
@@ -160,6 +168,9 @@ impl ConversationMut<'_> {
             Turn { trigger, ..turn },
             &mut effects,
         );
+        if may_buy && self.pending_changes.products {
+            self.as_journeys().advance_journeys(turn, &mut effects);
+        }
 
         if may_buy {
             outcome.order = self.previous_order(response, target);

@@ -286,7 +286,7 @@ impl Customer {
             Err(ENTERED_BEFORE)
         } else if self.journeys.running().any(is_rival) {
             Err(IN_GROUP)
-        } else if self.find_exit(journey, None, turn).is_some() {
+        } else if self.find_exit(journey, None, None, turn).is_some() {
             Err(EXIT_CONDITION)
         } else {
             Ok(())

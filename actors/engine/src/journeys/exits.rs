@@ -15,11 +15,25 @@ use playbook::base::command_error::CommandError;
 use playbook::base::origin::Origin;
 use playbook::base::word::InternedStr;
 use playbook::journeys::ExitCondition;
-use playbook::{Journey, Name};
+use playbook::{Journey, Name, Value};
 use std::sync::Arc;
 
 /// The code of a message that was cancelled with its instance.
 const JOURNEY_EXITED: &str = "journey_exited";
+/// The saved field with the lasting offer that the instance has last sold.
+const SOLD: &str = "order.sold";
+
+impl JourneyInstance {
+    pub(super) fn record_acceptance(&mut self, offer: &str, turn: Turn<'_>) {
+        if turn.active.offer_or_removed(offer).is_some_and(|offer| offer.lasts_ms() > 0) {
+            self.save_field(SOLD, Value::Text(offer.to_owned()));
+        }
+    }
+
+    pub(super) fn sold_product(&self) -> Option<&str> {
+        self.event.iter().find(|(field, _)| **field == *SOLD)?.1.as_text()
+    }
+}
 
 impl JourneysMut<'_> {
     /// Ends all instances of a journey, which need not be in the active playbook. Also cancels the messages of those that have ended.
@@ -66,7 +80,7 @@ impl JourneysMut<'_> {
             let event = event.filter(|event| {
                 !journey.exits.is_empty() && self.concerns_instance(event, instance, &journey, turn)
             });
-            if let Some(exit) = self.find_exit(&journey, event, turn) {
+            if let Some(exit) = self.find_exit(&journey, instance.sold_product(), event, turn) {
                 let instance = self.remove_instance(ix, effects);
                 self.take_exit(instance, exit, turn, effects);
             }
@@ -77,7 +91,7 @@ impl JourneysMut<'_> {
     pub(super) fn record_exit_event(&mut self, event: &CurrentEvent<'_>, turn: Turn<'_>) {
         for journey in journeys_ended_by(event, turn) {
             let mut exits = journey.exits.iter().filter(|exit| exit.on.is_some());
-            if !exits.any(|exit| self.meets_exit(exit, journey, Some(event), turn)) {
+            if !exits.any(|exit| self.meets_exit(exit, journey, None, Some(event), turn)) {
                 continue;
             }
 
@@ -179,7 +193,7 @@ impl Customer {
     pub(crate) fn check_no_exit(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Result<(), InternedStr> {
         let Some((id, _)) = unsent.origin.as_ref().and_then(Origin::step) else { return Ok(()) };
         let journey = turn.active.playbook.journeys.get(id).ok_or("journey_gone")?;
-        if self.find_exit(journey, None, turn).is_some() {
+        if self.find_exit(journey, None, None, turn).is_some() {
             return Err(JOURNEY_EXITED);
         }
 
@@ -216,27 +230,31 @@ impl Customer {
     }
 
     /// The first exit condition that holds. Without an event, only those with a rule alone can.
+    ///
+    /// What the instance itself has `sold` meets none, which would cut off its order and its confirmation.
     pub(super) fn find_exit<'j>(
         &self,
         journey: &'j Journey,
+        sold: Option<&str>,
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
     ) -> Option<&'j ExitCondition> {
-        journey.exits.iter().find(|exit| self.meets_exit(exit, journey, event, turn))
+        journey.exits.iter().find(|exit| self.meets_exit(exit, journey, sold, event, turn))
     }
 
     fn meets_exit(
         &self,
         exit: &ExitCondition,
         journey: &Journey,
+        sold: Option<&str>,
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
     ) -> bool {
         exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
-            && exit
-                .when
-                .as_ref()
-                .is_none_or(|when| when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true))
+            && exit.when.as_ref().is_none_or(|when| {
+                when.holds(&JourneyInputs::new(self, journey, event, turn).without_sale_of(sold))
+                    == Some(true)
+            })
     }
 
     /// An event that carries the instance's key always concerns it. One without a key does, unless it is history from before the entry.

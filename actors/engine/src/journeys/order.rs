@@ -137,7 +137,7 @@ impl JourneysMut<'_> {
         };
         let order = self.prepare_order(&step.order, cause, turn).ok_or("order_failed")?;
         if let Some(ix) = fulfilled_ix {
-            self.as_orders().assign_to_sale(&order, ix);
+            self.as_orders().assign_to_sale(&order, ix, turn);
         } else if let Some(bound @ (OrderBound::Limit | OrderBound::Budget)) = order.exceeded_bound() {
             let withheld = UnsentMessage::withheld(
                 instance.origin(),
@@ -155,7 +155,7 @@ impl JourneysMut<'_> {
 
     /// Resumes the journeys that wait for an order's result.
     pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        if self.journeys.is_idle() {
+        if self.journeys.is_idle() && !self.pending_changes.products {
             return;
         }
         self.advance_each_instance(turn, effects, |customer, instance, _, action| match action {

@@ -76,7 +76,10 @@ impl JourneysMut<'_> {
         }
         self.advance_each_instance(turn, effects, |_, instance, _, action| match action {
             Action::Offer(step) if *step.offer == *offer => match kind {
-                ResponseKind::Accepted => NextStep::To(step.accept),
+                ResponseKind::Accepted => {
+                    instance.record_acceptance(offer, turn);
+                    NextStep::To(step.accept)
+                }
                 ResponseKind::Rejected => NextStep::To(step.reject),
                 ResponseKind::Ignored => on_ignored(instance, step.ignore),
                 _ => NextStep::Stay,
@@ -308,7 +311,7 @@ impl JourneysMut<'_> {
     ) {
         instance.record_trigger(journey, turn);
         for count in 0..2 * STEPS_PER_TURN_MAX {
-            if let Some(exit) = self.find_exit(journey, None, turn) {
+            if let Some(exit) = self.find_exit(journey, instance.sold_product(), None, turn) {
                 return self.take_exit(instance, exit, turn, effects);
             }
             let target = match next {

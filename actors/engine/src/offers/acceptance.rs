@@ -4,6 +4,7 @@
 //! shows nothing that can't be bought.
 
 use crate::inputs::{Turn, find_template};
+use crate::offers::second_sale::{ALREADY_ORDERED, ALREADY_OWNED};
 use crate::policy::windows::calendar_window;
 use crate::state::{Customer, JourneyRef, Order, OrderBound, OrderState, Sale};
 use playbook::base::decision_request::DecisionRequest;
@@ -39,7 +40,7 @@ pub(crate) struct OrderPath {
     /// The instances that are making the offer.
     pub journeys: Vec<JourneyRef>,
     is_step_left: bool,
-    needs_recheck: bool,
+    pub(super) needs_recheck: bool,
     pub is_releasable: bool,
 }
 
@@ -50,6 +51,8 @@ pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
         STEP_LEFT => "the journey has left the step that made the offer",
         NOT_ELIGIBLE => "the customer is no longer eligible for the offer",
         EXCLUDED => "the customer owns or has ordered something that the offer excludes",
+        ALREADY_OWNED => "the customer already owns the product",
+        ALREADY_ORDERED => "the customer has already ordered the product",
         ORDER_IN_DOUBT => ORDER_IN_DOUBT_DETAIL,
         PLAN_NOT_ISSUED => "the offer's price plan could not be issued",
         _ => OrderBound::NAMES.iter().find(|(name, _)| *name == code)?.1.detail(),

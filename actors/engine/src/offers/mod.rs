@@ -1,6 +1,7 @@
 //! The offers that a customer has been shown: their response windows, prices, plans and targets.
 
 pub(crate) mod acceptance;
+mod second_sale;
 pub(crate) mod refused_purchases;
 pub(crate) mod presentation;
 pub(crate) mod presented_price;

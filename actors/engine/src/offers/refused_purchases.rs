@@ -78,6 +78,9 @@ impl Customer {
                 let extras = playbook.offer(id).and_then(|offer| offer.extras.as_ref());
                 let rivals = extras.iter().flat_map(|extras| &extras.relations.conflicting_offers);
                 offers.extend(rivals.map(|ix| &playbook.offers[*ix].id).chain([id]));
+            } else if playbook.offer(id).is_some_and(|offer| offer.lasts_ms() == 0 && offer.excludes_owners())
+            {
+                offers.insert(id);
             }
         }
         offers
@@ -86,7 +89,9 @@ impl Customer {
     /// The code with which the offer's acceptance would be refused, apart from the bounds of its own order.
     fn predict_refusal(&self, offer: &Offer, turn: Turn<'_>) -> Option<InternedStr> {
         let path = self.find_order_path(&offer.id, turn.now, false, turn)?;
-        let code = self.recheck_offer(&path, turn.now, None, turn);
+        let code = self
+            .recheck_offer(&path, turn.now, None, turn)
+            .or_else(|| self.find_second_sale(&offer.id, Some(&path), turn));
         if code.is_some() || offer.order().is_some() {
             return code;
         }

@@ -20,6 +20,7 @@ use crate::offers::OffersMut;
 use crate::policy::PolicyMut;
 use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
+use crate::profile::ProfileMut;
 use crate::profile::journey_inputs::JourneyInputs;
 use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
@@ -49,6 +50,7 @@ area! {
         as_measurement: MeasurementMut,
         as_offers: OffersMut,
         as_policy: PolicyMut,
+        as_profile: ProfileMut,
     }
 }
 
@@ -157,8 +159,10 @@ impl OrdersMut<'_> {
     }
 
     /// Makes the order the one that fulfils the sale with this index.
-    pub(crate) fn assign_to_sale(&mut self, order: &Order, sale_ix: usize) {
+    pub(crate) fn assign_to_sale(&mut self, order: &Order, sale_ix: usize, turn: Turn<'_>) {
         self.billing_mut().ledger.sales[sale_ix].order = Some(Name::clone(&order.key));
+        let sale = self.billing.ledger.sales[sale_ix].clone();
+        self.update_holding(&sale, true, turn);
     }
 
     fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, effects: &mut Effects) {

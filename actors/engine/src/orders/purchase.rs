@@ -19,7 +19,7 @@ use playbook::offer::Offer;
 /// An acceptance that would place an order, before it is applied.
 pub(crate) struct Purchase {
     sale: Sale,
-    path: OrderPath,
+    pub path: OrderPath,
     direction: Direction,
 }
 
@@ -74,7 +74,24 @@ impl OrdersMut<'_> {
             sale.order = Some(Name::clone(&order.key));
             self.place_order(order, effects);
         }
+        if sale.order.is_some() {
+            self.update_holding(&sale, true, turn);
+        }
         self.billing_mut().ledger.add(sale);
+    }
+
+    /// A sale makes an owner once its order is placed, and is no purchase if that definitely fails. The order of an offer that events
+    /// accept is only its reward.
+    pub(super) fn update_holding(&mut self, sale: &Sale, is_valid: bool, turn: Turn<'_>) {
+        let offer = turn.active.offer_or_removed(&sale.terms.offer);
+        let Some(offer) = offer.filter(|offer| offer.is_product() && offer.accepted_by().is_none()) else {
+            return;
+        };
+        if is_valid {
+            self.as_profile().record_sale(&offer.id, sale.accepted_at, offer.lasts_ms(), turn);
+        } else {
+            self.as_profile().take_back_sale(&offer.id, sale.accepted_at, turn);
+        }
     }
 }
 

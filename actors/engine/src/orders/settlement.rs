@@ -52,6 +52,8 @@ impl OrdersMut<'_> {
     fn settle_sale(&mut self, order: &Order, turn: Turn<'_>, effects: &mut Effects) {
         let Some(ix) = self.billing.ledger.position_by_order(&order.key) else { return };
         let mut sale = self.billing.ledger.sales[ix].clone();
+        self.update_holding(&sale, !order.has_definitely_failed(), turn);
+
         let may_release = order.account.as_ref().is_some_and(|account| account.release_on_failure);
         let mut changes = Effects::changed();
         if may_release && order.has_definitely_failed() && sale.released.is_none() {

@@ -4,6 +4,7 @@ use crate::inputs::Turn;
 use crate::profile::tags_at_event::TagsAtEvent;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
+use crate::state::profile::holdings::ReportKind;
 use playbook::journeys::StepTarget;
 use playbook::rules::{PastResponse, Rule};
 use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
@@ -15,6 +16,8 @@ pub(crate) struct JourneyInputs<'a> {
     event: Option<&'a CurrentEvent<'a>>,
     /// The fields that an instance saved from its events. They are read when there is no current event.
     saved_fields: &'a [(Name, Value)],
+    /// The product whose sale `owns()` disregards.
+    own_sale: Option<&'a str>,
     now: Timestamp,
     tags: TagsAtEvent<'a>,
     pub(crate) may_read_tags: bool,
@@ -40,6 +43,10 @@ impl<'a> JourneyInputs<'a> {
         JourneyInputs { saved_fields, ..self }
     }
 
+    pub fn without_sale_of(self, own_sale: Option<&'a str>) -> Self {
+        JourneyInputs { own_sale, ..self }
+    }
+
     /// Uses the given purpose instead of the journey's.
     pub fn for_purpose(
         purpose: &str,
@@ -56,6 +63,7 @@ impl<'a> JourneyInputs<'a> {
             playbook: &turn.active.playbook,
             event,
             saved_fields: &[],
+            own_sale: None,
             now: turn.now,
             may_read_tags,
         }
@@ -81,6 +89,13 @@ impl RuleInputs for JourneyInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
+        if self.own_sale == Some(product) {
+            return self
+                .customer
+                .holdings
+                .covering(product, self.now)
+                .any(|report| report.kind != ReportKind::Sale);
+        }
         self.customer.owns(product, self.now())
     }
 

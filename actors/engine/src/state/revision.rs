@@ -32,6 +32,8 @@ impl Revision {
     /// Reasons' contributions have five significant digits. Below the first item, so have a model's `shown_probability` and a fact's propensity.
     pub const R3: Revision = Revision(3);
     /// Release 0.5. Ownership and purchases follow from the holdings, which end on time.
+    ///
+    /// An offer that excludes its owners and has `recheck` is withheld from its order until the ownership is reported.
     pub const R4: Revision = Revision(4);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

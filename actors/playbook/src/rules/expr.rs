@@ -166,6 +166,21 @@ impl Expr {
         }
     }
 
+    /// Whether no owner of the product can get this outcome.
+    pub fn rules_out_owning(&self, product: &str, outcome: bool) -> bool {
+        let does = |part: &Expr| part.rules_out_owning(product, outcome);
+        match self {
+            Expr::Owns(name) => {
+                !outcome && matches!(&**name, Expr::Literal(Literal::Text(name)) if **name == *product)
+            }
+            Expr::Not(inner) => inner.rules_out_owning(product, !outcome),
+            Expr::All(parts) if outcome => parts.iter().any(does),
+            Expr::Any(parts) if !outcome => parts.iter().any(does),
+            Expr::All(parts) | Expr::Any(parts) => parts.iter().all(does),
+            _ => false,
+        }
+    }
+
     /// The direct children.
     pub fn children(&self) -> Vec<&Expr> {
         match self {

@@ -26,6 +26,7 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
         ("value.*", "", ""), ("prior.*", "", ""), ("affinity.*.*", "", ""),
     ]),
     ("Product", "Its size, and how it relates to what the customer owns", &[
+        ("lasts", "A buyer owns it for", "Such as 30 days, or forever. Owners can't buy it again."),
         ("requires", "Customer owns all of", IDS_HINT),
         ("follows", "Customer owns or accepted one of", IDS_HINT),
         ("excludes", "Customer owns none of", IDS_HINT),

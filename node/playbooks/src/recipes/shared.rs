@@ -80,6 +80,7 @@ pub(super) fn collect_references(key: &str, value: &Json, references: &mut Refer
             fields.iter().for_each(|(key, value)| collect_references(key, value, references));
         }
         Json::Array(items) => items.iter().for_each(|item| collect_references(key, item, references)),
+        Json::String(_) if key == "lasts" => references.extend([("functions", OWNS.to_owned())]),
         Json::String(text) => {
             let sections: &[&'static str] = match key {
                 "on" | "event" | "reversed_by" => &["events"],

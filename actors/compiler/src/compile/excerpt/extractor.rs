@@ -76,10 +76,15 @@ impl Extractor {
     }
 
     fn extract_terms(&self, offer: &Offer) -> Option<Excerpt> {
-        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, .. } =
+        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, lasts, .. } =
             *offer.extras.clone()?;
         let has_texts = on_done.is_some() || on_failed.is_some();
-        if order.is_none() && cost.is_none() && partner_pays.is_none() && accepted_by.is_none() && !has_texts
+        if order.is_none()
+            && cost.is_none()
+            && partner_pays.is_none()
+            && accepted_by.is_none()
+            && lasts.is_none()
+            && !has_texts
         {
             return None;
         }
@@ -94,6 +99,7 @@ impl Extractor {
             accepted_by,
             on_done,
             on_failed,
+            lasts,
             ..Extras::default()
         }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };

@@ -192,10 +192,11 @@ impl ProductReports {
         }
     }
 
-    /// Replaces the report with the same key, except that a row without an end keeps the known one.
+    /// Replaces the report with the same key, except that a row without an end keeps the known one, and a sale its first terms.
     pub fn insert(&mut self, report: Report) {
         match self.0.binary_search_by_key(&report.key(), Report::key) {
             Ok(_) if report.kind == ReportKind::Import && report.end.is_none() => {}
+            Ok(ix) if report.kind == ReportKind::Sale && !self.0[ix].is_instant() => {}
             Ok(ix) => self.0[ix] = report,
             Err(ix) => self.0.insert(ix, report),
         }
