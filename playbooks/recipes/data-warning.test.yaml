@@ -36,3 +36,16 @@ scenarios:
       - {at: 10m, customer: bob, message: sms, offer: larger-plan}
       - {at: 1h, customer: ann, order: add-bundle, data: {bundle: extra-data, price: 5.99}}
       - {at: 1h, customer: ann, message: sms, contains: ready to use}
+
+  - name: last month's pack is not sold
+    start: 2027-03-31T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100", data_allowance_mb: 1000}, consents: [marketing, profiling]}
+    timeline:
+      - {at: 0s, event: data.used, data: {mb: 1100}}
+      - {at: 1d, reply: "YES"}
+    until: 7d
+    expect:
+      - {at: 0s, message: sms, contains: used all}
+      - {at: 10m, message: sms, offer: extra-data}
+      - {at: 1d, message: sms, contains: Sorry}

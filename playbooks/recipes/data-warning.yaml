@@ -38,9 +38,10 @@ journeys:
       - id: used-up
         message: {channel: sms, purpose: service, content: {text: "You have used all of this month's data. You stay online at a lower speed, at no extra cost."}}
         then: end
-  # A journey of its own, because choosing an offer by usage needs consent to profiling.
+  # A journey of its own, because choosing an offer by usage needs consent to profiling. A new month or a larger allowance ends it.
   - id: data-upsell
     entry: {when: "t.data_level >= 100", reentry: per month}
+    exit_on: [{when: "!has(t.data_level) || t.data_level < 100"}]
     steps:
       - {id: after-warning, wait: {for: 10m}, then: usage}
       - id: usage

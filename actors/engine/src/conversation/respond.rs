@@ -48,8 +48,12 @@ impl ConversationMut<'_> {
         }
 
         // A purchase that events have proved has already happened, so nothing voids or refuses it.
-        let purchase = self.find_purchase(response, &target, turn);
         let is_proved = reached_target.is_some();
+        if response.kind == ResponseKind::Accepted && !is_proved {
+            self.as_journeys().apply_exits_before_offer(turn, effects);
+        }
+
+        let purchase = self.find_purchase(response, &target, turn);
         let void_reason =
             if is_proved { None } else { self.void_reason(response, &target, purchase.as_ref(), turn) };
         let may_refuse = response.kind == ResponseKind::Accepted && !is_proved && void_reason.is_none();

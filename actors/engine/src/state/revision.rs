@@ -34,6 +34,7 @@ impl Revision {
     /// Release 0.5. Ownership and purchases follow from the holdings, which end on time.
     ///
     /// An offer that excludes its owners and has `recheck` is withheld from its order until the ownership is reported.
+    /// A journey's exits that hold apply before its offer is shown.
     pub const R4: Revision = Revision(4);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

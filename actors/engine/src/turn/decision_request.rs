@@ -51,9 +51,19 @@ impl Customer {
         if let Some(origin) = self.run_from_request_id(&request) {
             request.to_mut().explicit_origin = Some(Box::new(origin));
         }
+
+        // The decision is logged with the state that it reads.
+        self.end_outdated_offers(turn, effects);
+        let changed_state = effects.changed.then(|| self.encode());
+        let before = changed_state.as_deref().unwrap_or(turn.before);
+
         let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
-        let recorded = self.as_sending().decide_and_reserve(&pending, turn.before, turn);
-        *effects = recorded.effects;
+        let recorded = self.as_sending().decide_and_reserve(&pending, before, turn);
+        if effects.changed {
+            effects.absorb(recorded.effects);
+        } else {
+            *effects = recorded.effects;
+        }
         if let Some((_, hash, fingerprint)) = dedupe_key {
             self.recent.record_fingerprint(hash, fingerprint, turn.now);
         }
@@ -63,6 +73,17 @@ impl Customer {
             Some(parts) => Reply::RunDecision { decision, parts },
             None => Reply::Decision(decision),
         })
+    }
+
+    /// Catches up with what has changed without a turn: the exits of journeys, and holdings that have run out.
+    fn end_outdated_offers(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        self.as_journeys().apply_exits_before_offer(turn, effects);
+
+        let chosen_at = self.recommendations.iter().map(|recommendation| recommendation.at).min();
+        if chosen_at.is_some_and(|at| self.holdings.has_lapsed_since(at, turn.now)) {
+            self.as_offers().invalidate_recommendations();
+            effects.changed = true;
+        }
     }
 
     /// Decides for a copy of the customer. The decision's inputs are returned instead of logged, so that it can still be explained.
