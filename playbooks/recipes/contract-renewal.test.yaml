@@ -38,6 +38,7 @@ scenarios:
       - {at: 6d1h, message: sms, offer: renewal}
       - {at: 7d, order: change-contract, data: {offer: renewal}}
       - {at: 7d2h, message: sms, contains: is renewed}
+      - {journey: contract-renewal, goal: extended}
 
   - name: the renewal is confirmed although its event arrives before the order's result
     start: 2027-05-01T09:00

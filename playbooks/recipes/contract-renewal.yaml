@@ -30,7 +30,8 @@ journeys:
         then: after-notice
       - {id: after-notice, wait: {for: 5d}, then: offer}
       - {id: offer, offer: renewal, send: sms, on_accept: renew, on_ignore: {after: 10d, then: call-list}}
-      - {id: renew, order: change-contract, then: end, else: call-list}
+      - {id: renew, order: change-contract, then: renewed, else: call-list}
+      - {id: renewed, goal: extended, then: end}
       - id: call-list
         message: {channel: calls, purpose: marketing, content: {text: "Contract ends on {{ t.contract_ends_at | date }}. Offer double data for a 24-month renewal."}}
         then: end

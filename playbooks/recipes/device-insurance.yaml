@@ -32,7 +32,7 @@ journeys:
       - {id: first-week, wait: {for: 7d}, then: question}
       - id: question
         message: {channel: sms, purpose: marketing, content: {text: "How likely are you to recommend us to a friend? Please reply with a number from 0 (not at all) to 10 (very likely)."}}
-        answers: [{range: [0, 6], then: call-back}, {range: [7, 10], then: thanks}]
+        answers: [{range: [0, 6], tag: nps, then: call-back}, {range: [7, 10], tag: nps, then: thanks}]
         on_ignore: {after: 3d, then: end}
       - {id: call-back, order: low-score-call-back, then: call-notice, else: thanks}
       - {id: call-notice, message: {channel: sms, purpose: service, content: {text: "Thank you for being honest. We would like to put things right, and will call you shortly."}}, then: end}

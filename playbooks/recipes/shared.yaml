@@ -20,6 +20,7 @@ tags:
   - {id: usage_mb_month_1, type: number, text: data used last month (MB), reason: "you used {{ value }} MB last month"}
   - {id: usage_mb_month_2, type: number, text: data used two months ago (MB), reason: "you used {{ value }} MB two months ago"}
   - {id: usage_mb_month_3, type: number, text: data used three months ago (MB), reason: "you used {{ value }} MB three months ago"}
+  - {id: nps, type: int, text: likelihood to recommend us (0 to 10)}
   - {id: contract_ends_at, type: time, text: end of the contract}
   - {id: new_price, type: number, money: true, text: new monthly price}
   - {id: new_price_from, type: time, text: start of the new price}

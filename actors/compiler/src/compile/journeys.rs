@@ -722,11 +722,16 @@ impl JourneyCompiler<'_, '_> {
         label: &str,
         cx: &mut CompileContext<'_>,
     ) -> Option<(TagNumber, Option<TagValue>)> {
-        let tag = cx.tag(&Located { value: id.to_owned(), at: value.at }, label)?;
-        if self.scope.derived_tags.contains(id) {
-            let message = format!("{label}: tag {id} is derived from events");
-            return cx.fail(value.at, message, "set a separate tag");
+        let tag = self.writable_tag(&Located { value: id.to_owned(), at: value.at }, label, cx)?;
+        if let Some(text) = value.value.as_text().filter(|text| looks_like_formula(text)) {
+            let fix = "set_tag takes literal values; store a reply with `tag` in its answer, and an event's field with the event's updates";
+            cx.warning(
+                value.at,
+                format!("{label}: {text} looks like a formula, but tag {id} would store that text"),
+                fix,
+            );
         }
+
         if value.value == Value::Null {
             if self.scope.stage_tag == Some(id) {
                 let message =
@@ -742,6 +747,23 @@ impl JourneyCompiler<'_, '_> {
                 cx.fail(value.at, message, format!("give {expected}"))
             }
         }
+    }
+
+    fn writable_tag<'a>(
+        &self,
+        id: &Text,
+        label: &str,
+        cx: &mut CompileContext<'a>,
+    ) -> Option<&'a playbook::Tag> {
+        let tag = cx.tag(id, label)?;
+        if self.scope.derived_tags.contains(id.value.as_str()) {
+            return cx.fail(
+                id.at,
+                format!("{label}: tag {} is derived from events", id.value),
+                "set a separate tag",
+            );
+        }
+        Some(tag)
     }
 
     fn next_step(&self, step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) -> Option<StepTarget> {
@@ -849,4 +871,11 @@ fn repeat_limit(max: &Located<i64>, label: &str, cx: &mut CompileContext<'_>) ->
 /// A step's source position, for diagnostics about the step graph.
 fn step_position(journey: &raw::Journey, ix: usize) -> FilePosition {
     journey.path[ix].id.at
+}
+
+/// Such as `data.text`, `number(t.score)`, `now()` or `{{ t.name }}`.
+fn looks_like_formula(text: &str) -> bool {
+    let is_path =
+        |word: &str| matches!(word.split_once('.'), Some(("data" | "t" | "c", field)) if !field.is_empty());
+    text.contains("{{") || text.contains("now()") || text.split([' ', '(', '!']).any(is_path)
 }

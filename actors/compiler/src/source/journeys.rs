@@ -42,7 +42,11 @@ sections! {
         #[serde(default, skip_serializing_if = "Vec::is_empty")] answers: Vec<Answer>,
     }
     /// One of a step's `answers`; `words` are by language, which is empty for all. Since `ClusterVersion::V3`.
-    Answer { words: BTreeMap<String, Vec<Text>>, range: Option<Located<[f64; 2]>>, then: Text, }
+    Answer {
+        words: BTreeMap<String, Vec<Text>>, range: Option<Located<[f64; 2]>>, then: Text,
+        /// Since `ClusterVersion::V4`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] tag: Option<Text>,
+    }
     /// A transition from an offer step, immediate or delayed
     After {
         after: Option<Text>, then: Text, max: Option<Located<i64>>,
@@ -167,7 +171,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
     let answers = fields.nested("answers", "an answer", |answer| {
         let words = answer.texts_by_language("words");
         let range = answer.range("range");
-        Some(Answer { words, range, then: answer.text("then")? })
+        Some(Answer { words, range, tag: answer.text("tag"), then: answer.text("then")? })
     });
     let tags = fields.values("set_tag");
     let order = fields.text("order");

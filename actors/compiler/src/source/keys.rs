@@ -1147,6 +1147,8 @@ keys! {
         "words": Either(&List(&Expression), &Map(&List(&Expression))), title("list of texts");
         /// Whole numbers from the first to the second, such as `[0, 10]`.
         "range": Range, title("two numbers");
+        /// The tag that stores the reply. A `string` takes any, an `int` or `number` numbers, a `bool` YES and NO, and an `enum` its values.
+        "tag": Text, title("tag"), since(ClusterVersion::V4);
         /// The next step.
         "then": Text, required, title("step");
     }

@@ -9,7 +9,7 @@ use crate::journeys::JourneysMut;
 use crate::state::{Contact, Customer, JourneyInstance};
 use playbook::journeys::{MessageStep, StepTarget};
 use playbook::replies::question::Question;
-use playbook::{Name, Timestamp, Value};
+use playbook::{Name, TagNumber, TagValue, Timestamp, Value};
 
 /// A reply that answers an instance's open question.
 pub(crate) struct GivenAnswer {
@@ -21,6 +21,8 @@ pub(crate) struct GivenAnswer {
     pub at: Timestamp,
     /// The fields of the reply's event.
     pub data: Value,
+    /// The answer's `tag`, and the reply as its value.
+    pub stored: Option<(TagNumber, TagValue)>,
 }
 
 impl JourneysMut<'_> {
@@ -33,6 +35,10 @@ impl JourneysMut<'_> {
 
     /// Advances the instance that asked, unless it has ended since.
     pub(crate) fn follow_answer(&mut self, answer: &GivenAnswer, turn: Turn<'_>, effects: &mut Effects) {
+        if let Some((tag, value)) = &answer.stored {
+            self.set_tag_from_step(*tag, Some(value), turn);
+        }
+
         let triggered = Turn { trigger: Some(Trigger::new(answer.at)), ..turn };
         self.advance_each_instance(triggered, effects, |_, instance, journey, _| {
             if instance.question.as_ref() != Some(&answer.contact_id) || instance.version != answer.version {

@@ -452,7 +452,7 @@ impl JourneysMut<'_> {
     }
 
     /// Sets or removes a tag. The tag may be the lifecycle stage itself, or trigger a stage transition.
-    fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
+    pub(super) fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
         let local_now = self.local_now(playbook, turn.now);

@@ -4,7 +4,9 @@
 
 use super::{Replies, ReplyIntent, builtin_phrases, meaning_in_language, normalize_keyword};
 use crate::base::value::Name;
+use crate::dictionary::{TEXT_BYTES_MAX, tag_value};
 use crate::journeys::{NoResponseTransition, StepTarget};
+use crate::{Dictionary, Tag, TagKind, TagNumber, TagValue, Value};
 use std::ops::RangeInclusive;
 
 /// What a message step waits for once its message is sent.
@@ -22,6 +24,8 @@ pub struct Answer {
     /// Pairs of a language and a normalised word. An empty language stands for all.
     pub words: Vec<(Name, String)>,
     pub range: Option<RangeInclusive<u32>>,
+    /// The tag that stores the reply.
+    pub tag: Option<TagNumber>,
     pub then: StepTarget,
 }
 
@@ -93,6 +97,24 @@ impl Answer {
 impl ParsedReply<'_> {
     pub fn is_yes_or_no(&self) -> bool {
         matches!(self.intent, ReplyIntent::Yes | ReplyIntent::No)
+    }
+
+    /// The reply as a value of the tag; `None` if it is none. A long `text` is cut off.
+    pub fn to_tag_value(&self, text: &str, tag: &Tag, dictionary: &Dictionary) -> Option<TagValue> {
+        let value = match tag.kind {
+            TagKind::Int | TagKind::Number => Value::Int(self.number?.into()),
+            TagKind::Bool => self.is_yes_or_no().then_some(Value::Bool(self.intent == ReplyIntent::Yes))?,
+            TagKind::Enum => Value::Text(self.keyword.clone()?),
+            _ => {
+                let fitting =
+                    text.trim().char_indices().take_while(|(ix, ch)| ix + ch.len_utf8() <= TEXT_BYTES_MAX);
+                Value::Text(
+                    self.number
+                        .map_or_else(|| fitting.map(|(_, ch)| ch).collect(), |number| number.to_string()),
+                )
+            }
+        };
+        tag_value(dictionary, tag, &value).ok()
     }
 
     /// Whether it is STOP or START, whatever was asked. CANCEL, END and QUIT are not.

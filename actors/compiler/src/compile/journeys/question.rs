@@ -6,6 +6,7 @@ use crate::source::{Located, Text, journeys as raw};
 use playbook::base::value::Name;
 use playbook::replies::question::{Answer, ParsedReply, Question};
 use playbook::replies::{Replies, normalize_keyword};
+use playbook::{TagKind, TagNumber};
 use std::ops::RangeInclusive;
 
 /// Maximum answers per step, and words per answer and language. Each reply is compared with all of them.
@@ -33,6 +34,7 @@ impl JourneyCompiler<'_, '_> {
             let answer = Answer {
                 words: words(raw, self.scope.dependencies.replies, label, cx),
                 range: optional(&raw.range, |range| whole_range(range, label, cx))?,
+                tag: optional(&raw.tag, |id| self.answer_tag(id, raw, label, cx))?,
                 then: self.target(&raw.then, cx)?,
             };
 
@@ -53,6 +55,43 @@ impl JourneyCompiler<'_, '_> {
         let mut ignore = self.on_ignore(step, step.id.at, label, cx)?;
         ignore.counts_from_sending = true;
         Some(Question { answers, ignore })
+    }
+
+    /// The tag must be able to store every reply that the answer takes.
+    fn answer_tag(
+        &self,
+        id: &Text,
+        answer: &raw::Answer,
+        label: &str,
+        cx: &mut CompileContext<'_>,
+    ) -> Option<TagNumber> {
+        let tag = self.writable_tag(id, label, cx)?;
+        let Some(replies) = self.scope.dependencies.replies else { return Some(tag.number) };
+        let fits = |word: &str, language: Option<&str>| {
+            replies.parse(word, language).to_tag_value(word, tag, cx.dictionary()).is_some()
+        };
+
+        let mut bounds = answer.range.iter().flat_map(|range| range.value);
+        let takes_any_reply = answer.words.is_empty() && answer.range.is_none();
+        if takes_any_reply && tag.kind != TagKind::Text
+            || !bounds.all(|bound| fits(&bound.to_string(), None))
+            || !answer
+                .words
+                .iter()
+                .all(|(language, words)| words.iter().all(|word| fits(&word.value, Some(language))))
+        {
+            let message = format!(
+                "{label}: tag {} is {}, and can't store every reply to this answer",
+                tag.id,
+                tag.kind.as_str()
+            );
+            return cx.fail(
+                id.at,
+                message,
+                "use a string tag, or list only replies that are values of this one",
+            );
+        }
+        Some(tag.number)
     }
 }
 

@@ -15,7 +15,7 @@ use playbook::base::sort::SharedSort;
 use playbook::journeys::StepTarget;
 use playbook::replies::ReplyIntent;
 use playbook::replies::question::{Answer, ParsedReply, Question};
-use playbook::{Name, Timestamp};
+use playbook::{Name, TagNumber, Timestamp};
 
 /// The question that a reply belongs to.
 pub(super) struct Owner {
@@ -31,6 +31,7 @@ pub(super) enum OwnerKind {
     OpenStep {
         version: Name,
         then: StepTarget,
+        tag: Option<TagNumber>,
     },
     /// A step that would have taken the reply.
     ClosedStep,
@@ -54,7 +55,7 @@ impl ConversationMut<'_> {
         effects: &mut Effects,
     ) -> Option<GivenAnswer> {
         let answered = answered_hash(&contact);
-        let OwnerKind::OpenStep { version, then } = kind else {
+        let OwnerKind::OpenStep { version, then, tag } = kind else {
             let (code, detail) = if self.recent.contains_response(answered) {
                 (REPEATED, "its question has been answered")
             } else {
@@ -71,7 +72,12 @@ impl ConversationMut<'_> {
         // Later steps read `7!` as 7.
         let written = reply.number.map_or_else(|| text.text.clone(), |number| number.to_string());
         let data = reply_data(&TextReply { text: written, ..text.clone() }, result.meaning, Some(&contact));
-        Some(GivenAnswer { contact_id: contact.id, version, then, at, data })
+
+        let playbook = &turn.active.playbook;
+        let tag = tag.and_then(|number| playbook.tags.get(&playbook.current_number(number)));
+        let stored = tag
+            .and_then(|tag| Some((tag.number, reply.to_tag_value(&text.text, tag, &playbook.dictionary)?)));
+        Some(GivenAnswer { contact_id: contact.id, version, then, at, data, stored })
     }
 }
 
@@ -184,11 +190,14 @@ impl Customer {
         let mut steps = self.asking_steps(contact, turn);
         steps.shared_sort_by_key(|(journey, _)| journey.version != followed.version);
 
-        let then = steps.into_iter().find_map(|(journey, step)| {
-            let Some(ix) = select(step.question.as_ref()?)?.then else { return Some(None) };
-            followed.steps.iter().position(|step| step.id == journey.steps[ix].id).map(Some)
-        })?;
-        Some(OwnerKind::OpenStep { version: Name::clone(&instance.version), then })
+        steps.into_iter().find_map(|(journey, step)| {
+            let answer = select(step.question.as_ref()?)?;
+            let then = match answer.then {
+                Some(ix) => Some(followed.steps.iter().position(|step| step.id == journey.steps[ix].id)?),
+                None => None,
+            };
+            Some(OwnerKind::OpenStep { version: Name::clone(&instance.version), then, tag: answer.tag })
+        })
     }
 }
 

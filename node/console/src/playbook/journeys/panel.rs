@@ -374,6 +374,9 @@ impl<'a> Panel<'a> {
             self.add_input(&key, &label(&key), hint, control);
         }
 
+        let key = format!("answers.{index}.tag");
+        self.add_input(&key, &label(&key), "The ID of the attribute that stores the reply.", Kind::Text);
+
         let key = format!("answers.{index}.then");
         let field = self.add_target(&key, &label(&key), "");
         field.is_required = true;
