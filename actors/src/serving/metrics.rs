@@ -188,7 +188,7 @@ macro_rules! turns {
 
 pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
     match command {
-        Command::Events(_) | Command::ImportPurchases(_) => turns!("events"),
+        Command::Events(_) | Command::ImportPurchases(_) | Command::CorrectPurchases(_) => turns!("events"),
         Command::Decide(_) => turns!("decide"),
         Command::DryRun(_) => turns!("look"),
         Command::Respond(_) | Command::ImportResponse(_) => turns!("respond"),

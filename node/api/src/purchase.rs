@@ -1,5 +1,6 @@
 //! Purchases: the lines of an import, and a customer's holdings and latest purchases.
 
+use crate::import::RejectedLine;
 use crate::limits::{self, FieldError};
 use crate::time::Time;
 use engine::profile::products::{ImportedPurchase, PRODUCT_BYTES_MAX};
@@ -38,6 +39,34 @@ impl PurchaseLine {
             ended_at: self.ended_at.map(|time| time.0),
         })
     }
+}
+
+/// The lines of one correction, which a node holds in memory.
+pub const CORRECTION_LINES_MAX: usize = 100_000;
+
+/// Options of a correction of imported purchases.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CorrectionQuery {
+    /// Only count what would change.
+    pub dry_run: Option<bool>,
+}
+
+/// The outcome of a correction of imported purchases.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CorrectionAnswer {
+    /// The customers whose history changed.
+    pub customers: u64,
+    /// Stored rows that were taken back. One with a new end counts here and in `added`.
+    pub removed: u64,
+    /// Rows that were stored.
+    pub added: u64,
+    /// Purchases that a replacement has kept, because an earlier release stored them without their source.
+    pub unknown_source: u64,
+    /// The number of invalid lines. After one, a replacement changes nothing.
+    pub rejected_count: u64,
+    /// The first 1,000 of them.
+    pub rejected: Vec<RejectedLine>,
 }
 
 /// A period in which a customer owns a product.

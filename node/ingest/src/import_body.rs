@@ -166,7 +166,7 @@ fn reveals_format(prefix: &[u8]) -> bool {
     }
 }
 
-fn acquire_permit(core: &Core) -> Result<OwnedSemaphorePermit, Problem> {
+pub(crate) fn acquire_permit(core: &Core) -> Result<OwnedSemaphorePermit, Problem> {
     let permits = Arc::clone(&core.state::<BodyPermits>().0);
     permits.try_acquire_owned().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
 }

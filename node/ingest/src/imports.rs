@@ -5,6 +5,7 @@
 mod aliases;
 mod responses;
 mod purchases;
+pub(crate) mod corrections;
 pub(crate) mod drift;
 mod tag_lines;
 pub(crate) mod source_lines;

@@ -120,6 +120,14 @@ pub(crate) const ROUTES: &[Route] = &[
             ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 409, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/purchases/remove", "removePurchases", Ingest, imports::corrections::remove)
+        .summary("Take back imported purchases, by product and start: up to 100,000 lines.")
+        .accepts(&[(NDJSON, schema_of::<PurchaseLine>), (OCTET_STREAM, schema_of::<PurchaseLine>)])
+        .errors(&[400, 409, 413, 422, 429, 503]),
+    route!(Post, "/v1/imports/purchases/replace", "replacePurchases", Ingest, imports::corrections::replace)
+        .summary("Replace all imported purchases of the lines' customers: up to 100,000 lines.")
+        .accepts(&[(NDJSON, schema_of::<PurchaseLine>), (OCTET_STREAM, schema_of::<PurchaseLine>)])
+        .errors(&[400, 409, 413, 422, 429, 503]),
     route!(Post, "/v1/imports/consents", "importConsents", LoadConsents, imports::consents)
         .summary(
             "Import consents and opt-outs: a stream of lines, or a table. Messages that need consent are \

@@ -98,6 +98,8 @@ pub enum Command {
     Unpark(Place),
     /// Send an abandoned message after all, as part of its run or journey. Since `ClusterVersion::V4`.
     Revive(Box<UnsentMessage>),
+    /// Remove or replace imported purchases. Since `ClusterVersion::V4`.
+    CorrectPurchases(products::correction::Correction),
 }
 
 impl Command {
@@ -121,6 +123,8 @@ impl Command {
                 matches!(membership.change, audiences::MembershipChange::Commit(_))
             }
             Command::ImportResponse(_) | Command::ImportPurchases(_) => true,
+            // A retry would undo a later import.
+            Command::CorrectPurchases(correction) => correction.is_dry_run,
             Command::DryRun(_)
             | Command::Clearance(_)
             | Command::View

@@ -37,6 +37,9 @@ impl Customer {
             Command::ImportPurchases(purchases) => {
                 Reply::Events(self.as_profile().on_imported_purchases(purchases, turn, effects))
             }
+            Command::CorrectPurchases(correction) => {
+                Reply::PurchasesCorrected(self.as_profile().on_correction(correction, turn, effects)?)
+            }
             Command::SetMembership(membership) => {
                 let changed = self.as_profile().on_membership(membership, turn, effects)?;
                 if changed {

@@ -164,6 +164,8 @@ pub enum Reply {
         /// `None` if the message is on its way.
         refusal_code: Option<String>,
     },
+    /// To [`Command::CorrectPurchases`]. Since `ClusterVersion::V4`.
+    PurchasesCorrected(crate::profile::products::correction::Corrected),
 }
 
 /// Proof of an erasure that does not identify the customer.

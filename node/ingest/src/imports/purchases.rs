@@ -63,11 +63,11 @@ impl Change for ImportedPurchase {
 }
 
 /// One customer's lines.
-struct PurchaseCall {
-    customer: CustomerId,
-    indexes: Vec<u64>,
-    command: Option<Command>,
-    reply: Option<Result<Reply, CallError>>,
+pub(super) struct PurchaseCall {
+    pub customer: CustomerId,
+    pub indexes: Vec<u64>,
+    pub command: Option<Command>,
+    pub reply: Option<Result<Reply, CallError>>,
 }
 
 impl PurchaseCall {

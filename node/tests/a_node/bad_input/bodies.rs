@@ -165,6 +165,20 @@ pub fn all(client: &RawClient) -> Vec<Body> {
     let mut contact_line = sample_body.clone();
     contact_line["customer"] = json!("ann");
     let file = json!({"name": "all.yaml", "text": PLAYBOOK});
+    let purchases = |operation: &'static str, action: &str| Body {
+        sent: vec![BodyFormat::Lines],
+        ..object(
+            operation,
+            "POST",
+            format!("/v1/imports/purchases{action}"),
+            json!({
+                "customer": "ann", "product": "router", "at": "2020-01-01T00:00:00Z",
+                "ended_at": "2021-01-01T00:00:00Z"
+            }),
+            &["ended_at"],
+        )
+    };
+
     vec![
         Body {
             sent: vec![
@@ -228,19 +242,9 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 &["contact_id", "offer", "at", "reason", "by"],
             )
         },
-        Body {
-            sent: vec![BodyFormat::Lines],
-            ..object(
-                "importPurchases",
-                "POST",
-                "/v1/imports/purchases".into(),
-                json!({
-                    "customer": "ann", "product": "router", "at": "2020-01-01T00:00:00Z",
-                    "ended_at": "2021-01-01T00:00:00Z"
-                }),
-                &["ended_at"],
-            )
-        },
+        purchases("importPurchases", ""),
+        purchases("removePurchases", "/remove"),
+        purchases("replacePurchases", "/replace"),
         Body {
             sent: vec![BodyFormat::Lines],
             ..object(

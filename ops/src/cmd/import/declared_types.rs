@@ -9,7 +9,7 @@ use node_tables::fields::{FieldKind, FieldList, RowKind};
 use playbook::TagKind;
 use playbook::base::zones::find_zone;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The parts of the playbook document that table imports need.
 #[derive(Debug, Deserialize)]
@@ -70,6 +70,10 @@ fn to_schema(playbook: PlaybookSummary<Document>, kind: RowKind) -> TableSchema 
     };
     let zone = document.tenant.and_then(|tenant| find_zone(&tenant.import_zone?));
     TableSchema { kind, declared_fields, defaults: Vec::new(), zone }
+}
+
+pub fn offer_ids(client: &Client) -> Result<BTreeSet<String>, CallError> {
+    Ok(fetch_active_playbook(client)?.offers.into_iter().map(|offer| offer.id).collect())
 }
 
 fn fetch_active_playbook(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {

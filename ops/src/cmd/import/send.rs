@@ -117,11 +117,14 @@ pub fn send_built_in(
     route: &'static str,
     args: &TransferArgs,
 ) -> Result<(), Failure> {
+    send(open_built_in(path, kind, args)?, ImportRoute::import(route), args)
+}
+
+pub fn open_built_in(path: &Path, kind: RowKind, args: &TransferArgs) -> Result<OpenedFile, Failure> {
     let mapping = args.read_mapping()?;
     let schema = || Ok(built_in_schema(args, kind)?.0);
     let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
-    let file = OpenedFile::open(path, &mapping, schema, read_line)?;
-    send(file, ImportRoute::import(route), args)
+    OpenedFile::open(path, &mapping, schema, read_line)
 }
 
 /// Prints the detected format and sends all rows, or previews the first rows in a dry run.

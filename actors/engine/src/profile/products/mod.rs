@@ -1,6 +1,7 @@
 //! Writes a customer's holdings, from events, sales and imports.
 
 mod import;
+pub mod correction;
 mod legacy;
 
 use crate::inputs::Turn;
