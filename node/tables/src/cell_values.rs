@@ -95,6 +95,11 @@ pub fn is_non_text_null(cell: &str) -> bool {
     is_null(cell) || NON_TEXT_NULL_MARKERS.contains(&cell)
 }
 
+/// Whether a cell is what databases write for an open end: `0`, `00.00.0000` or `0000-00-00 00:00:00`.
+pub fn is_zero_date(cell: &str) -> bool {
+    cell.starts_with('0') && cell.chars().all(|ch| "0-./: TZ".contains(ch))
+}
+
 /// Whether a row's first cell labels it as a spreadsheet's totals row.
 pub fn is_totals_label(cell: &str) -> bool {
     ["total", "totals", "grand total", "sum", "summe", "gesamt", "gesamtsumme", "somme", "suma", "totale"]

@@ -5,7 +5,7 @@ pub mod records;
 
 use crate::cell_values::{
     BooleanSpellings, bare_id, clean_cell, consent_state, is_non_text_null, is_null, is_totals_label,
-    was_converted_to_number,
+    is_zero_date, was_converted_to_number,
 };
 use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
@@ -456,6 +456,10 @@ impl PlannedColumn {
         self.rule.values.is_none() && self.constant.is_none()
     }
 
+    fn is_holding_end(&self) -> bool {
+        self.section == RowSection::TopLevel && self.rule.target == "ended_at"
+    }
+
     /// Whether its cells help infer the number format.
     pub fn has_numbers(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Int | FieldKind::Number)
@@ -528,7 +532,7 @@ impl PlannedColumn {
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
             (FieldKind::Text | FieldKind::Keyword | FieldKind::Id | FieldKind::Consent, _) => is_null(cell),
-            _ => is_non_text_null(cell),
+            _ => is_non_text_null(cell) || self.is_holding_end() && is_zero_date(cell),
         };
         if is_empty {
             return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Empty });
