@@ -155,6 +155,17 @@ impl InteractionTable {
         InteractionTable::freeze(body, supplement)
     }
 
+    /// Keeps what was learned from live responses.
+    pub fn without_history(&self) -> InteractionTable {
+        let mut supplement = self.supplement.clone();
+        if let Some(extension) = &mut supplement.extension {
+            extension.history_id = None;
+            extension.history = None;
+            extension.history_lines.clear();
+        }
+        InteractionTable::freeze(self.body.clone(), supplement)
+    }
+
     /// The history that the table builds on. A reader has to [attach](Self::attach_history) it.
     pub fn history_id(&self) -> Option<&Name> {
         self.supplement.extension.as_ref()?.history_id.as_ref()

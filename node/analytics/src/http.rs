@@ -35,6 +35,9 @@ pub(crate) const ROUTES: &[Route] = &[
             "Start learning from past purchases and imported responses, now and weekly. Returns immediately.",
         )
         .errors(&[400, 409, 413, 422, 503]),
+    route!(Delete, "/v1/learning/history", "clearHistoryModel", Publish, learning::history::clear)
+        .summary("Remove the model that was learned from history, and stop learning it weekly.")
+        .errors(&[409, 503]),
     route!(Get, "/v1/learning/history", "showHistoryRun", Report, learning::history::show)
         .summary("Get the progress and report of the latest run that learns from history.")
         .errors(&[404, 503]),

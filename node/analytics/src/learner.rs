@@ -268,9 +268,8 @@ impl<'a> TrainingSession<'a> {
         let mut next_read = Instant::now();
         while let Some(active) = self.learner.learning_playbook() {
             if std::mem::take(&mut is_notified)
-                && let Some(history) = history_runs::unpublished_table(&*self.learner.store, &active).await?
+                && let Some(table) = history_runs::unpublished_table(&*self.learner.store, &active).await?
             {
-                let table = InteractionTable::with_history(active.interactions.as_deref(), history);
                 if !self.publish_table(table).await? {
                     break;
                 }

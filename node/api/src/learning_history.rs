@@ -110,3 +110,10 @@ pub struct LeakingTagAnswer {
     /// The AUC that it reaches alone.
     pub auc: f64,
 }
+
+/// The result of removing the model.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ClearedHistoryAnswer {
+    /// Whether this node still decides with it. Repeat the request to see that change.
+    pub in_use: bool,
+}

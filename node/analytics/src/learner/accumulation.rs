@@ -136,14 +136,14 @@ impl ModelStats {
 
     /// Starts the propensity sums again with the first history, whose effects they would otherwise repeat. Returns whether it did.
     pub fn follow_history(&mut self, active: &PlaybookState) -> bool {
-        if self.has_history || active.history().is_none() {
+        if self.has_history == active.history().is_some() {
             return false;
         }
 
         *self = ModelStats {
             effects: self.effects.take(),
             next_hours: [0, self.next_hours[1]],
-            has_history: true,
+            has_history: !self.has_history,
             ..ModelStats::default()
         };
         true

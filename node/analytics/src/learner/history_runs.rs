@@ -12,6 +12,7 @@ use engine::state::Customer;
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
 use learning::history::{CustomerHistory, HistoryReport, HistorySample, HistoryTable};
+use learning::interactions::InteractionTable;
 use node_api::scan::ScanPage;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
@@ -45,6 +46,9 @@ pub(crate) struct HistoryRuns {
     pub next: Option<NextRun>,
     /// The history table that the learner is to publish.
     pub table: Option<Name>,
+    /// Whether the learner is to withdraw the published table while there is no other. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cleared: bool,
 }
 
 /// Since `ClusterVersion::V3`.
@@ -114,6 +118,7 @@ impl HistoryRuns {
         run.outcome = Some(outcome.clone());
         if let Some(table) = table {
             self.table = Some(Name::clone(table));
+            self.is_cleared = false;
         }
     }
 
@@ -137,18 +142,31 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     core.singleton(job.retry_after(super::RETRY_AFTER), async |core, _| Ok(run_if_due(core).await?));
 }
 
-/// The latest history table, unless `active` has it. One that is lost, as after a restore, is learned again.
+pub(crate) async fn clear(core: &Core) -> Result<(), StoreError> {
+    let cleared = HistoryRuns { is_cleared: true, ..HistoryRuns::default() };
+    HistoryRuns::document(&*core.store).update(|runs| runs.clone_from(&cleared)).await?;
+    notify(core, LEARNER, MERGED_KEY);
+    Ok(())
+}
+
+/// The models with the latest history table, unless `active` has that. One that is lost, as after a restore, is learned again.
 pub(super) async fn unpublished_table(
     store: &dyn Store,
     active: &PlaybookState,
-) -> Result<Option<Arc<HistoryTable>>, StoreError> {
-    let Some(id) = HistoryRuns::document(store).peek_or_default().await?.table else { return Ok(None) };
+) -> Result<Option<InteractionTable>, StoreError> {
+    let runs = HistoryRuns::document(store).peek_or_default().await?;
+    let published = active.interactions.as_deref();
+    let Some(id) = runs.table else {
+        return Ok(published
+            .filter(|table| runs.is_cleared && table.history_id().is_some())
+            .map(InteractionTable::without_history));
+    };
     if active.history().is_some_and(|history| *history.id() == id) {
         return Ok(None);
     }
 
     match find_history(store, &id).await? {
-        Ok(history) => Ok(Some(history)),
+        Ok(history) => Ok(Some(InteractionTable::with_history(published, history))),
         Err((_, error)) => {
             warn!(%error, "the history model can't be read and will be learned again");
             HistoryRuns::document(store).update(|runs| runs.replace_lost_table(&id)).await?;

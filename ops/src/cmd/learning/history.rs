@@ -8,7 +8,8 @@ use crate::output::{Show, Table, format_count};
 use clap::Args;
 use indicatif::ProgressBar;
 use node_api::learning_history::{
-    HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState, LeakingTagAnswer,
+    ClearedHistoryAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState,
+    LeakingTagAnswer,
 };
 use std::thread::sleep;
 use std::time::Duration;
@@ -17,6 +18,7 @@ const PATH: &str = "/v1/learning/history";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A run that is slower continues without the command.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
+const CLEAR_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// `rapport learning history`.
 #[derive(Debug, Args)]
@@ -27,11 +29,18 @@ pub struct HistoryArgs {
     /// Learn from this attribute although it alone predicts the responses suspiciously well; may be repeated
     #[arg(long, value_name = "TAG")]
     keep_tag: Vec<String>,
+    /// Remove the model, and stop learning it weekly; the purchases stay
+    #[arg(long, conflicts_with_all = ["dry_run", "keep_tag"])]
+    clear: bool,
     #[command(flatten)]
     call: CallArgs,
 }
 
 pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
+    if args.clear {
+        return clear(&args.call);
+    }
+
     let (client, format) = args.call.client_and_format();
     let request = HistoryRunRequest { dry_run: Some(args.dry_run), keep_tags: Some(args.keep_tag.clone()) };
     let started = client.post::<HistoryRunAnswer>(PATH, &request)?;
@@ -69,6 +78,26 @@ pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
     };
     finished.print(format, &format!("{}\n{result}", render(report)));
     Ok(())
+}
+
+fn clear(call: &CallArgs) -> Result<(), Failure> {
+    let (client, format) = call.client_and_format();
+    let stopwatch = Stopwatch::start();
+    while stopwatch.elapsed() < CLEAR_WAIT_MAX {
+        let response = client.delete::<ClearedHistoryAnswer>(PATH)?;
+        if !response.in_use {
+            response.print(
+                format,
+                &"No model from history is in use. `rapport learning history` learns a new one.",
+            );
+            return Ok(());
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Err(Failure::Failed(
+        "the model will be removed, but is still in use; check the job `learner` with `rapport job list`"
+            .into(),
+    ))
 }
 
 pub fn render(report: &HistoryModelAnswer) -> String {

@@ -1,12 +1,12 @@
 //! Routes that start learning from history, and return its progress and report.
 
-use crate::learner::history_runs::{HistoryRun, HistoryRuns, RunOutcome};
+use crate::learner::history_runs::{self, HistoryRun, HistoryRuns, RunOutcome};
 use actix_web::web;
 use learning::active::PlaybookState;
 use learning::history::{HistoryReport, HitRates};
 use node_api::learning_history::{
-    HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState, HitRatesAnswer,
-    LeakingTagAnswer,
+    ClearedHistoryAnswer, HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest,
+    HistoryRunState, HitRatesAnswer, LeakingTagAnswer,
 };
 use node_api::time::Time;
 use node_web::Core;
@@ -14,6 +14,7 @@ use node_web::access::token::new_id;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 
 /// `POST /v1/learning/history`: starts a run and returns immediately.
@@ -55,6 +56,19 @@ pub async fn show(core: web::Data<Core>) -> ApiResult<HistoryRunAnswer> {
         ));
     };
     Ok(reply::json(&run_response(run, &runs, &core.node.require_playbook()?)))
+}
+
+/// `DELETE /v1/learning/history`: also discards a run that is under way, and ends the weekly repetition.
+pub async fn clear(core: web::Data<Core>) -> ApiResult<ClearedHistoryAnswer> {
+    if !ClusterVersion::V4.is_active() {
+        let detail = "removing the model needs a finalised upgrade; see `rapport cluster version`";
+        return Err(Problem::conflict("not_finalized", detail));
+    }
+
+    let active = core.node.require_playbook()?;
+    history_runs::clear(&core).await?;
+    let in_use = active.history().is_some() && active.playbook.learning.strength().is_some();
+    Ok(reply::json(&ClearedHistoryAnswer { in_use }))
 }
 
 pub(super) fn model_response(
