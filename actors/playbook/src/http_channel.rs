@@ -154,6 +154,9 @@ pub struct ReplyMapping {
     pub address: Name,
     pub text: Name,
     pub id: Option<Name>,
+    pub at: Option<Name>,
+    /// The gateway's id of the message that is answered.
+    pub message_id: Option<Name>,
     /// The body that acknowledges a callback.
     pub response: Name,
 }

@@ -2,6 +2,7 @@
 //! kinds of channel that receive them themselves.
 
 mod payload;
+mod mapped_replies;
 
 use crate::decisions::record_response;
 use crate::receipts::record_address_response;
@@ -12,24 +13,22 @@ use crate::sms_text;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use futures_util::{StreamExt, stream};
-use node_api::limits::{check_optional_id, elide_middle};
+use mapped_replies::apply_replies;
+use node_api::limits::elide_middle;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::text_reply::{ReplyAnswer, ReplyReport, TEXT_BYTES_MAX};
-use node_delivery::gateway_ids;
+use node_delivery::gateway_ids::{self, SentMessage};
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::error::Problem;
-use node_web::personal_rows::digest;
 use node_web::{Core, HeadRequest, path_parameter, request};
 use payload::{MissingList, Payload, field};
 use playbook::base::customer_id::CustomerId;
-use playbook::http_channel::{HttpChannel, ReceiptMapping, ReplyMapping};
+use playbook::http_channel::{HttpChannel, ReceiptMapping};
 use playbook::replies::ReplyIntent;
-use playbook::{Destination, Name};
+use playbook::{Destination, Name, Playbook};
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -42,8 +41,6 @@ const ITEM_CONCURRENCY: usize = 16;
 /// Times after a callback's arrival at which its message id is looked up. A receipt may arrive before the gateway response that assigns the
 /// id.
 const LOOKUPS_AT_MS: [u64; 4] = [0, 50, 300, 1_300];
-/// Disambiguates replies received in the same millisecond.
-static REPLY_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// Records a receipt. If `customer` is `None`, it applies to the customer last contacted at the report's address.
 pub async fn record_receipt(
@@ -69,20 +66,25 @@ pub async fn record_receipt(
     Box::pin(record_address_response(core, caller, customer, &report, response)).await
 }
 
-/// Records a reply from an address. It is durable when this returns. A long text is truncated, and a garbled one without a keyword
-/// is refused.
+/// Records a reply from an address. It is durable when this returns.
 pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    report.text.truncate(report.text.floor_char_boundary(TEXT_BYTES_MAX));
-    if sms_text::is_garbled(&report.text)
-        && playbook.replies.classify(&report.text, None) == ReplyIntent::Unknown
-    {
-        return Err(Problem::invalid("undecodable_text", report_undecodable()));
-    }
+    prepare_text(&mut report.text, &playbook)?;
     let address = required_address(report.address.as_deref())?;
     let text = report.into_reply()?;
     let (_, outcome) = apply_reply_from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
+}
+
+/// Truncates a long reply, and refuses a garbled one without a keyword.
+fn prepare_text(text: &mut String, playbook: &Playbook) -> Result<ReplyIntent, Problem> {
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    match playbook.replies.classify(text, None) {
+        ReplyIntent::Unknown if sms_text::is_garbled(text) => {
+            Err(Problem::invalid("undecodable_text", report_undecodable()))
+        }
+        meaning => Ok(meaning),
+    }
 }
 
 /// `GET` and `POST /v1/channels/{id}/callbacks`. An item is a reply if it has a text, and a receipt if it has a status.
@@ -180,7 +182,15 @@ async fn apply_receipt(
     let mut contact_id = mapped(&mapping.contact_id)?;
     let address = mapped(&mapping.address)?;
     if let Some(id) = mapped(&mapping.message_id)? {
-        (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();
+        let unknown = || {
+            Problem::invalid(
+                "unknown_contact",
+                elide_middle(format!("no message of the last 7 days has the id {id:?}")),
+            )
+        };
+        let message = find_message(core, callback, &id).await?.ok_or_else(unknown)?;
+        customer = Some(message.customer);
+        contact_id = Some(message.contact_id);
     }
     let channel = Some(Name::clone(&callback.channel));
     let report = ResponseReport { contact_id, address, channel, ..ResponseReport::new(response) };
@@ -199,50 +209,6 @@ pub(crate) async fn mapped_reply(
     let mapping = callback.http.replies.as_ref().ok_or_else(|| no_mapping(&callback.channel, "replies"))?;
     let items = callback.payload.items(mapping.list_path.as_deref(), MissingList::Invalid)?;
     acknowledge(apply_replies(&core, &callback, mapping, &items).await, &mapping.response)
-}
-
-async fn apply_replies(
-    core: &Core,
-    callback: &Callback,
-    mapping: &ReplyMapping,
-    items: &[&Json],
-) -> Vec<Result<(), Problem>> {
-    let mut by_sender = BTreeMap::<_, Vec<&Json>>::new();
-    for &item in items {
-        by_sender.entry(field(item, &mapping.address)).or_default().push(item);
-    }
-
-    // One sender's texts keep their order: START after STOP is not the same as before it.
-    let tasks = stream::iter(by_sender.into_values()).map(|items| {
-        stream::iter(items).then(|item| apply_reply(core, callback, mapping, item)).collect::<Vec<_>>()
-    });
-    tasks.buffer_unordered(ITEM_CONCURRENCY).concat().await
-}
-
-async fn apply_reply(
-    core: &Core,
-    callback: &Callback,
-    mapping: &ReplyMapping,
-    item: &Json,
-) -> Result<(), Problem> {
-    // A STOP counts even if its id is missing or invalid.
-    let reply_id = match mapping.id.as_ref().and_then(|name| field(item, name)).filter(|id| !id.is_empty()) {
-        Some(id) if check_optional_id("id", Some(&id)).is_ok() => id,
-        Some(id) => digest(&id),
-        None => {
-            let number = REPLY_COUNT.fetch_add(1, Ordering::Relaxed);
-            format!("{}-{:x}-{number:x}", core.options.node_id, (core.clock)().ms())
-        }
-    };
-    let address = Some(callback.required(item, &mapping.address)?);
-    let text = callback.required(item, &mapping.text)?;
-    let bytes = callback.payload.bytes(item, &mapping.text, &text);
-    let playbook = core.node.require_playbook()?.playbook;
-    let text = sms_text::decode_forwarded(bytes, payload::data_coding(item), &playbook.replies);
-    let channel = Name::clone(&callback.channel);
-    record_reply(core, ReplyReport { reply_id, address, channel, text, ..ReplyReport::default() })
-        .await
-        .map(drop)
 }
 
 /// A parsed callback request from a gateway.
@@ -296,15 +262,14 @@ impl Callback {
     }
 }
 
-async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(CustomerId, String), Problem> {
+async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<Option<SentMessage>, Problem> {
     for after_ms in LOOKUPS_AT_MS {
         sleep_until(callback.received_at + Duration::from_millis(after_ms)).await;
         if let Some(message) = gateway_ids::find(core, &callback.channel, id).await? {
-            return Ok((message.customer, message.contact_id));
+            return Ok(Some(message));
         }
     }
-    let detail = elide_middle(format!("no message of the last 7 days has the id {id:?}"));
-    Err(Problem::invalid("unknown_contact", detail))
+    Ok(None)
 }
 
 fn no_mapping(channel: &str, kind: &str) -> Problem {

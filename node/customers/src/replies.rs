@@ -184,7 +184,7 @@ async fn apply_reply_from_sender(
     Ok((None, outcome))
 }
 
-async fn apply_reply(
+pub(crate) async fn apply_reply(
     core: &Core,
     playbook: &Playbook,
     customer: &CustomerId,

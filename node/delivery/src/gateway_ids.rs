@@ -1,11 +1,13 @@
-//! The ids that gateways assign to messages, for matching receipts that carry nothing else. Any node can look them up, and an erasure
+//! The ids that gateways assign to messages, for matching receipts and replies. Any node can look them up, and an erasure
 //! deletes them.
 
 use engine::effects::outbound::OutboundMessage;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::Core;
 use node_web::personal_rows::{self, RowWrites, digest};
+use playbook::Destination;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
 use playbook::base::timestamp::DAY_MS;
 use storage::{RowRange, StoreError, customer_partition};
 
@@ -53,7 +55,7 @@ pub async fn record_parts(
     receipt_count: usize,
 ) -> Result<(), StoreError> {
     let mut writes = RowWrites::new(core, 0);
-    writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
+    writes.expires_at_ms = Some((core.clock)().ms() + retention_ms(core, &message.channel));
     let customer = message.customer.as_str();
     let mut value = [&message.contact_id, customer, message.to.as_deref().unwrap_or(customer)].join("\t");
     if receipt_count > 1 {
@@ -82,6 +84,19 @@ pub async fn find(core: &Core, channel: &str, id: &str) -> Result<Option<SentMes
             parts,
         })
     }))
+}
+
+/// Where replies name their message, its id has to outlast every response window.
+fn retention_ms(core: &Core, channel: &str) -> i64 {
+    let active = core.node.playbook();
+    match active.as_ref().and_then(|active| active.playbook.adapter(channel)?.destination.as_ref()) {
+        Some(Destination::Http(http))
+            if http.replies.as_ref().is_some_and(|replies| replies.message_id.is_some()) =>
+        {
+            RESPONSE_WINDOW_MS_MAX
+        }
+        _ => RETENTION_MS,
+    }
 }
 
 fn partition(channel: &str, id: &str) -> Option<String> {

@@ -69,20 +69,7 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         }
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
-        channel.replies = keys.replies.as_ref().and_then(|fields| {
-            compiler.check_alternatives(fields);
-            let fields = &compiler.generalise_list_paths(fields);
-            let address = get(fields, "address")?;
-            let text = get(fields, "text")?;
-            let id = get(fields, "id");
-            Some(ReplyMapping {
-                list_path: get(fields, "each"),
-                address,
-                text,
-                id,
-                response: get(fields, "response").unwrap_or_default(),
-            })
-        });
+        channel.replies = keys.replies.as_ref().and_then(|fields| compiler.replies(fields, keys));
     }
     channel
 }
@@ -300,6 +287,28 @@ impl Compiler<'_, '_> {
         mapping
     }
 
+    fn replies(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReplyMapping> {
+        self.check_alternatives(fields);
+        self.check_message_id("replies", fields, keys);
+        let fields = &self.generalise_list_paths(fields);
+        Some(ReplyMapping {
+            list_path: get(fields, "each"),
+            address: get(fields, "address")?,
+            text: get(fields, "text")?,
+            id: get(fields, "id"),
+            at: get(fields, "at"),
+            message_id: get(fields, "message_id"),
+            response: get(fields, "response").unwrap_or_default(),
+        })
+    }
+
+    fn check_message_id(&mut self, key: &str, fields: &TextMap, keys: &HttpKeys) {
+        if fields.value.contains_key("message_id") && keys.message_id.is_none() {
+            let fix = "add message_id: {field: NAME} or {after: TEXT} to the channel";
+            self.error(fields.at, &format!("{key} use a message id that is not read from the response"), fix);
+        }
+    }
+
     fn receipts(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReceiptMapping> {
         self.check_alternatives(fields);
         let fields = &self.generalise_list_paths(fields);
@@ -309,10 +318,7 @@ impl Compiler<'_, '_> {
             let fix = "add message_id, or address, or customer and contact_id";
             self.error(fields.at, "receipts do not identify their message", fix);
         }
-        if message_id.is_some() && keys.message_id.is_none() {
-            let fix = "add message_id: {field: NAME} or {after: TEXT} to the channel";
-            self.error(fields.at, "receipts use a message id that is not read from the response", fix);
-        }
+        self.check_message_id("receipts", fields, keys);
         let choices = RESPONSES.map(|response| (response, response));
         let mapped = |(status, response): (&String, &Text)| {
             Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))

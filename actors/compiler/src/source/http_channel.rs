@@ -42,7 +42,10 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         message_id: texts(fields.inner("message_id"), &["field", "after"]),
         receipts: texts(receipts, &receipt_keys),
         statuses,
-        replies: texts(fields.inner("replies"), &["each", "address", "text", "id", "response"]),
+        replies: texts(
+            fields.inner("replies"),
+            &["each", "address", "text", "id", "at", "message_id", "response"],
+        ),
     };
     (fields.found_count() > found_before).then_some(keys)
 }

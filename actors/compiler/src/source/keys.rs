@@ -1193,7 +1193,7 @@ keys! {
         "bounce": Object(&HTTP_RULE);
         /// With `http`: the responses that fail only this message, without a retry or a blocklist entry. Checked before `retry`.
         "fail": List(&Object(&HTTP_RULE)), since(ClusterVersion::V2);
-        /// With `http`: where the response has the gateway's message id, for `receipts`.
+        /// With `http`: where the response has the gateway's message id, for `receipts` and `replies`.
         "message_id": Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.
         "receipts": Object(&HTTP_RECEIPTS);
@@ -1354,6 +1354,10 @@ keys! {
         "text": Text, required;
         /// The field with the reply's id, for deduplication.
         "id": Text;
+        /// The field with its time: RFC 3339, or a number since 1970. A reply without it counts from its arrival.
+        "at": Text, since(ClusterVersion::V4);
+        /// The field with the gateway's id of the message that it answers. A reply without it answers the latest one.
+        "message_id": Text, since(ClusterVersion::V4);
         /// The body that acknowledges a call. Default: empty.
         "response": Text;
     }
