@@ -27,6 +27,8 @@ pub struct HttpChannel {
     pub retry: Option<ResponseRule>,
     /// Responses that mean "this address does not exist".
     pub bounce: Option<ResponseRule>,
+    /// Responses that mean "the recipient has opted out".
+    pub opt_out: Option<ResponseRule>,
     /// Responses that mean "this message cannot be sent", while others can.
     pub fail: Vec<ResponseRule>,
     /// Where the response has the gateway's id of the message.
@@ -50,6 +52,7 @@ impl HttpChannel {
             success: ResponseRule::default(),
             retry: None,
             bounce: None,
+            opt_out: None,
             fail: Vec::new(),
             message_id: None,
             receipts: None,
@@ -129,6 +132,9 @@ pub enum IdSource {
     /// The word that follows this text.
     After(Name),
 }
+
+/// The status of a receipt whose message failed because its recipient has opted out.
+pub const OPTED_OUT: &str = "opted_out";
 
 /// The paths of the fields in a gateway's delivery receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ mod payload;
 mod mapped_replies;
 
 use crate::decisions::record_response;
-use crate::receipts::record_address_response;
+use crate::receipts::{record_address_response, record_provider_opt_out};
 use crate::replies::{
     apply_reply_from_address, find_customer_by_address, report_undecodable, required_address,
 };
@@ -24,7 +24,7 @@ use node_web::error::Problem;
 use node_web::{Core, HeadRequest, path_parameter, request};
 use payload::{MissingList, Payload, field};
 use playbook::base::customer_id::CustomerId;
-use playbook::http_channel::{HttpChannel, ReceiptMapping};
+use playbook::http_channel::{HttpChannel, OPTED_OUT, ReceiptMapping};
 use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Playbook};
 use serde_json::Value as Json;
@@ -172,7 +172,10 @@ async fn apply_receipt(
     let status = callback.required(item, &mapping.status)?;
     let response =
         mapping.statuses.get(&*status).and_then(|response| serde_json::from_value((*response).into()).ok());
-    let Some(response) = response else { return Ok(()) };
+    // The reason of a failure is often in another field than the status.
+    let is_opt_out = payload::all_fields(item, &mapping.status)
+        .any(|status| mapping.statuses.get(&*status) == Some(&OPTED_OUT));
+    let Some(response) = is_opt_out.then_some(ResponseWord::Failed).or(response) else { return Ok(()) };
     let mapped = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
     let customer = mapped(&mapping.customer)?.map(|id| {
         CustomerId::new(&id)
@@ -194,6 +197,9 @@ async fn apply_receipt(
     }
     let channel = Some(Name::clone(&callback.channel));
     let report = ResponseReport { contact_id, address, channel, ..ResponseReport::new(response) };
+    if is_opt_out {
+        Box::pin(record_provider_opt_out(core, customer.clone(), &callback.channel, &report)).await?;
+    }
     record_receipt(core, caller, customer, report).await.map(drop)
 }
 

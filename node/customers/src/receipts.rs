@@ -62,6 +62,28 @@ pub async fn post_by_address(
     Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
 
+/// Records the opt-out that a receipt reports. Without a customer, it applies to the one last contacted at the address.
+pub(crate) async fn record_provider_opt_out(
+    core: &Core,
+    mut customer: Option<CustomerId>,
+    channel: &str,
+    report: &ResponseReport,
+) -> Result<(), Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    if customer.is_none() {
+        let address = required_address(report.address.as_deref())?;
+        let known = crate::replies::find_customer_by_address(core, &address, &playbook).await?;
+        customer = known.or_else(|| CustomerId::new(&playbook.normalize_address(&address).0));
+    }
+    let Some(customer) = customer else { return Ok(()) };
+
+    let (_, view) = load_view(core, &customer).await?;
+    let contact = find_contact(&view, report, report.address.as_deref(), &playbook);
+    let sent_at = contact.map_or_else(|| (core.clock)(), |contact| contact.at);
+    let address = report.address.as_deref().or_else(|| view.addresses.for_contact(channel, sent_at));
+    node_delivery::provider_opt_out::record(core, &customer, channel, address, sent_at).await
+}
+
 fn suppression_cause(report: &ResponseReport) -> Option<SuppressionCause> {
     match report.response {
         ResponseWord::Bounced if report.permanent != Some(false) => Some(SuppressionCause::Bounced),

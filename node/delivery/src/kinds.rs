@@ -161,13 +161,21 @@ pub struct SendOutcome {
     pub response: Vec<u8>,
     /// Whether the address does not exist, and goes on the built-in blocklist.
     pub is_hard_bounce: bool,
+    /// Whether the recipient has opted out at the provider.
+    pub is_opt_out: bool,
     /// Whether a temporary failure concerns only this recipient. The message is retried, and the gateway counts as healthy.
     pub is_recipient_error: bool,
 }
 
 impl From<DispatchResult> for SendOutcome {
     fn from(result: DispatchResult) -> Self {
-        SendOutcome { result, response: Vec::new(), is_hard_bounce: false, is_recipient_error: false }
+        SendOutcome {
+            result,
+            response: Vec::new(),
+            is_hard_bounce: false,
+            is_opt_out: false,
+            is_recipient_error: false,
+        }
     }
 }
 

@@ -7,6 +7,7 @@ pub mod gateway;
 pub mod kinds;
 pub mod content;
 pub mod gateway_ids;
+pub mod provider_opt_out;
 pub mod addresses;
 pub mod vouchers;
 mod http;

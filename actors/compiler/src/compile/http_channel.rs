@@ -7,8 +7,8 @@ use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
-    Auth, Grant, HttpChannel, IdSource, OAuthClient, ReceiptMapping, ReplyMapping, ResponseRule, Segment,
-    Syntax, Template,
+    Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, ReceiptMapping, ReplyMapping, ResponseRule,
+    Segment, Syntax, Template,
 };
 use playbook::placeholder::{Filter, placeholders};
 
@@ -21,8 +21,18 @@ const PLACEHOLDERS_SINCE_V2: [&str; 2] = ["ttl_seconds", "expires_at_unix"];
 /// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
 /// The statuses that a receipt may report.
-const RESPONSES: [&str; 9] =
-    ["sent", "delivered", "seen", "clicked", "failed", "expired", "cancelled", "bounced", "complained"];
+const RESPONSES: [&str; 10] = [
+    "sent",
+    "delivered",
+    "seen",
+    "clicked",
+    "failed",
+    "expired",
+    "cancelled",
+    "bounced",
+    "complained",
+    OPTED_OUT,
+];
 /// Headers that the HTTP client sets itself.
 const RESERVED_HEADERS: [&str; 3] = ["content-length", "transfer-encoding", "connection"];
 
@@ -48,25 +58,14 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         if channel.retry.as_ref() == Some(&ResponseRule::default()) {
             compiler.error(raw.kind.at, "retry is empty", "add status or body_contains");
         }
-        channel.bounce = keys.bounce.as_ref().map(|rule| compiler.rule(rule));
-        if channel
-            .bounce
-            .as_ref()
-            .is_some_and(|rule| rule.statuses.is_empty() && rule.body_contains.is_none())
-        {
-            compiler.error(
-                raw.kind.at,
-                "bounce would match ordinary responses",
-                "add status or body_contains",
-            );
-        }
+        channel.opt_out =
+            keys.opt_out.as_ref().map(|rule| compiler.failure_rule("opt_out", rule, raw.kind.at));
+        channel.bounce = keys.bounce.as_ref().map(|rule| compiler.failure_rule("bounce", rule, raw.kind.at));
         if channel.bounce.is_some() && !has_address {
             compiler.error(raw.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
         }
-        channel.fail = keys.fail.iter().map(|rule| compiler.rule(rule)).collect();
-        if channel.fail.iter().any(|rule| rule.statuses.is_empty() && rule.body_contains.is_none()) {
-            compiler.error(raw.kind.at, "fail would match ordinary responses", "add status or body_contains");
-        }
+        channel.fail =
+            keys.fail.iter().map(|rule| compiler.failure_rule("fail", rule, raw.kind.at)).collect();
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| compiler.replies(fields, keys));
@@ -287,6 +286,14 @@ impl Compiler<'_, '_> {
         mapping
     }
 
+    fn failure_rule(&mut self, key: &str, raw: &RawRule, at: FilePosition) -> ResponseRule {
+        let rule = self.rule(raw);
+        if rule.statuses.is_empty() && rule.body_contains.is_none() {
+            self.error(at, &format!("{key} would match ordinary responses"), "add status or body_contains");
+        }
+        rule
+    }
+
     fn replies(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReplyMapping> {
         self.check_alternatives(fields);
         self.check_message_id("replies", fields, keys);
@@ -321,6 +328,9 @@ impl Compiler<'_, '_> {
         self.check_message_id("receipts", fields, keys);
         let choices = RESPONSES.map(|response| (response, response));
         let mapped = |(status, response): (&String, &Text)| {
+            if response.value == OPTED_OUT {
+                self.cx.require_version(response.at, OPTED_OUT, ClusterVersion::V4);
+            }
             Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();

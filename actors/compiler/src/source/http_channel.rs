@@ -16,8 +16,11 @@ sections! {
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         fail: Vec<ResponseRule>,
+        /// Since `ClusterVersion::V4`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        opt_out: Option<ResponseRule>,
     }
-    /// `success`, `retry`, `bounce` or an item of `fail`
+    /// `success`, `retry`, `bounce`, `opt_out` or an item of `fail`
     ResponseRule { status: Vec<Text>, body_contains: Option<Text>, body_lacks: Option<Text>, }
 }
 
@@ -38,6 +41,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         success: fields.inner("success").map(rule),
         retry: fields.inner("retry").map(rule),
         bounce: fields.inner("bounce").map(rule),
+        opt_out: fields.inner("opt_out").map(rule),
         fail: fields.nested("fail", "a rule of fail", |fields| Some(read_rule(fields))),
         message_id: texts(fields.inner("message_id"), &["field", "after"]),
         receipts: texts(receipts, &receipt_keys),

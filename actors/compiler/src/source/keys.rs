@@ -1191,6 +1191,8 @@ keys! {
         "retry": Object(&HTTP_RULE);
         /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
         "bounce": Object(&HTTP_RULE);
+        /// With `http`: the responses that mean "the recipient has opted out at the provider". They count as a STOP. Checked before `bounce`.
+        "opt_out": Object(&HTTP_RULE), since(ClusterVersion::V4);
         /// With `http`: the responses that fail only this message, without a retry or a blocklist entry. Checked before `retry`.
         "fail": List(&Object(&HTTP_RULE)), since(ClusterVersion::V2);
         /// With `http`: where the response has the gateway's message id, for `receipts` and `replies`.
@@ -1331,7 +1333,7 @@ keys! {
         "each": Text;
         /// The field with the gateway's status.
         "status": Text, required;
-        /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced` or `complained`. Other statuses are acknowledged and ignored.
+        /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced`, `complained` or `opted_out`, which is a failure and a STOP. Other statuses are acknowledged and ignored.
         "statuses": Map(&Expression), required, title("map of responses");
         /// The field with the gateway's message id.
         "message_id": Text;

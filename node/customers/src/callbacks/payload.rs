@@ -93,6 +93,11 @@ pub(super) fn field(item: &Json, paths: &str) -> Option<String> {
     text_at(item, present_path(item, paths))
 }
 
+/// Each of the fields `A | B` that the item has.
+pub(super) fn all_fields(item: &Json, paths: &str) -> impl Iterator<Item = String> {
+    alternatives(paths).filter_map(|path| text_at(item, path))
+}
+
 /// An item's SMPP `data_coding`, in decimal or as one raw byte.
 pub(super) fn data_coding(item: &Json) -> Option<u8> {
     let coding = text_at(item, "coding").or_else(|| text_at(item, "data_coding"))?;

@@ -217,7 +217,7 @@ impl QueueWorker {
         if readiness.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {
             return;
         }
-        let SendOutcome { result, response: response_body, is_hard_bounce, is_recipient_error } =
+        let SendOutcome { result, response: response_body, is_hard_bounce, is_opt_out, is_recipient_error } =
             match (readiness, vouchers::voucher_pool_name(&self.channel), &queued.message.order) {
                 (Err(reason), ..) => SendOutcome::not_sent(reason),
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
@@ -228,6 +228,9 @@ impl QueueWorker {
             && matches!(result, DispatchResult::Sent | DispatchResult::Refused { .. })
         {
             self.context.core.state::<BounceCounts>().count_message(&self.channel, now);
+        }
+        if is_opt_out && queued.test_send.is_none() {
+            self.record_opt_out(&queued.message, now).await;
         }
         if is_hard_bounce && let Some(address) = queued.message.to.as_deref() {
             self.suppress(address, now).await;
@@ -366,6 +369,20 @@ impl QueueWorker {
             }
         }
         false
+    }
+
+    /// If this fails, the provider refuses the next message too.
+    async fn record_opt_out(&self, message: &OutboundMessage, sent_at: Timestamp) {
+        let recording = crate::provider_opt_out::record(
+            &self.context.core,
+            &message.customer,
+            &self.channel,
+            message.to.as_deref(),
+            sent_at,
+        );
+        if let Err(problem) = Box::pin(recording).await {
+            tracing::warn!(channel = %self.channel, code = problem.code(), "could not record an opt-out at the provider");
+        }
     }
 
     /// Blocklists an address after a hard bounce. If this fails, the next message to the address bounces again.

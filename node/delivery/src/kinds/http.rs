@@ -118,6 +118,12 @@ impl Http {
         {
             self.tokens.invalidate(token).await;
         }
+        if channel.opt_out.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
+            return Err(SendOutcome {
+                is_opt_out: true,
+                ..SendOutcome::refused("the recipient has opted out at the provider")
+            });
+        }
         if channel.bounce.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
             let status = response.status.as_u16();
             return Err(SendOutcome::hard_bounce(format!(
