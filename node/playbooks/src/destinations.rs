@@ -102,6 +102,24 @@ impl Playbooks {
         })
     }
 
+    /// Refuses a new mapping that reads an opt-out as a grant, and returns the warnings.
+    pub(crate) async fn check_consent_sources(
+        &self,
+        next: &Playbook,
+        files: &PlaybookFiles,
+    ) -> Result<Vec<Diagnostic>, PlaybookError> {
+        let check = |earlier: Option<&Playbook>| {
+            into_warnings(node_tables::source::check_consent_guesses(next, earlier, files))
+        };
+        if let Ok(warnings) = check(None) {
+            return Ok(warnings);
+        }
+        if self.store.playbook(&next.id).await?.is_some() {
+            return check(Some(next));
+        }
+        check(self.last_activated_playbook().await?.as_deref())
+    }
+
     /// Checks a playbook's destinations and its sources' mappings, and returns the warnings. `files` is used to find line numbers for
     /// diagnostics.
     pub(crate) async fn check_destinations(
@@ -119,10 +137,14 @@ impl Playbooks {
         let active = self.last_activated_playbook().await?;
         let next = Arc::clone(next);
         let diagnostics = run_blocking(move || policy.diagnose(&next, active.as_deref(), &files)).await?;
-        let (errors, warnings): (Vec<_>, _) =
-            diagnostics.into_iter().partition(|diagnostic| diagnostic.severity == Severity::Error);
-        if errors.is_empty() { Ok(warnings) } else { Err(PlaybookError::Invalid(errors)) }
+        into_warnings(diagnostics)
     }
+}
+
+fn into_warnings(diagnostics: Vec<Diagnostic>) -> Result<Vec<Diagnostic>, PlaybookError> {
+    let (errors, warnings): (Vec<_>, _) =
+        diagnostics.into_iter().partition(|diagnostic| diagnostic.severity == Severity::Error);
+    if errors.is_empty() { Ok(warnings) } else { Err(PlaybookError::Invalid(errors)) }
 }
 
 /// Describes, for the audit log, the feeds and channels of `next` whose destination differs from that in `active`.

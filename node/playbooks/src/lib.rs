@@ -302,6 +302,7 @@ impl Playbooks {
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
         accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
         accepted.warnings.extend(self.check_links(&accepted.playbook, &files));
+        accepted.warnings.extend(self.check_consent_sources(&accepted.playbook, &files).await?);
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
         Ok(accepted)
     }

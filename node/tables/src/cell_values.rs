@@ -152,6 +152,11 @@ pub struct BooleanSpellings {
 }
 
 impl BooleanSpellings {
+    /// Whether the cell is a yes or a no that the mapping has not turned round.
+    pub fn has_plain_meaning(&self, cell: &str) -> bool {
+        self.parse(cell).is_some_and(|flag| BooleanSpellings::default().parse(cell) != Some(!flag))
+    }
+
     pub fn parse(&self, cell: &str) -> Option<bool> {
         if self.yes.is_empty() && self.no.is_empty() {
             // Fast path: the normalising comparison below is much slower.

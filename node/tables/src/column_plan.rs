@@ -8,6 +8,7 @@ use crate::cell_values::{
     is_zero_date, was_converted_to_number,
 };
 use crate::cells::Cells;
+use crate::consent_column::ConsentGuess;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
 use crate::dates::{DateOrder, DateStyle, EpochUnit, ParsedTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
@@ -103,6 +104,8 @@ pub struct PlannedColumn {
     constant: Option<Value>,
     /// The index of the column with the time of day.
     clock_index: Option<usize>,
+    /// Set for a column of consent states in which the meaning of yes is not stated.
+    consent_guess: Option<ConsentGuess>,
 }
 
 /// The section of a row's JSON that a value is written to.
@@ -268,6 +271,11 @@ impl ColumnPlan {
         self.kind == RowKind::Consents && state().is_none_or(has_opt_out_state)
     }
 
+    /// The column of consent states, if the meaning of yes in it is a guess.
+    pub(crate) fn consent_guess(&self) -> Option<(&PlannedColumn, ConsentGuess)> {
+        self.columns.iter().find_map(|column| Some((column, column.consent_guess?)))
+    }
+
     /// The column with the results, if the table is a call list.
     pub(crate) fn call_results(&self) -> Option<&PlannedColumn> {
         if self.kind != RowKind::Responses {
@@ -418,6 +426,9 @@ impl PlannedColumn {
         Ok(PlannedColumn {
             index,
             name: name.to_owned(),
+            consent_guess: (kind == FieldKind::Consent && rule.values.is_none())
+                .then(|| ConsentGuess::from_name(name))
+                .flatten(),
             rule,
             kind,
             section,
@@ -550,6 +561,15 @@ impl PlannedColumn {
                 return Err(CellError::new("id_lost_digits", lost_digits_message(cell)));
             }
             FieldKind::Id => Some(CellValue::Text(cell.into())),
+            FieldKind::Consent
+                if self.consent_guess == Some(ConsentGuess::Contradicted)
+                    && booleans.has_plain_meaning(cell) =>
+            {
+                return Err(CellError::new(
+                    Reject::UNCLEAR,
+                    ConsentGuess::Contradicted.describe(&self.name).join("; "),
+                ));
+            }
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
             FieldKind::Int | FieldKind::Number => {
                 let number = self.number(cell, self.decimal);
@@ -635,6 +655,12 @@ fn unknown_column(column: &str, target: &str, subject: &TableSchema) -> String {
         RowKind::Contacts => format!("a contact has no field {target}"),
         RowKind::Responses => format!("a response has no field {target}"),
         RowKind::Purchases => format!("a purchase has no field {target}"),
+        RowKind::Consents if ConsentGuess::from_name(column) == Some(ConsentGuess::Contradicted) => {
+            let [_, fix] = ConsentGuess::Contradicted.describe(column);
+            return format!(
+                "column {column}: a consent has no field {target}. If it holds the choice, {fix}"
+            );
+        }
         RowKind::Consents => format!("a consent has no field {target}"),
         RowKind::Offers => format!("an offer has no field {target}"),
         RowKind::Codes | RowKind::Customers | RowKind::Addresses => {

@@ -21,6 +21,7 @@ pub mod fields;
 pub mod id_column;
 pub mod column_plan;
 pub mod consent_line;
+mod consent_column;
 pub mod row;
 mod parallel;
 pub mod table;

@@ -2,8 +2,9 @@
 
 use crate::column_plan::records::RecordPlan;
 use crate::column_plan::{ColumnPlan, TableSchema};
+use crate::consent_column::ConsentGuess;
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
-use crate::mapping::{Column, Mapping};
+use crate::mapping::{Column, Mapping, ValueColumn};
 use playbook::sources::{FolderSource, RowReading, SourceRows};
 use playbook::{Diagnostic, EventSource, Playbook, Severity};
 
@@ -51,31 +52,84 @@ pub fn record_plan(source: &EventSource, playbook: &Playbook) -> Result<Option<R
 
 /// Validates the mappings of a playbook's sources. `files` are used to find the line of each error.
 pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Diagnostic> {
-    let folders = playbook
-        .folders
-        .iter()
-        .map(|source| (&source.id, &source.path, folder_mapping(source, playbook).err()));
-    let topics = playbook
-        .sources
-        .iter()
-        .map(|source| (&source.id, &source.topic, record_plan(source, playbook).err()));
+    let folders = playbook.folders.iter().map(|source| folder_mapping(source, playbook).err());
+    let topics = playbook.sources.iter().map(|source| record_plan(source, playbook).err());
+    let errors = sources(playbook).zip(folders.chain(topics));
+    errors
+        .filter_map(|(source, error)| {
+            Some(source.diagnostic(Severity::Error, [error?, "correct the mapping".to_owned()], files))
+        })
+        .collect()
+}
 
+/// Reports where a source would grant consent on a guess. A mapping that `earlier` has too is no error.
+pub fn check_consent_guesses(
+    playbook: &Playbook,
+    earlier: Option<&Playbook>,
+    files: &[(String, String)],
+) -> Vec<Diagnostic> {
     let mut diagnostics = Vec::new();
-    for (id, address, error) in folders.chain(topics) {
-        let Some(error) = error else { continue };
-        let find_line = |text: &str| text.lines().position(|line| line.contains(&**address));
-        let location = files.iter().find_map(|(name, text)| Some((name.clone(), find_line(text)? + 1)));
-        let (file, line) = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
-        diagnostics.push(Diagnostic {
-            severity: Severity::Error,
-            file,
-            line,
-            message: format!("mapping of source {id}: {error}"),
-            fix: "correct the mapping".to_owned(),
-            tag: None,
-        });
+    for source in sources(playbook).filter(|source| source.reading.rows == SourceRows::Consents) {
+        let Ok(mapping) = parse_mapping(source.reading) else { continue };
+        let is_new = !earlier
+            .into_iter()
+            .flat_map(sources)
+            .any(|other| other.id == source.id && other.reading == source.reading);
+
+        if let Some((name, _)) = find_column(&mapping, "state").filter(|(_, rule)| rule.values.is_none())
+            && let Some(guess) = ConsentGuess::from_name(name)
+        {
+            let severity = if is_new && guess == ConsentGuess::Contradicted {
+                Severity::Error
+            } else {
+                Severity::Warning
+            };
+            diagnostics.push(source.diagnostic(severity, guess.describe(name), files));
+        }
     }
     diagnostics
+}
+
+/// What folders and topics have in common.
+struct Source<'a> {
+    id: &'a str,
+    address: &'a str,
+    reading: &'a RowReading,
+}
+
+/// The folders, and then the topics.
+fn sources(playbook: &Playbook) -> impl Iterator<Item = Source<'_>> {
+    let folders = playbook.folders.iter().map(|source| Source {
+        id: &source.id,
+        address: &source.path,
+        reading: &source.reading,
+    });
+    folders.chain(playbook.sources.iter().map(|source| Source {
+        id: &source.id,
+        address: &source.topic,
+        reading: &source.reading,
+    }))
+}
+
+impl Source<'_> {
+    fn diagnostic(
+        &self,
+        severity: Severity,
+        [problem, fix]: [String; 2],
+        files: &[(String, String)],
+    ) -> Diagnostic {
+        let find_line = |text: &str| text.lines().position(|line| line.contains(self.address));
+        let location = files.iter().find_map(|(name, text)| Some((name.clone(), find_line(text)? + 1)));
+        let (file, line) = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
+        Diagnostic {
+            severity,
+            file,
+            line,
+            message: format!("mapping of source {}: {problem}", self.id),
+            fix,
+            tag: None,
+        }
+    }
 }
 
 fn parse_mapping(reading: &RowReading) -> Result<Mapping, String> {
@@ -140,9 +194,13 @@ fn check_consents(mapping: &Mapping) -> Result<(), String> {
 }
 
 fn has_field(mapping: &Mapping, field: &str) -> bool {
-    let targets = mapping.listed_columns().filter_map(|name| match mapping.rule(name)? {
-        Column::Value(rule) => Some(&rule.target),
-        Column::Skip => None,
-    });
-    targets.chain(mapping.constants.keys()).chain(&mapping.names).any(|target| name_key(target) == field)
+    find_column(mapping, field).is_some()
+        || mapping.constants.keys().chain(&mapping.names).any(|target| name_key(target) == field)
+}
+
+fn find_column<'a>(mapping: &'a Mapping, field: &str) -> Option<(&'a String, &'a ValueColumn)> {
+    mapping.listed_columns().find_map(|name| match mapping.rule(name)? {
+        Column::Value(rule) if name_key(&rule.target) == field => Some((name, rule)),
+        _ => None,
+    })
 }

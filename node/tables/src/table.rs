@@ -4,6 +4,7 @@ use crate::TableError;
 use crate::cell_values::{clean_cell, is_non_text_null};
 use crate::cells::Cells;
 use crate::column_plan::{ColumnPlan, PlannedColumn, TableSchema};
+use crate::consent_column::ConsentGuess;
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
@@ -41,6 +42,7 @@ pub struct Table {
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
     id_doubt: Option<IdDoubt>,
+    consent_warning: Option<String>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
     skipped_rows: u64,
     /// A source's `when`, with the index of each column that it reads.
@@ -103,9 +105,11 @@ impl Table {
             assumes_utc: false,
             undated_opt_out: None,
             id_doubt: None,
+            consent_warning: None,
             skipped_rows: 0,
             threads,
         };
+        table.consent_warning = table.check_consent_guess(reopen, mapping)?;
         table.detect_formats(reopen, mapping)?;
 
         let id_column = table.plan.id_column;
@@ -185,6 +189,29 @@ impl Table {
 
     fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
         self.layout.records(self.text.lines(bytes))
+    }
+
+    /// Returns a warning if a consent rests on a guess, and fails if the column's name contradicts that.
+    fn check_consent_guess(
+        &self,
+        reopen: &Reopen<'_>,
+        mapping: &Mapping,
+    ) -> Result<Option<String>, TableError> {
+        let Some((column, guess)) = self.plan.consent_guess() else { return Ok(None) };
+        let mut records = self.records(reopen()?);
+        while let Some(record) = records.next_record()? {
+            if let TableRecord::Cells { cells, .. } = record
+                && mapping.booleans.has_plain_meaning(clean_cell(cells.get(column.index)))
+            {
+                let text = guess.describe(&column.name).join("; ");
+                return if guess == ConsentGuess::Contradicted {
+                    Err(TableError::Format(text))
+                } else {
+                    Ok(Some(text))
+                };
+            }
+        }
+        Ok(None)
     }
 
     /// Takes number and date formats from the mapping, or infers them from all rows.
@@ -355,6 +382,9 @@ impl fmt::Display for Table {
         }
         if columns.iter().any(|column| column.is_date_order_unknown) {
             f.write_str("; opt-outs whose day and month could be swapped count from the import (`dates` in a mapping says which is which)")?;
+        }
+        if let Some(warning) = &self.consent_warning {
+            write!(f, "; warning: {warning}")?;
         }
         if self.lacks_consent_state() {
             write!(f, "; warning: {NO_STATE}")?;

@@ -193,10 +193,13 @@ fn open(call: &CallArgs) -> (Client, OutputFormat) {
 fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Result<(), Failure> {
     let Directory { files, ignored, .. } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
-        Ok(compiled) => match node_tables::source::check_mappings(&compiled.playbook, &files) {
-            errors if errors.is_empty() => (Some(compiled.playbook), compiled.warnings),
-            errors => (None, errors),
-        },
+        Ok(mut compiled) => {
+            let mut findings = node_tables::source::check_mappings(&compiled.playbook, &files);
+            findings.extend(node_tables::source::check_consent_guesses(&compiled.playbook, None, &files));
+            findings.append(&mut compiled.warnings);
+            let is_valid = findings.iter().all(|finding| finding.severity != Severity::Error);
+            (is_valid.then_some(compiled.playbook), findings)
+        }
         Err(diagnostics) => (None, diagnostics),
     };
     let changes =

@@ -7,13 +7,28 @@ use node_api::event::CloudEvent;
 use node_api::limits::FieldError;
 use node_api::strict;
 use node_tables::column_plan::records::{Record, RecordPlan};
+use node_tables::row::Reject;
 use node_tables::source::record_plan;
 use playbook::sources::SourceRows;
 use playbook::{Destination, EventSource, Playbook, Timestamp, Value};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A record's row, `None` if the record is skipped, or the reason why it is unusable.
-pub type Decoded = Result<Option<SourceRow>, FieldError>;
+/// A record's row, or `None` if the record is skipped.
+pub type Decoded = Result<Option<SourceRow>, DecodeError>;
+
+pub enum DecodeError {
+    /// The record is at fault.
+    Invalid(FieldError),
+    /// The source can't read the record yet. It waits, with the rest of its partition, since it may be an opt-out.
+    Blocked(String),
+}
+
+impl From<FieldError> for DecodeError {
+    fn from(error: FieldError) -> Self {
+        DecodeError::Invalid(error)
+    }
+}
 
 pub struct RecordDecoder<'a> {
     source: &'a EventSource,
@@ -51,7 +66,19 @@ impl<'a> RecordDecoder<'a> {
         }
 
         let now = (self.context.clock)();
-        let decoded = records.iter().map(|record| self.decode(record, now)).collect();
+        let mut blocked = BTreeMap::<i32, String>::new();
+        let mut decoded = Vec::with_capacity(records.len());
+        for record in records {
+            let result = match blocked.get(&record.partition) {
+                Some(reason) => Err(DecodeError::Blocked(reason.clone())),
+                None => self.decode(record, now),
+            };
+            if let Err(DecodeError::Blocked(reason)) = &result {
+                blocked.entry(record.partition).or_insert_with(|| reason.clone());
+            }
+            decoded.push(result);
+        }
+
         if let Some(registry) = &mut self.registry {
             registry.trim_cache();
         }
@@ -77,7 +104,8 @@ impl<'a> RecordDecoder<'a> {
             return Err(FieldError::new(
                 "line_too_long",
                 format!("the record has more than {bytes_max} bytes"),
-            ));
+            )
+            .into());
         }
         // In binary mode, a CloudEvent without data has no value either.
         let is_tombstone = record.value.is_none() && (self.plan.is_some() || !record.is_binary_cloud_event());
@@ -103,8 +131,11 @@ impl<'a> RecordDecoder<'a> {
 
         let key = if plan.reads_key() { self.key(record)? } else { Value::Null };
         let mapped = plan.read(Record { key, value, timestamp: record.timestamp(now) });
-        let Some(mapped) = mapped.map_err(|reject| refusal(&reject.code, reject.detail))? else {
-            return Ok(None);
+        let mapped = match mapped {
+            Ok(Some(mapped)) => mapped,
+            Ok(None) => return Ok(None),
+            Err(reject) if reject.code == Reject::UNCLEAR => return Err(DecodeError::Blocked(reject.detail)),
+            Err(reject) => return Err(refusal(&reject.code, reject.detail).into()),
         };
         if self.source.reading.rows != SourceRows::Events {
             return Ok(Some(SourceRow::Line(mapped.json.into())));

@@ -7,7 +7,7 @@
 use super::assigned_partition::AssignedPartition;
 use super::connection::client_config;
 use super::dead_letters::{DeadLetter, DeadLetterProducer};
-use super::decoder::RecordDecoder;
+use super::decoder::{DecodeError, RecordDecoder};
 use super::group_events::{GroupChange, GroupEvents, commit_offsets};
 use super::marks::{PartitionMarks, SourceMarks};
 use super::progress::{PartitionProgress, ReadMark};
@@ -406,7 +406,8 @@ impl<'a> GroupMember<'a> {
                     None
                 }
                 Ok(None) => Some(RecordStatus::Settled("filtered")),
-                Err(error) => Some(RecordStatus::Unusable(error)),
+                Err(DecodeError::Invalid(error)) => Some(RecordStatus::Unusable(error)),
+                Err(DecodeError::Blocked(reason)) => Some(RecordStatus::Retry(reason)),
             });
         }
         if rows.is_empty() {
