@@ -182,9 +182,12 @@ pub struct ImportAnswer {
     /// Applied lines whose withdrawal or denial is in effect. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub withdrawn: u64,
+    /// Applied grants that have overridden an opt-out. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub opt_outs_undone: u64,
 }
 
-fn is_zero(count: &u64) -> bool {
+pub(crate) fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 

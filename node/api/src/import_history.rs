@@ -1,7 +1,7 @@
 //! The list of recent imports.
 
 use crate::event::EventsAnswer;
-use crate::import::ImportAnswer;
+use crate::import::{ImportAnswer, is_zero};
 use crate::strict;
 use crate::time::Time;
 use schemars::JsonSchema;
@@ -53,6 +53,9 @@ pub struct ImportCounts {
     pub granted: u64,
     /// Applied withdrawals and denials that took effect.
     pub withdrawn: u64,
+    /// Applied grants that have overridden an opt-out. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub opt_outs_undone: u64,
 }
 
 impl ImportCounts {
@@ -65,6 +68,7 @@ impl ImportCounts {
         self.older_than_stored = self.older_than_stored.saturating_add(other.older_than_stored);
         self.granted = self.granted.saturating_add(other.granted);
         self.withdrawn = self.withdrawn.saturating_add(other.withdrawn);
+        self.opt_outs_undone = self.opt_outs_undone.saturating_add(other.opt_outs_undone);
     }
 }
 
@@ -80,6 +84,7 @@ impl From<&ImportAnswer> for ImportCounts {
             older_than_stored,
             granted,
             withdrawn,
+            opt_outs_undone: response.opt_outs_undone,
         }
     }
 }

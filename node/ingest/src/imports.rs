@@ -610,6 +610,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.response.older_than_stored += other.older_than_stored;
         self.response.granted += other.granted;
         self.response.withdrawn += other.withdrawn;
+        self.response.opt_outs_undone += other.opt_outs_undone;
         self.response.understood_count += other.understood_count;
         self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
         other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
@@ -649,6 +650,8 @@ impl<F> ImportTally<F> {
 
     /// Counts the subsets of applied and unchanged lines.
     fn count_effect(&mut self, reply: &Reply, consent: Option<ConsentState>) {
+        self.response.opt_outs_undone +=
+            u64::from(matches!(reply, Reply::Consents { undoes_opt_out: true, .. }));
         match reply {
             Reply::Tags(outcome) => self.response.older_than_stored += u64::from(outcome.is_older),
             Reply::Consents { is_superseded: true, .. } => self.response.older_than_stored += 1,

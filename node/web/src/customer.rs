@@ -58,7 +58,7 @@ pub async fn record_consents(
     let response = core.router.call(customer, Command::PutConsents(records), priority).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded } => {
+        Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded, .. } => {
             Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched, is_superseded })
         }
         other => Err(reply::into_problem(other)),

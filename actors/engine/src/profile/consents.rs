@@ -19,6 +19,7 @@ pub(crate) struct ConsentOutcome {
     pub prevailing_opt_outs: Vec<ConsentRecord>,
     pub matched: bool,
     pub is_superseded: bool,
+    pub undoes_opt_out: bool,
 }
 
 impl ProfileMut<'_> {
@@ -51,6 +52,8 @@ impl ProfileMut<'_> {
         if let Some(fact) = new_facts.first_mut() {
             self.attribute_unsubscribe(fact, &candidates, turn);
         }
+
+        let opt_outs_before = self.opt_outs_against(records, &turn.active.playbook);
         let mut others = records.iter().enumerate().filter(|(_, record)| !record.state.is_opt_out());
         let result = match others.find_map(|(ix, record)| timestamp_error(ix, record, turn.now)) {
             Some(refusal) => Err(refusal),
@@ -67,6 +70,8 @@ impl ProfileMut<'_> {
             recorded: recorded + grant_count,
             prevailing_opt_outs,
             matched,
+            undoes_opt_out: !opt_outs_before.is_empty()
+                && opt_outs_before != self.opt_outs_against(records, &turn.active.playbook),
             is_superseded: self.is_any_superseded(records, &turn.active.playbook),
         });
 
@@ -154,6 +159,17 @@ impl ProfileMut<'_> {
 }
 
 impl Customer {
+    /// The opt-outs in effect that these records' grants would have to override.
+    fn opt_outs_against(&self, records: &[ConsentRecord], playbook: &Playbook) -> Vec<ConsentRecord> {
+        let opt_out = |grant: &ConsentRecord| {
+            // A denial from the grant's own source counts too.
+            let grant =
+                ConsentRecord { source: Some(String::new()), ..playbook.vocabulary.normalize_consent(grant) };
+            self.consents.prevailing_opt_out(&grant, playbook).cloned()
+        };
+        records.iter().filter(|record| record.state == ConsentState::Granted).filter_map(opt_out).collect()
+    }
+
     fn is_any_superseded(&self, records: &[ConsentRecord], playbook: &Playbook) -> bool {
         let vocabulary = &playbook.vocabulary;
         records.iter().any(|record| {

@@ -11,6 +11,7 @@ use crate::turn::command::Command;
 use crate::turn::reply::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::identity::IdentityReply;
+use playbook::base::version::ClusterVersion;
 
 impl Customer {
     /// A refused command changes nothing, except that opt-outs are always recorded.
@@ -49,9 +50,10 @@ impl Customer {
             }
             Command::PutConsents(records) => {
                 let records = self.without_sdk_repeats(records);
-                let ConsentOutcome { recorded, prevailing_opt_outs, matched, is_superseded } =
+                let ConsentOutcome { recorded, prevailing_opt_outs, matched, is_superseded, undoes_opt_out } =
                     self.as_profile().on_consents(&records, turn, effects)?;
-                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
+                let undoes_opt_out = undoes_opt_out && turn.version >= ClusterVersion::V4;
+                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded, undoes_opt_out }
             }
 
             // Decisions, and the policy behind them.

@@ -56,6 +56,9 @@ pub enum Reply {
         /// Whether an opposite record takes precedence over one of these, on at least one channel. Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_superseded: bool,
+        /// Whether a grant has overridden an opt-out. Since `ClusterVersion::V4`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        undoes_opt_out: bool,
     },
     /// To [`Command::PatchTags`] and [`Command::ImportRow`].
     Tags(PatchOutcome),

@@ -29,8 +29,9 @@ pub fn list(call: &CallArgs) -> Result<(), Failure> {
     ]);
     for ImportSummary { kind, name, started_at, finished, counts } in &response.imports {
         let state = if *finished { "finished" } else { "unfinished" };
-        let ImportCounts { applied, unchanged, rejected, created, older_than_stored, granted, withdrawn } =
-            counts;
+        let ImportCounts {
+            applied, unchanged, rejected, created, older_than_stored, granted, withdrawn, ..
+        } = counts;
         table.push(&[
             started_at,
             kind,

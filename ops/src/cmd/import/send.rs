@@ -268,6 +268,7 @@ fn json_report(
         ("older_than_stored", totals.older_than_stored),
         ("granted", totals.granted),
         ("withdrawn", totals.withdrawn),
+        ("opt_outs_undone", totals.opt_outs_undone),
     ];
     for (name, count) in subsets {
         if count > 0 {
@@ -284,6 +285,12 @@ fn print_effects(totals: &ImportCounts) {
             "consents: {} granted, {} withdrawn",
             format_count(totals.granted),
             format_count(totals.withdrawn)
+        ));
+    }
+    if totals.granted + totals.opt_outs_undone > 0 {
+        print_status(&format_args!(
+            "opt-outs undone by a later grant: {}",
+            format_count(totals.opt_outs_undone)
         ));
     }
     if totals.older_than_stored > 0 {
