@@ -365,6 +365,8 @@ impl ColumnPlan {
                     write_field(buffer, &column.rule.target, |buffer| write_json(buffer, value));
                 }
                 CellValue::Time(time) => {
+                    let time =
+                        if self.is_opt_out(cells) { time.at_the_latest(self.zone.as_ref()) } else { time };
                     write_field(buffer, &column.rule.target, |buffer| {
                         write_text(buffer, &time_text(time, column.kind, self.zone.as_ref()));
                     });
@@ -482,6 +484,14 @@ impl PlannedColumn {
     }
 
     pub fn time(&self, cell: &str) -> Option<ParsedTime> {
+        let time = self.parse_time(cell)?;
+        // Avro's timestamps arrive as texts in UTC.
+        let is_local =
+            self.rule.is_local == Some(true) && (cell.ends_with('Z') || cell.parse::<f64>().is_ok());
+        Some(ParsedTime { has_offset: time.has_offset && !is_local, ..time })
+    }
+
+    fn parse_time(&self, cell: &str) -> Option<ParsedTime> {
         if let Some(time) = self.rule.unit.and_then(|unit| unit.parse(cell)) {
             return Some(time);
         }
@@ -587,6 +597,9 @@ impl PlannedColumn {
         let hint = match (self.kind, self.decimal, self.dates.order) {
             (FieldKind::Time, ..) if cell.len() < 8 && cell.parse::<i64>().is_ok() => {
                 "; write it like 2026-03-31T09:00:00Z, or add `unit: days` to the column for days since 1970"
+            }
+            (FieldKind::Time, ..) if cell.parse::<i64>().is_ok() => {
+                "; if it counts from 1970, add its unit to the column, such as `unit: milliseconds`"
             }
             (FieldKind::Time, ..) if self.is_date_order_unknown => {
                 "; specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`"

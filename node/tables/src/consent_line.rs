@@ -35,6 +35,7 @@ pub fn normalize(fields: &mut Map<String, Value>, mapping: &Mapping) {
         });
         match time.filter(|time| is_plausible(time.as_utc)) {
             Some(time) => {
+                let time = if is_opt_out { time.at_the_latest(mapping.zone.as_ref()) } else { time };
                 fields.insert(field.to_owned(), time.in_zone(mapping.zone.as_ref()).to_string().into());
                 if field == "at" && !time.has_offset && mapping.zone.is_none() {
                     fields.insert(UTC_ASSUMED.to_owned(), true.into());

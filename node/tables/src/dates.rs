@@ -18,6 +18,15 @@ impl ParsedTime {
         zone.filter(|_| !self.has_offset).map_or(self.as_utc, |zone| self.as_utc.same_clock_time_in(zone))
     }
 
+    /// Resolves a time in the hour that repeats at the end of daylight saving time to its second occurrence.
+    pub fn at_the_latest(self, zone: Option<&TimeZone>) -> ParsedTime {
+        let clock = jiff::tz::Offset::UTC.to_datetime(self.as_utc.to_jiff());
+        let later = zone
+            .filter(|_| !self.has_offset)
+            .and_then(|zone| zone.to_ambiguous_timestamp(clock).later().ok());
+        later.map_or(self, |at| ParsedTime { as_utc: at.into(), has_offset: true })
+    }
+
     /// Whether it is a date alone. Databases and pandas write those with the time 00:00.
     pub fn is_date(self) -> bool {
         !self.has_offset && self.as_utc.ms() % DAY_MS == 0

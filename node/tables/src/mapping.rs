@@ -79,6 +79,8 @@ pub struct ValueColumn {
     pub kind: CellType,
     /// The unit of a time that is a number.
     pub unit: Option<EpochUnit>,
+    /// `local`: whether a time is a wall clock in the mapping's zone that was counted as if it were UTC.
+    pub is_local: Option<bool>,
     /// `with`: the column with the time of day of this column's date.
     pub clock: Option<String>,
 }
@@ -115,6 +117,7 @@ impl ValueColumn {
             empty: Empty::Skip,
             kind: CellType::FromTarget,
             unit: None,
+            is_local: None,
             clock: None,
         }
     }
@@ -259,10 +262,14 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
                 let expected = "unit: expected days, seconds, milliseconds, microseconds or nanoseconds";
                 column.unit = Some(name.and_then(EpochUnit::from_name).ok_or(expected)?);
             }
+            ("local", flag) => {
+                column.is_local =
+                    Some(flag.and_then(|flag| flag.parse().ok()).ok_or("local: expected true or false")?);
+            }
             ("empty", _) => return Err("empty: expected skip or unset".to_owned()),
             ("as", _) => return Err("as: expected text, int, number or bool".to_owned()),
             (key, _) => {
-                return Err(format!("{key}: expected tag or field, values, empty, as, unit and with"));
+                return Err(format!("{key}: expected tag or field, values, empty, as, unit, local and with"));
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Parses and validates the mappings of a playbook's sources. Does not access their folders or topics.
 
-use crate::column_plan::records::RecordPlan;
+use crate::column_plan::records::{RecordPlan, TIMESTAMP_PATH};
 use crate::column_plan::{ColumnPlan, TableSchema};
 use crate::consent_column::ConsentGuess;
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
@@ -85,6 +85,18 @@ pub fn check_consent_guesses(
                 Severity::Warning
             };
             diagnostics.push(source.diagnostic(severity, guess.describe(name), files));
+        }
+
+        if let Some((name, rule)) = find_column(&mapping, "at")
+            && rule.is_local.is_none()
+            && name != TIMESTAMP_PATH
+            && (rule.unit.is_some() || mapping.dates.is_none())
+        {
+            let problem = format!(
+                "a number in column {name} counts from UTC, so a local time could let a grant undo a later opt-out"
+            );
+            let fix = "add `local: true` for a wall clock, such as a database's timestamp without a zone, or else `local: false`";
+            diagnostics.push(source.diagnostic(Severity::Warning, [problem, fix.to_owned()], files));
         }
     }
     diagnostics

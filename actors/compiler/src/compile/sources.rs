@@ -114,6 +114,10 @@ pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -
             if raw.kind.value != super::folders::KIND || has_new_time_format(key, &value.value) {
                 cx.require_version(value.at, &format!("{key} as in {label}"), ClusterVersion::V3);
             }
+            if matches!(&value.value, Value::Map(columns) if columns.values().any(|column| column.at("local").is_some()))
+            {
+                cx.require_version(value.at, &format!("local as in {label}"), ClusterVersion::V4);
+            }
             entries.push((key.clone(), value.value.clone()));
         }
     }

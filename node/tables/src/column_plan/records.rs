@@ -9,7 +9,7 @@ use playbook::sources::{KEY_PATH, RecordData, RecordMapping, RecordType};
 use playbook::{Name, Timestamp, Value};
 
 /// The path of the time at which a record was written.
-const TIMESTAMP_PATH: &str = "$timestamp";
+pub(crate) const TIMESTAMP_PATH: &str = "$timestamp";
 /// What Debezium sends for a large value that has not changed.
 const UNCHANGED_VALUE: &str = "__debezium_unavailable_value";
 
@@ -198,6 +198,12 @@ impl RecordPlan {
                 }
                 Some(Value::Bool(flag)) if index > 0 && (!is_short_form || is_time()) => {
                     cells.push(&flag.to_string());
+                }
+                Some(decimal) if decimal.at("scale").is_some() && decimal.at("value").is_some() => {
+                    let detail = format!(
+                        "{path} is a decimal in binary; set the connector's decimal.handling.mode to string"
+                    );
+                    return Err(CellError { code, detail, tag: None });
                 }
                 Some(other) => {
                     let detail = format!("{path} is {}, not a text or a whole number", other.kind());
