@@ -121,7 +121,13 @@ impl<'a> RecordDecoder<'a> {
         };
         let value = match &self.registry {
             Some(registry) => {
-                registry.decode(record.value.as_deref().unwrap_or_default()).map_err(bad_event)?
+                let bytes = record.value.as_deref().unwrap_or_default();
+                match registry.decode(bytes) {
+                    Err(reason) if registry.has_unusable_schema(bytes) => {
+                        return Err(DecodeError::Blocked(reason));
+                    }
+                    result => result.map_err(bad_event)?,
+                }
             }
             None => record.read_data()?,
         };

@@ -25,7 +25,14 @@ pub struct SchemaRegistry {
     secret_name: String,
     secrets_dir: Option<PathBuf>,
     /// By id, each schema or the reason why its records are unusable.
-    schemas: HashMap<u32, Result<AvroSchema, String>>,
+    schemas: HashMap<u32, Result<AvroSchema, SchemaFault>>,
+}
+
+enum SchemaFault {
+    /// The id names no Avro schema, so the record is invalid.
+    Missing(String),
+    /// The records may well be valid.
+    Unusable(String),
 }
 
 /// Since `ClusterVersion::V3`: the body of a schema or of an error.
@@ -63,8 +70,10 @@ impl SchemaRegistry {
                 return Err(format!("further schemas are fetched from {}", self.url));
             }
             requests += 1;
-            let schema =
-                self.fetch(id).await.map_err(|error| format!("schema registry {}: {error}", self.url))?;
+            let schema = self
+                .fetch_resolved(id)
+                .await
+                .map_err(|error| format!("schema registry {}: {error}", self.url))?;
             self.schemas.insert(id, schema);
         }
         Ok(())
@@ -75,8 +84,17 @@ impl SchemaRegistry {
         let (id, body) =
             split_prefix(bytes).ok_or("the record does not begin with the id of an Avro schema")?;
         let schema = self.schemas.get(&id).ok_or_else(|| format!("schema {id} is not loaded"))?;
-        let schema = schema.as_ref().map_err(|reason| format!("schema {id} is unusable: {reason}"))?;
+        let schema =
+            schema.as_ref().map_err(|(SchemaFault::Missing(reason) | SchemaFault::Unusable(reason))| {
+                format!("schema {id} is unusable: {reason}")
+            })?;
         schema.decode(body).map_err(|reason| format!("the record does not fit schema {id}: {reason}"))
+    }
+
+    /// Whether the registry has the value's Avro schema, but in a form that can't be used.
+    pub fn has_unusable_schema(&self, bytes: &[u8]) -> bool {
+        split_prefix(bytes)
+            .is_some_and(|(id, _)| matches!(self.schemas.get(&id), Some(Err(SchemaFault::Unusable(_)))))
     }
 
     /// Call it after a round's records are decoded. A registry's replica may learn of an unknown id later.
@@ -87,8 +105,19 @@ impl SchemaRegistry {
         }
     }
 
-    async fn fetch(&self, id: u32) -> Result<Result<AvroSchema, String>, String> {
-        let mut request = Request::get(format!("{}/schemas/ids/{id}", self.url));
+    /// A schema that refers to others does not parse alone, so the registry is asked to inline them.
+    async fn fetch_resolved(&self, id: u32) -> Result<Result<AvroSchema, SchemaFault>, String> {
+        let schema = self.fetch(id, "").await?;
+        if matches!(schema, Err(SchemaFault::Unusable(_)))
+            && let Ok(Ok(resolved)) = self.fetch(id, "?format=resolved").await
+        {
+            return Ok(Ok(resolved));
+        }
+        Ok(schema)
+    }
+
+    async fn fetch(&self, id: u32, query: &str) -> Result<Result<AvroSchema, SchemaFault>, String> {
+        let mut request = Request::get(format!("{}/schemas/ids/{id}{query}", self.url));
         if let Some(authorization) = secret::read_for_channel(&self.secret_name, self.secrets_dir.as_deref())?
         {
             request = request.header("authorization", authorization);
@@ -97,9 +126,15 @@ impl SchemaRegistry {
 
         let body: RegistryResponse = serde_json::from_slice(&response.body).unwrap_or_default();
         match (response.status, body.schema, body.schema_type.as_deref()) {
-            (StatusCode::OK, Some(schema), None | Some("AVRO")) => Ok(AvroSchema::parse(&schema)),
-            (StatusCode::OK, Some(_), Some(other)) => Ok(Err(format!("it is {other}, not Avro"))),
-            _ if body.error_code == SCHEMA_NOT_FOUND => Ok(Err("the registry does not have it".to_owned())),
+            (StatusCode::OK, Some(schema), None | Some("AVRO")) => {
+                Ok(AvroSchema::parse(&schema).map_err(SchemaFault::Unusable))
+            }
+            (StatusCode::OK, Some(_), Some(other)) => {
+                Ok(Err(SchemaFault::Missing(format!("it is {other}, not Avro"))))
+            }
+            _ if body.error_code == SCHEMA_NOT_FOUND => {
+                Ok(Err(SchemaFault::Missing("the registry does not have it".to_owned())))
+            }
             (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, ..) => {
                 Err(format!("it wants an Authorization header; {}", secret::how_to_set(&self.secret_name)))
             }
