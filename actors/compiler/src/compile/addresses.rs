@@ -2,15 +2,51 @@
 
 use super::context::CompileContext;
 use crate::source::{Blocklist as Raw, Channel, Source, Text};
+use crate::text::DiagnosticSink;
 use playbook::addresses::{AddressKind, AddressSource, Blocklist, SUPPRESSION};
 use playbook::alias_kinds::is_country;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::value::Name;
 use playbook::lawful::{DefaultBases, needs_consent};
-use playbook::{LawfulBasisKind, TagKind};
+use playbook::{LawfulBasisKind, Playbook, TagKind};
 
 /// Limited because each lookup reads the entries of all blocklists.
 const BLOCKLISTS_MAX: usize = 32;
+
+/// Warns of a channel that sends to the address of an SMS or e-mail channel, although that one's opt-outs do not cover it.
+pub fn warn_of_unshared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: &mut DiagnosticSink) {
+    let is_mail = |name: &str| name.to_ascii_lowercase().contains("mail");
+    // A call list has the number too, but is plainly another medium.
+    for (name, raw) in source.channels.iter().filter(|(_, raw)| raw.columns.is_empty()) {
+        let channel = playbook
+            .channels
+            .get(name.as_str())
+            .filter(|channel| !channel.orders_only && !channel.inbound_only);
+        let Some(address) = channel.and_then(|channel| channel.to).filter(|_| !playbook.is_sms(name)) else {
+            continue;
+        };
+
+        let others =
+            playbook.channels.iter().filter(|(id, other)| ***id != **name && other.to == Some(address));
+        let mut unshared =
+            others.map(|(id, _)| id).filter(|other| !playbook.are_sibling_channels(name, other));
+        let Some(other) =
+            unshared.find(|other| raw.sms.is_none() && (playbook.is_sms(other) || is_mail(other)))
+        else {
+            continue;
+        };
+
+        let fix = if playbook.is_sms(other) {
+            "add sms: true if it sends text messages, or else sms: false"
+        } else {
+            "give both to: {alias: email}, or a tag with mail in its id"
+        };
+        let message = format!(
+            "channel {name} sends to the address of {other}, but opt-outs from {other} do not cover it"
+        );
+        diagnostics.warning(raw.kind.at, message, fix);
+    }
+}
 
 /// A channel's `to`.
 pub fn address_source(channel: &Channel, label: &str, cx: &mut CompileContext<'_>) -> Option<AddressSource> {
