@@ -111,6 +111,7 @@ impl Keyspace {
     }
 
     fn repair(&self, options: &RecoveryOptions, reason: &str) -> Result<KeyspaceReport, String> {
+        run(self.store.try_transactions())?;
         let owner = run(self.store.last_owner())?;
         let clock = wall();
         let pass = CustomerPass { repair_epoch: Some(owner.next_epoch), ..self.prepare_pass(&owner)? };

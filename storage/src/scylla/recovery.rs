@@ -8,6 +8,7 @@ use super::ownership::{OwnershipRow, RECOVERY_HOLDER};
 use super::write_timestamp::EPOCH_END;
 use super::{Scylla, outcome};
 use crate::StoreError;
+use scylla::value::CqlValue;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -19,6 +20,19 @@ const EPOCHS_UNRECORDED_MAX: u64 = 10_000;
 /// A member without a heartbeat for this long counts as stopped. Members write one every two seconds, but may miss several if the store is
 /// slow.
 pub const HEARTBEAT_TIMEOUT_S: u32 = 12;
+
+/// The tables that transactions write, each with its partition key and a transaction that never applies.
+const TRANSACTION_PROBES: [(&str, &str, &str); 7] = [
+    ("fact_claims", "log", "DELETE FROM ks.fact_claims WHERE log = ? AND term = -1 IF EXISTS"),
+    ("ownership", "one", "DELETE FROM ks.ownership WHERE one = ? IF epoch = -1"),
+    ("records", "part", "DELETE FROM ks.records WHERE part = ? AND key = '-' IF expires_at = -1"),
+    ("playbooks", "one", "DELETE FROM ks.playbooks WHERE one = ? AND id = '-' IF EXISTS"),
+    ("activations", "one", "DELETE FROM ks.activations WHERE one = ? AND number = -1 IF EXISTS"),
+    ("dictionary", "one", "DELETE FROM ks.dictionary WHERE one = ? IF version = -1"),
+    ("totals", "name", "DELETE FROM ks.totals WHERE name = ? IF granted = -1"),
+];
+/// Per table. More than a cluster has fact logs.
+const PROBED_PARTITIONS_MAX: usize = 1_000;
 
 /// The last heartbeat of every past or present member, in Unix seconds by the servers' clock. A live member's entry changes within seconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,6 +110,23 @@ impl Scylla {
             }
         }
         Ok(None)
+    }
+
+    /// Fails if the transactions that nodes need do. On ScyllaDB, a restored Paxos table breaks them on each partition that it has a row for.
+    pub async fn try_transactions(&self) -> Result<(), StoreError> {
+        for (table, key, transaction) in TRANSACTION_PROBES {
+            let transaction = self.client.prepare(transaction).await?;
+            let query = format!("SELECT DISTINCT {key} FROM ks.{table} LIMIT {PROBED_PARTITIONS_MAX}");
+            for partition in self.client.read_all::<(CqlValue,)>(&query).await? {
+                self.client.compare_and_set(&transaction, partition).await.map_err(|error| {
+                    unavailable(&format!(
+                        "a transaction on table {table} failed: {error}. If the backup's `*$paxos` tables were loaded, drop the keyspace \
+                         and restore it without them"
+                    ))
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// Fails if a node serves the keyspace. Takes some seconds.
