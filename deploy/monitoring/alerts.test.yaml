@@ -159,6 +159,18 @@ tests:
           - {labels: '{alertname="RapportEventsLost",source="crm"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 80m}
 
+  - name: fact writes that keep failing are reported although the node is ready
+    interval: 1m
+    input_series:
+      - {series: 'up{job="rapport",instance="n1"}', values: '1x30'}
+      - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x30'}
+      - {series: 'node_fact_writes_failing{job="rapport",instance="n1"}', values: '1 0x9 1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples: [{labels: '{alertname="RapportFactWritesFail"}', value: 1}]
+
   - name: a stalled fact consumer on one node is reported within ten minutes
     interval: 1m
     input_series:

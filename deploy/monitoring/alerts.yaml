@@ -313,6 +313,16 @@ groups:
             They were skipped. The dead letter topic, the `rejects` folder or the log gives the reason for each.
           runbook_url: docs/how-to/read-from-kafka.md#delivery-guarantees
 
+      - alert: RapportFactWritesFail
+        expr: max_over_time(node_fact_writes_failing{job="rapport"}[3m]) == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} can't write facts"
+          description: >-
+            Its decisions, responses and opt-outs fail, although it may be ready. `rapport cluster check` shows the error.
+          runbook_url: docs/how-to/back-up-and-restore.md#restore
+
       - alert: RapportFeedBehind
         expr: max by (namespace, feed) (node_feed_behind_seconds{job="rapport"}) > 900
         for: 10m

@@ -13,6 +13,7 @@ use node_runtime::version;
 use node_web::Core;
 use node_web::reply::{self, JsonResponse};
 use std::collections::BTreeSet;
+use storage::shared_log::SharedLog;
 
 /// As in the alert `RapportConsumerBehind`.
 const CONSUMER_LAG_MAX_MS: u64 = 120_000;
@@ -99,6 +100,13 @@ impl Findings {
                  to them; if only this node is affected, drain it"
             );
             self.problem("slow_store", None, &detail);
+        }
+        if let Some(error) = core.store.shared_log().and_then(SharedLog::write_failure) {
+            let detail = format!(
+                "this node's fact writes keep failing, and with them decisions and opt-outs: {error}. Check the store's servers; after a \
+                 restore on ScyllaDB, restore again without the `*$paxos` tables"
+            );
+            self.problem("fact_writes_failing", None, &detail);
         }
         if let Some(failure) = journal_check::own_warning(core) {
             self.problem("journal", None, &failure);

@@ -211,7 +211,20 @@ pub struct LogState {
     directory: Mutex<Directory>,
     /// Lets concurrent readers share a read of the heads.
     refresh_lock: AsyncMutex<()>,
+    failures: Mutex<Option<WriteFailures>>,
 }
+
+/// The appends that have failed since the last successful one.
+struct WriteFailures {
+    count: u32,
+    latest_us: i64,
+    error: StoreError,
+}
+
+/// Fewer failures in a row are no fault yet.
+const WRITE_FAILURES_MIN: u32 = 3;
+/// A node that writes nothing can't show that the fault is over.
+const WRITE_FAILURE_AGE_US_MAX: i64 = 60_000_000;
 
 /// One process's access to the logs. Its methods fail with the store's errors, and are safe to cancel and to repeat.
 #[derive(Clone, Copy)]
@@ -223,6 +236,20 @@ pub struct SharedLog<'a> {
 impl<'a> SharedLog<'a> {
     pub fn new(state: &'a LogState, store: &'a dyn LogStore) -> Self {
         SharedLog { state, store }
+    }
+
+    /// The latest error, while this node's appends keep failing.
+    pub fn write_failure(self) -> Option<StoreError> {
+        let failures = lock(&self.state.failures);
+        let failures = failures.as_ref()?;
+        let is_recent = self.store.now_us() - failures.latest_us < WRITE_FAILURE_AGE_US_MAX;
+        (is_recent && failures.count >= WRITE_FAILURES_MIN).then(|| failures.error.clone())
+    }
+
+    fn record_write(self, error: Option<StoreError>) {
+        let mut failures = lock(&self.state.failures);
+        let count = failures.as_ref().map_or(1, |earlier| earlier.count.saturating_add(1));
+        *failures = error.map(|error| WriteFailures { count, latest_us: self.store.now_us(), error });
     }
 
     /// Sets the writer name used in this node's heads.

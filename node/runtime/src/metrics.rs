@@ -18,6 +18,7 @@ storage::declare_metrics! {
     counter PURGED_ROWS = "node_rows_forgotten_total", "expired rows purged: contact, decision, plan or fact";
     counter PURGE_ROUNDS = "node_forgetting_rounds_total", "completed purge passes over all rows";
     counter SKIPPED_RECORDS = "node_records_skipped_total", "unreadable records omitted from lists";
+    gauge FACT_WRITES_FAILING = "node_fact_writes_failing", "1 while the writes of facts keep failing";
     gauge DOUBTFUL_FACTS = "node_doubtful_facts", "in-doubt turns, for which fact readers wait";
     gauge TRACES = "node_store_traces_left", "1 while the embedded store may hold bytes of erased customers";
     gauge CUSTOMERS = "node_resident_customers", "customers in memory";
@@ -64,6 +65,10 @@ pub(crate) fn count_purged_rows(purged: &PurgeProgress) {
     for (kind, count) in kinds {
         counter!(PURGED_ROWS, "kind" => kind).increment(count);
     }
+}
+
+pub(crate) fn set_fact_writes_failing(is_failing: bool) {
+    gauge!(FACT_WRITES_FAILING).set(f64::from(is_failing));
 }
 
 /// Sets the number of in-doubt turns, whose outcome only the customer's stored state can confirm.

@@ -192,6 +192,7 @@ impl SharedLog<'_> {
             Ok(()) => self.write(&batch).await,
             Err(error) => Err(error),
         };
+        self.record_write(write_result.as_ref().err().cloned());
         match write_result {
             Ok(pending_facts) => {
                 for (turn, mut pending) in batch.into_iter().zip(pending_facts) {

@@ -38,6 +38,7 @@ pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Route
     };
     start(Job::periodic("fact_log", PUBLISH_EVERY), |log, cluster| {
         metrics::set_in_doubt_turns(log.count_in_doubt());
+        metrics::set_fact_writes_failing(log.write_failure().is_some());
         Box::pin(log.publish(cluster.is_serving(cluster.node())))
     });
     start(Job::periodic("fact_log_doubts", SETTLE_EVERY), |log, cluster| {
