@@ -25,6 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub struct PendingDrop {
     pub datacenters: BTreeSet<String>,
     pub statements: Vec<String>,
+    pub has_tablets: bool,
 }
 
 impl std::fmt::Display for PendingDrop {
@@ -35,7 +36,11 @@ impl std::fmt::Display for PendingDrop {
              servers stopped, remove them with `nodetool removenode`, and run in cqlsh: {};",
             Vec::from_iter(self.datacenters.iter().map(String::as_str)).join(", "),
             self.statements.join("; ")
-        )
+        )?;
+        if self.has_tablets {
+            f.write_str(" If ScyllaDB refuses that, as with rf_rack_valid_keyspaces, follow its own procedure for removing a data centre")?;
+        }
+        Ok(())
     }
 }
 
@@ -85,7 +90,7 @@ pub(crate) async fn pending(store: &Scylla) -> Result<Option<PendingDrop>, Store
     if statements.is_empty() {
         return document(store).delete().await.map(|()| None);
     }
-    Ok(Some(PendingDrop { datacenters, statements }))
+    Ok(Some(PendingDrop { datacenters, statements, has_tablets: store.has_tablets().await? }))
 }
 
 pub(crate) async fn recorded(store: &Scylla) -> Result<BTreeSet<String>, StoreError> {

@@ -29,6 +29,8 @@ pub struct Promotion {
     pub to: String,
     /// Whether all servers in `from` are unreachable.
     pub is_lost: bool,
+    /// `nodetool repair` skips such a keyspace.
+    pub has_tablets: bool,
 }
 
 /// Selects the local data centre: the configured one, else the only one, else that of the first host. Returns `None` if the servers report
@@ -105,7 +107,11 @@ impl Scylla {
             timeout(PROBE_TIMEOUT, client.select::<(String,)>("SELECT key FROM system.local", Some(server)))
         });
         let is_lost = !join_all(probes).await.iter().any(|response| matches!(response, Ok(Ok(_))));
-        Ok(Some(Promotion { from, to, is_lost }))
+        Ok(Some(Promotion { from, to, is_lost, has_tablets: self.has_tablets().await? }))
+    }
+
+    pub async fn has_tablets(&self) -> Result<bool, StoreError> {
+        Ok(migrate::layout(&self.client).await? == replication::Layout::Tablets)
     }
 
     /// Stops replicating to data centres, so that no repair brings their unreplicated writes into the recovered keyspace.

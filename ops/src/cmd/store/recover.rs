@@ -61,6 +61,11 @@ pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
         Failure::Failed(format!("data centre {to} is active already: start the nodes there"))
     })?;
     let from = &plan.from;
+    let repair = if plan.has_tablets {
+        "`nodetool cluster repair` on one server"
+    } else {
+        "`nodetool repair -full` on each server"
+    };
     let steps = if plan.is_lost {
         format!("stop replicating to {from}, which does not answer; {RECOVERY_STEPS}; make {to} active")
     } else {
@@ -68,10 +73,12 @@ pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
     };
     args.execute_plan(&options.keyspace, &steps, &|| match (plan.is_lost, *repaired) {
         (false, false) => Err(format!(
-            "{from} still answers, and may have writes that {to} lacks: stop the nodes, run `nodetool repair -full` on each \
-             server of {to} and pass --repaired; or stop the servers of {from} to give those writes up"
+            "{from} still answers, and may have writes that {to} lacks: stop the nodes, run {repair} \
+             of {to} and pass --repaired; or stop the servers of {from} to give those writes up"
         )),
-        (true, true) => Err(format!("{from} does not answer: start it, or leave out --repaired to give it up")),
+        (true, true) => {
+            Err(format!("{from} does not answer: start it, or leave out --repaired to give it up"))
+        }
         _ => keyspace.promote(&plan, &recovery),
     })
 }
