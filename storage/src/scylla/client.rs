@@ -9,6 +9,7 @@ use super::rows::Rows;
 use super::{datacenter, driver, outcome, tls};
 use crate::{ScyllaOptions, StoreError, metrics};
 use futures_util::future::{BoxFuture, select_ok};
+use parking_lot::Mutex;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -25,8 +26,9 @@ use scylla::statement::batch::{Batch, BatchType};
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, SerialConsistency, Statement};
 use scylla::value::{CqlValue, Row};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
@@ -51,6 +53,8 @@ pub(super) struct CqlClient {
     hedging: Arc<Hedging>,
     /// How long a failed read or plain write is retried.
     pub retry_for_ms: Arc<AtomicU64>,
+    /// Once it is set, the tables that are written are added to it.
+    pub written_tables: OnceLock<Arc<Mutex<BTreeSet<String>>>>,
     _threads: Arc<DriverThreads>,
 }
 
@@ -106,6 +110,7 @@ impl CqlClient {
             limit: RequestLimit::new(options),
             hedging: Hedging::new(policy, options),
             retry_for_ms: Arc::default(),
+            written_tables: OnceLock::new(),
             _threads: Arc::new(threads),
         })
     }
@@ -317,6 +322,12 @@ impl CqlClient {
         statements: &'a [&'a PreparedStatement],
         values: &'a [driver::Values<'a>],
     ) -> BoxFuture<'a, Result<QueryResult, StoreError>> {
+        if let Some(written) = self.written_tables.get() {
+            written.lock().extend(
+                statements.iter().filter_map(|statement| statement.get_table_name()).map(str::to_owned),
+            );
+        }
+
         Box::pin(async move {
             let attempts = self.hedging.begin_request();
             let can_hedge = || self.can_hedge(statements);

@@ -120,6 +120,7 @@ async fn run_rules(
     let tables = migrate::tables();
     for rule in checks {
         let store = Box::pin(Scylla::connect(scratch.clone())).await?;
+        let written = Arc::clone(store.client.written_tables.get_or_init(Arc::default));
         let mut task = tokio::spawn((rule.run)(Arc::new(store)));
         let failure = match timeout(RULE_TIMEOUT, &mut task).await {
             Ok(result) => result.err().map(|panic| panic.to_string()),
@@ -127,7 +128,10 @@ async fn run_rules(
         };
         task.abort();
         report(rule.name, failure);
-        for table in &tables {
+
+        // Each truncation takes long and leaves a snapshot. A table without rows may still have tombstones.
+        let written = written.lock().clone();
+        for table in tables.iter().filter(|table| written.contains(table.as_str())) {
             client
                 .execute_unprepared(&format!("TRUNCATE ks.{table}"))
                 .await
@@ -154,7 +158,8 @@ async fn read_server(
         }
         Product::ScyllaDb => ("SELECT version FROM system.versions", "SELECT name, value FROM system.config"),
     };
-    let version: Vec<(String,)> = client.select(version, Some(node)).await?;
+    // On ScyllaDB, only a privileged role may read it.
+    let version: Vec<(String,)> = client.select(version, Some(node)).await.unwrap_or_default();
     let sent_at_ms = now_ms();
     let clock: Vec<(CqlTimestamp,)> =
         client.select("SELECT toTimestamp(now()) FROM system.local", Some(node)).await?;
@@ -203,6 +208,9 @@ impl Server {
     fn name(&self) -> String {
         match self.product {
             Product::Cassandra => format!("Cassandra {}", self.version),
+            Product::ScyllaDb if self.version.is_empty() => {
+                "ScyllaDB (this role may not read its version)".to_owned()
+            }
             Product::ScyllaDb => format!("ScyllaDB {}", self.version),
         }
     }
@@ -211,7 +219,8 @@ impl Server {
         let setting = |name: &str| self.settings.get(name).map_or("", String::as_str);
         let is_scylla = self.product == Product::ScyllaDb;
         let sync = setting("commitlog_sync");
-        let major: u32 = self.version.split('.').next().and_then(|major| major.parse().ok()).unwrap_or(0);
+        let major: u32 =
+            self.version.split('.').next().and_then(|major| major.parse().ok()).unwrap_or(u32::MAX);
         let allows_all = ["authenticator", "authenticator.class_name"]
             .iter()
             .any(|name| setting(name).contains("AllowAll"));

@@ -89,4 +89,5 @@ fn the_contract_truncates_only_its_own_tables() {
     let was_truncated = |table: &str| truncations.lock().unwrap().iter().any(|text| text.contains(table));
     assert!(was_truncated(".customers") && was_truncated(".decisions"));
     assert!(!was_truncated(".theirs"));
+    assert!(truncations.lock().unwrap().len() < 300, "only tables that were written");
 }
