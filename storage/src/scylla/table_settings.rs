@@ -88,7 +88,7 @@ impl Dialect {
         if self >= Dialect::Scylla2025_2 && LOGS.contains(&table) { INCREMENTAL } else { LEVELED }
     }
 
-    /// The compression of one of the [`ERASURE_TABLES`], unless the server's default suits it.
+    /// The compression of a table, unless the server's default suits it.
     fn compression(self, table: &str) -> Option<String> {
         // A chunk of `decisions` has many days of one customer, who is mostly shown the same texts. ScyllaDB accepts no larger one.
         let chunk_kb = match table {
@@ -112,7 +112,7 @@ pub(super) fn add_to(statement: &str, dialect: Dialect, layout: Layout) -> Strin
             if ERASURE_TABLES.contains(&table) && !statement.contains("compaction = ") {
                 settings.push(LEVELED.to_owned());
             }
-            if ERASURE_TABLES.contains(&table) && table != "facts" {
+            if table != "facts" {
                 settings.extend(dialect.compression(table));
             }
             if dialect != Dialect::Cassandra && QUEUES.contains(&table) {
@@ -186,7 +186,7 @@ fn drawbacks(name: &str, table: &Table, dialect: Dialect) -> Vec<(&'static str, 
     }
 
     let compresses_with = |word: &str| table.compression.values().any(|value| value.contains(word));
-    if let Some(compression) = dialect.compression(name).filter(|_| ERASURE_TABLES.contains(&name)) {
+    if let Some(compression) = dialect.compression(name) {
         if compresses_with("WithDicts") {
             drawbacks.push(("may keep erased data in its compression dictionary", compression));
         } else if LOGS.contains(&name) && !compresses_with("Zstd") {
@@ -252,10 +252,10 @@ mod tests {
         check("records", Cassandra, Vnodes, leveled);
         check("due", Scylla6, Vnodes, &format!("{leveled} AND tombstone_gc = {{'mode': 'timeout'}}"));
         check("due", Cassandra, Vnodes, leveled);
-        check("ownership", Scylla2025_4, Tablets, one_tablet);
-        check("ownership", Scylla2025_4, Vnodes, "");
+        check("ownership", Scylla2025_4, Tablets, &format!("{lz4} AND {one_tablet}"));
+        check("ownership", Scylla2025_4, Vnodes, lz4);
         check("ownership", Scylla6, Tablets, "");
-        check("fact_heads", Scylla2025_4, Tablets, &format!("{leveled} AND {one_tablet}"));
+        check("fact_heads", Scylla2025_4, Tablets, &format!("{leveled} AND {lz4} AND {one_tablet}"));
     }
 
     #[test]
@@ -311,6 +311,6 @@ mod tests {
         check("facts", "LZ4", Some("ZstdCompressor"));
         check("customers", "LZ4", None);
         check("customers", "LZ4WithDicts", Some("LZ4Compressor"));
-        check("bodies", "LZ4WithDicts", None);
+        check("due", "LZ4WithDicts", Some("LZ4Compressor"));
     }
 }
