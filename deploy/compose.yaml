@@ -4,7 +4,7 @@
 # `docker compose exec n1 rapport cluster status`: the others have its shards after about three seconds.
 services:
   scylla:
-    image: scylladb/scylla:6.2
+    image: scylladb/scylla:2026.1
     command: --smp 1 --memory 1G --overprovisioned 1 --developer-mode 1
     volumes: [scylla:/var/lib/scylla]
     healthcheck:
@@ -13,20 +13,10 @@ services:
       timeout: 5s
       retries: 40
 
-  keyspace:
-    image: scylladb/scylla:6.2
-    # Lightweight transactions need a keyspace without tablets in this version of ScyllaDB.
-    entrypoint:
-      - cqlsh
-      - scylla
-      - -e
-      - "CREATE KEYSPACE IF NOT EXISTS rapport WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1} AND tablets = {'enabled': false}"
-    depends_on: {scylla: {condition: service_healthy}}
-
   migrate:
     build: {context: .., dockerfile: deploy/Dockerfile, args: {GUIDED: "no"}}
     command: store migrate --scylla scylla:9042 --keyspace rapport --replicas 1
-    depends_on: {keyspace: {condition: service_completed_successfully}}
+    depends_on: {scylla: {condition: service_healthy}}
 
   certificates:
     build: {context: .., dockerfile: deploy/Dockerfile, target: certificates}
