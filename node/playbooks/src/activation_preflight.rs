@@ -25,8 +25,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const OFFER_CHECKS_MAX: u64 = 10_000_000;
 const SAMPLE_MIN: u64 = 100;
 const SAMPLE_MAX: u64 = 10_000;
-/// The limit on each list in the record (findings, offers, calendar conflicts), since the record is a single store value.
-const LIST_LEN_MAX: usize = 1_000;
 /// Maximum findings logged, most severe first.
 const LOGGED_FINDINGS_MAX: usize = 20;
 
@@ -84,11 +82,8 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
         scan(core, as_if_active(core, playbook), (budget, FailureThresholds::default()), &output).await;
     let task =
         Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
-    let mut completed = PreflightAnswer { playbook: requested.playbook, ..to_response(&task) };
-    if let Some(report) = &mut completed.report {
-        report.findings.truncate(LIST_LEN_MAX);
-        report.offers.truncate(LIST_LEN_MAX);
-        report.calendar.truncate(LIST_LEN_MAX);
+    let completed = PreflightAnswer { playbook: requested.playbook, ..to_response(&task) };
+    if let Some(report) = &completed.report {
         let should_log = |code: &str| code != "no_customers";
         for finding in report
             .findings

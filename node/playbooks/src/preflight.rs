@@ -33,8 +33,8 @@ use tokio::time::{Instant, sleep_until};
 pub static PREFLIGHTS: TaskKind<PreflightOutput> =
     TaskKind::new("preflight", Concurrency::Exclusive(already_running_error), 1);
 
-/// The maximum length of each list in a report, which keeps its record within a few megabytes.
-const LIST_LEN_MAX: usize = 10_000;
+/// The maximum length of each list in a report, which keeps its record small enough for one transaction.
+const LIST_LEN_MAX: usize = 1_000;
 /// Customers per page: about 200 KB, and a few milliseconds of a reader's time.
 const PAGE_ROWS: usize = 64;
 /// The default scan rate. It uses a small part of one core with hundreds of offers.
@@ -104,6 +104,23 @@ impl ReportTags {
                 .map(|tag| (Name::clone(&tag.id), TagAccess::from_tag(tag)))
                 .collect(),
         }
+    }
+
+    /// Keeps the offers that the report has counts of, and a reader of each tag, since any reader of a hidden one rounds the totals.
+    fn for_report(mut self, report: &PreflightReport) -> Self {
+        let mut named = BTreeSet::from_iter(report.offers.iter().map(|offer| &offer.offer));
+        for tag in &report.bias {
+            named.extend(tag.disparities.iter().map(|disparity| &disparity.offer));
+            named.extend(tag.groups.iter().flat_map(|group| &group.offers).map(|rate| &rate.offer));
+        }
+
+        let mut read = BTreeSet::new();
+        self.by_offer.retain(|offer, tags| {
+            let is_first_reader = !tags.is_subset(&read);
+            read.extend(tags.iter().copied());
+            is_first_reader || named.contains(offer)
+        });
+        self
     }
 
     pub fn rounding(&self, offer: &Name, mask: &TagMask) -> Rounding {
@@ -201,8 +218,9 @@ pub async fn scan(
     }
     let extent = if cursor.is_none() { Extent::All } else { Extent::Sample };
     let mut output = output.lock();
-    output.report = Some(report(&state, &playbook, extent, limits));
-    output.tags = ReportTags::from_playbook(&playbook);
+    let report = report(&state, &playbook, extent, limits);
+    output.tags = ReportTags::from_playbook(&playbook).for_report(&report);
+    output.report = Some(report);
     Ok(())
 }
 
@@ -225,6 +243,16 @@ fn report(
             Finding { severity: FindingSeverity::Fail, code: "slow_decisions", offer: None, text },
         );
     }
+
+    let (finding_count, offer_count) = (report.findings.len(), report.offers.len());
+    if finding_count.max(offer_count) > LIST_LEN_MAX {
+        let text = format!(
+            "there are {finding_count} findings and {offer_count} offers, and the report lists at most {LIST_LEN_MAX} of each"
+        );
+        let note = Finding { severity: FindingSeverity::Note, code: "lists_cut", offer: None, text };
+        report.findings.insert(finding_count.min(LIST_LEN_MAX - 1), note);
+    }
+
     PreflightReport {
         passed: report.passed(),
         complete,
