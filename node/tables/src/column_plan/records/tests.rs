@@ -1,5 +1,5 @@
 use super::*;
-use crate::source::{check_mappings, record_plan};
+use crate::source::{check_consent_guesses, check_mappings, record_plan};
 use playbook::{Dictionary, Playbook};
 use serde_json::{Value as Json, json};
 
@@ -121,4 +121,79 @@ fn a_filter_compares_texts_as_numbers_and_may_be_unknown() {
     assert_eq!(passes(json!({"head": {"kind": "U"}, "mb": "10"})), Some(true));
     assert_eq!(passes(json!({"head": {"kind": "V"}})), Some(false));
     assert_eq!(passes(json!({"mb": 10})), None);
+}
+
+const DEBEZIUM_DEFAULTS: &str = include_str!("../../../../../tests/data/debezium/defaults.ndjson");
+const DEBEZIUM_MANUAL: &str = include_str!("../../../../../tests/data/debezium/manual.ndjson");
+
+/// Reads the changes that `tests/data/debezium/make` has captured.
+fn read_changes(changes: &str, keys: &str) -> Vec<Json> {
+    let records =
+        changes.lines().map(|line| serde_json::from_str::<(Json, Json)>(line).expect("a key and a value"));
+    records.map(|(key, value)| read(keys, &key.to_string(), value)).collect()
+}
+
+#[test]
+fn debeziums_consents_have_their_true_times_and_null_grants_nothing() {
+    let consents = |changes: &str, is_local: bool| {
+        let columns = format!(
+            "after.opt_in: {{field: state, values: {{true: granted, false: withdrawn}}}}, after.changed_at: {{field: at, local: {is_local}}}"
+        );
+        let rows = read_changes(
+            changes,
+            &format!("rows: consents, mapping: {{zone: Europe/Berlin, columns: {{{columns}}}}}"),
+        );
+        Json::from_iter(rows.iter().map(|row| json!([row["state"], row["at"]])))
+    };
+
+    // The opt-out is in the hour that repeats.
+    let expected = json!([
+        ["granted", "2026-07-01T08:00:00Z"],
+        [null, "2026-07-01T08:00:00Z"],
+        ["withdrawn", "2026-10-25T01:15:00Z"]
+    ]);
+    assert_eq!(consents(DEBEZIUM_MANUAL, true), expected);
+    assert_eq!(
+        consents(DEBEZIUM_DEFAULTS, false)[1],
+        json!(["granted", "2026-07-01T10:00:00Z"]),
+        "why the manual has its settings"
+    );
+}
+
+#[test]
+fn debeziums_decimals_and_old_dates_are_read_or_name_their_fix() {
+    let check = |changes: &str, column: &str, expected: &str| {
+        let row = read_changes(changes, &format!("rows: tags, mapping: {{columns: {{after.{column}}}}}"))[0]
+            .to_string();
+        assert!(row.contains(expected), "{row}");
+    };
+    check(DEBEZIUM_DEFAULTS, "bill: {tag: bill}", "decimal.handling.mode");
+    check(DEBEZIUM_MANUAL, "bill: {tag: bill}", r#""bill":19.99"#);
+    check(DEBEZIUM_MANUAL, "born: {tag: joined}", "unit: milliseconds");
+    check(DEBEZIUM_MANUAL, "born: {tag: joined, unit: milliseconds}", "1979-11-20T00:00:00Z");
+}
+
+#[test]
+fn a_source_of_consents_says_what_yes_and_its_times_mean() {
+    use playbook::Severity::{Error, Warning};
+    let keys = |columns: &str| format!("rows: consents, mapping: {{columns: {{{columns}}}}}");
+    let severities = |columns: &str, is_stored: bool| {
+        let playbook = playbook(&keys(columns));
+        let found = check_consent_guesses(&playbook, is_stored.then_some(&playbook), &[]);
+        Vec::from_iter(found.into_iter().map(|diagnostic| diagnostic.severity))
+    };
+    assert_eq!(severities("optOut: {field: state}", false), [Error]);
+    assert_eq!(severities("optOut: {field: state}", true), [Warning]);
+    assert_eq!(severities("optIn: {field: state}, when: {field: at}", false), [Warning, Warning]);
+    assert_eq!(
+        severities(
+            "optOut: {field: state, values: {true: withdrawn}}, when: {field: at, local: false}",
+            false
+        ),
+        []
+    );
+
+    let stored = |cell: Json| read(&keys("optOut: {field: state}"), "ann", json!({"optOut": cell}));
+    assert!(stored(json!(true)).as_str().is_some_and(|reason| reason.starts_with(Reject::UNCLEAR)));
+    assert_eq!(stored(json!("opted-out"))["state"], "withdrawn");
 }
