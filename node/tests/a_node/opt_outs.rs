@@ -4,6 +4,7 @@ pub mod site;
 mod table;
 mod consents;
 mod slow_clocks;
+mod dated;
 mod addresses;
 mod replies;
 mod erasure_requests;

@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 const MANUAL: &str = include_str!("../../../docs/how-to/connect-a-messaging-provider.md");
 const NUMBER: &str = "+491701234567";
 const DIGITS: &str = "491701234567";
+/// A number that has opted out at the provider.
+const LISTED_DIGITS: &str = "491709999999";
 const TEXT: &str = "5 GB & \"more\"";
 
 /// A node with a recipe's channel, the provider that it calls, and the customer Ann.
@@ -27,7 +29,13 @@ impl Site {
     /// The provider answers with `accepted`, in which `ID` is `m0` for the first message, then `m1`.
     fn start(heading: &str, channel: &'static str, origin: &str, accepted: Json, sections: &str) -> Site {
         let count = AtomicUsize::new(0);
-        let provider = System::start(move |_| {
+        let provider = System::start(move |request| {
+            if request.body.contains(LISTED_DIGITS) {
+                return response_with(
+                    400,
+                    r#"{"code": 21610, "more_info": "https://www.twilio.com/docs/errors/21610"}"#,
+                );
+            }
             let id = format!("m{}", count.fetch_add(1, Ordering::Relaxed));
             response_with(200, &accepted.to_string().replace("ID", &id))
         });
@@ -84,7 +92,7 @@ fn home(channel: &str, recipe: &str, sections: &str) -> Home {
 }
 
 fn whatsapp() -> Site {
-    let keywords = code_block(MANUAL, "Declare the button's translations", "yaml");
+    let keywords = code_block(MANUAL, "Declare the button's translations", "yaml") + "  de: {'yes': [ja]}\n";
     let accepted = json!({"messages": [{"id": "ID"}]});
     Site::start("## WhatsApp", "whatsapp", "https://graph.facebook.com", accepted, &keywords)
 }
@@ -138,6 +146,55 @@ fn every_way_to_stop_promotions_in_whatsapp_opts_out() {
         site.call_back(&body);
         assert_eq!(site.has_opted_out(), expected, "{body}");
     }
+}
+
+#[test]
+fn a_whatsapp_button_answers_its_own_message_and_no_other() {
+    let site = whatsapp();
+    let contacts = [1, 2].map(|count| {
+        let contact_id = deliver(&site.node, "ann", "whatsapp");
+        until("the message", || (site.provider.requests().len() == count).then_some(()));
+        contact_id
+    });
+    let press = |id: &str, from: Option<&str>, text: &str, message: &str| {
+        site.call_back(&notification(
+            "messages",
+            &json!({"from": from, "id": id, "button": {"text": text}, "context": {"id": message}}),
+        ));
+    };
+    let answered = || site.node.client().view("ann")["answers"][0]["contact_id"].clone();
+
+    press("r1", Some(DIGITS), "Ja", "of-another-sender");
+    assert_eq!(answered(), Json::Null);
+    press("r2", Some(DIGITS), "Ja", "m0");
+    assert_eq!(answered(), contacts[0]);
+
+    for (id, from, text, message, expected) in [
+        ("r3", None, "Stop promotions", "m1", true),
+        ("r4", Some(DIGITS), "START", "of-another-sender", false),
+        ("r5", Some(DIGITS), "STOP", "of-another-sender", true),
+    ] {
+        press(id, from, text, message);
+        assert_eq!(site.has_opted_out(), expected, "{id}");
+    }
+}
+
+#[test]
+fn twilios_error_for_an_opted_out_recipient_is_a_stop() {
+    let site = Site::start("## Twilio", "sms", "https://api.twilio.com", json!({"sid": "ID"}), "");
+    site.send();
+    let receipt = "MessageSid=m0&MessageStatus=failed&ErrorCode=21610";
+    site.call_back(receipt);
+    contact_state(&site.node, "ann", "failed");
+    assert!(site.has_opted_out());
+
+    site.call_back("MessageSid=r1&From=%2B491701234567&Body=START");
+    site.call_back(receipt);
+    assert!(!site.has_opted_out(), "a repeated receipt undoes no START");
+
+    site.node.client().tag("ann", &json!({"msisdn": format!("+{LISTED_DIGITS}")})).ok();
+    deliver(&site.node, "ann", "sms");
+    until("the opt-out", || site.has_opted_out().then_some(()));
 }
 
 #[test]

@@ -9,6 +9,8 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/avro");
 const SECTIONS: &str = "
@@ -54,13 +56,16 @@ fn csv_parquet_json_debezium_and_avro_leave_the_same_customers() {
         ("json", json_records()),
         ("debezium", debezium_changes()),
         ("avro", avro_records()),
+        ("references", records_behind_an_unknown_schema()),
     ]);
-    let registry = format!("schema_registry: '{}',", start_registry());
+    let resolves_references = Arc::new(AtomicBool::new(false));
+    let registry = format!("schema_registry: '{}',", start_registry(Arc::clone(&resolves_references)));
     // Each node reads in groups of its own, and all wait for theirs at once.
     let readers = [
         ("json", "when: \"data.kind == 'customer'\",", "customer: id,", "", 1.0),
         ("debezium", "", "", "after.", 2.0),
         ("avro", registry.as_str(), "customer: id,", "", 0.0),
+        ("references", registry.as_str(), "customer: id,", "", 0.0),
     ]
     .map(|(topic, keys, customer, prefix, skipped)| {
         let mut sources = "sources:\n".to_owned();
@@ -78,6 +83,14 @@ fn csv_parquet_json_debezium_and_avro_leave_the_same_customers() {
         (topic, skipped, node, home)
     });
 
+    // Nothing is dropped or overtaken while a schema can't be used.
+    let (.., waiting, _) = &readers[3];
+    until("the source to stall", || {
+        waiting.client().get("/v1/cluster").ok().to_string().contains("schema 8 is unusable").then_some(())
+    });
+    assert_eq!(waiting.client().view("5")["revision"], 0);
+    resolves_references.store(true, Ordering::Relaxed);
+
     for (topic, skipped, node, _) in &readers {
         for (source, _) in MAPPINGS {
             let count = |outcome: &str| {
@@ -87,7 +100,7 @@ fn csv_parquet_json_debezium_and_avro_leave_the_same_customers() {
                 )
             };
             until(&format!("the {source} of topic {topic}"), || {
-                assert!(count("refused") < 1.0, "{topic}: {}", node.log());
+                assert!(count("refused") <= f64::from(*topic == "references"), "{topic}: {}", node.log());
                 (count("accepted") >= 3.0 && count("filtered") >= *skipped).then_some(())
             });
         }
@@ -167,18 +180,33 @@ fn avro_records() -> Vec<RawRecord> {
         .collect()
 }
 
-/// Serves the schema under the id 7, after one failure. Returns its URL.
-fn start_registry() -> String {
+/// A record with the unknown schema 9, and then those of [`avro_records`], of which the first has schema 8.
+fn records_behind_an_unknown_schema() -> Vec<RawRecord> {
+    let mut records = avro_records();
+    records[0].1.as_mut().unwrap()[4] = 8;
+    records.insert(0, ("x".to_owned(), Some(vec![0, 0, 0, 0, 9])));
+    records
+}
+
+/// Serves the schema under the id 7, after one failure, and a reference to it under 8. Returns its URL.
+fn start_registry(resolves_references: Arc<AtomicBool>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let body = json!({"schema": fs::read_to_string(format!("{DATA}/customers.avsc")).unwrap()}).to_string();
     std::thread::spawn(move || {
-        for (number, mut stream) in listener.incoming().take(20).flatten().enumerate() {
+        for (number, mut stream) in listener.incoming().take(2_000).flatten().enumerate() {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            let is_served =
-                number > 0 && head.first().is_some_and(|line| line.starts_with("GET /schemas/ids/7 "));
-            let (status, body) = if is_served { ("200 OK", body.as_str()) } else { ("503 Unavailable", "") };
+            let path = head.first().and_then(|line| line.split(' ').nth(1)).unwrap_or_default();
+            let (status, body) = match path.trim_start_matches("/schemas/ids/") {
+                _ if number == 0 => ("503 Unavailable", ""),
+                "7" => ("200 OK", body.as_str()),
+                "8?format=resolved" if resolves_references.load(Ordering::Relaxed) => {
+                    ("200 OK", body.as_str())
+                }
+                "9" => ("404 Not Found", r#"{"error_code": 40403}"#),
+                _ => ("200 OK", r#"{"schema": "\"crm.Customer\""}"#),
+            };
             let length = body.len();
             let _ = write!(
                 stream,
