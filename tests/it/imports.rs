@@ -1,6 +1,7 @@
 //! Files as people bring them, by `rapport import` and over HTTP: read as they were meant, or refused before the first row.
 
 mod checks;
+mod purchases;
 
 use crate::harness::{Client, Gateway, Home, Node, rapport, until};
 use crate::outbound::{customer_ids, deliver, grant_all, home_with_long_timeouts};

@@ -43,10 +43,10 @@ impl Checked {
     }
 
     fn apply(&mut self, command: &Command) -> Reply {
+        let version = self.subject.version.unwrap_or_else(ClusterVersion::active);
         let mut customer = self.subject.customer();
         let Subject { id, active, now, snapshot, logged, .. } = &mut self.subject;
-        let outcome = customer
-            .apply(command, Turn { before: snapshot, ..Turn::new(active, *now, ClusterVersion::active()) });
+        let outcome = customer.apply(command, Turn { before: snapshot, ..Turn::new(active, *now, version) });
         if !outcome.effects.changed {
             return outcome.reply;
         }
@@ -140,6 +140,19 @@ fn months_with_the_sample_playbook_come_back_exactly_and_are_packed() {
     let plain_bytes = msgpack::to_vec(&(&**customer.experiments, &customer.plans.0)).len()
         + msgpack::to_vec_named(&customer.experiments.results).len();
     assert!(stored_bytes * 2 < plain_bytes, "{stored_bytes} of {plain_bytes} bytes");
+}
+
+#[test]
+#[ignore = "long"]
+fn holdings_add_at_most_three_percent_to_a_year_old_customer() {
+    let [before, after] = [ClusterVersion::V3, ClusterVersion::V4].map(|version| {
+        let mut ann = Checked::new(telco_without_exploring(), 0x5eed_a6ed);
+        ann.subject.version = Some(version);
+        ann.play_sample(183);
+        ann.subject.snapshot.len()
+    });
+    println!("{before} bytes without holdings, {after} with");
+    assert!(after * 100 <= before * 103);
 }
 
 #[test]

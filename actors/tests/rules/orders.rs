@@ -1,5 +1,6 @@
 //! Fulfilment orders are placed once and tracked until the external system reports a result.
 
+mod lasting;
 mod purchasable;
 mod sales;
 mod texts;

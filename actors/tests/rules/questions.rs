@@ -11,9 +11,9 @@ use engine::inputs::response::TextReply;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
-use playbook::Dictionary;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::replies::ReplyIntent;
+use playbook::{Dictionary, Value};
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC}
@@ -285,4 +285,29 @@ fn the_gap_defaults_to_half_an_hour_from_edition_3() {
             "{edition} {key}"
         );
     }
+}
+
+#[test]
+fn an_answer_stores_its_reply_in_its_own_tag() {
+    let answers = "[{range: [0, 10], tag: age, then: end}, {tag: reason, then: cancelled}]";
+    let text =
+        PLAYBOOK.replace(ANSWERS, answers).replace("type: int}", "type: int}, {id: reason, type: string}");
+    for (reply, tag, value) in
+        [("7!", "age", Value::Int(7)), (" Too dear ", "reason", Value::Text("Too dear".into()))]
+    {
+        let mut case = Case { ann: Subject::consenting(playbook_of(&text)), ..Case::new() };
+        case.event("trial");
+        case.reply("r1", reply);
+        case.reply("r2", "2");
+        let tags = case.ann.customer().view(&case.ann.active.playbook, case.ann.now).tags;
+        assert_eq!(Vec::from_iter(tags.iter().map(|stored| (&*stored.id, &stored.value))), [(tag, &value)]);
+    }
+
+    let check = |from: &str, to: &str, expected: &str| {
+        let result = compile(&[("all.yaml".to_owned(), text.replace(from, to))], &Dictionary::default());
+        let found = result.map_or_else(|errors| errors, |compiled| compiled.warnings);
+        assert!(found.iter().any(|diagnostic| diagnostic.message.contains(expected)), "{found:?}");
+    };
+    check("tag: reason", "tag: age", "can't store every reply");
+    check("exit: cancelled", "set_tag: {reason: data.text}, then: end", "looks like a formula");
 }

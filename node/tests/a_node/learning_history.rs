@@ -265,3 +265,41 @@ fn a_run_is_refused_while_learning_is_disabled() {
     assert_eq!(refusal(&clients[0], &json!({})), (409, json!("learning_disabled")));
     cluster.stop().unwrap();
 }
+
+#[test]
+fn a_wrong_history_and_its_model_are_removed() {
+    let site = new_site(PLAYBOOK);
+    let (cluster, clients) = start(&site, 2);
+    let client = &clients[0];
+    let items = || {
+        let decision = client
+            .json("POST", "/v1/customers/viewer/decisions", &json!({"channel": "app", "look": true}))
+            .json();
+        Vec::from_iter(
+            decision["items"].as_array().unwrap().iter().map(|item| json!([item["offer"], item["reasons"]])),
+        )
+    };
+    import_history(client);
+    let unlearned = items();
+    learn(client, &json!({}));
+    let learned = items();
+
+    let customers = || buyers().chain(["viewer".to_owned()]);
+    let wrong = || {
+        customers()
+            .map(|customer| json!({"customer": customer, "product": "router", "at": "2030-02-01T00:00:00Z"}))
+    };
+    import(client, "purchases", wrong());
+    learn(client, &json!({}));
+    assert_ne!(items(), learned);
+
+    import(client, "purchases/remove", wrong());
+    learn(client, &json!({}));
+    assert_eq!(items(), learned);
+
+    assert_eq!(client.send("DELETE", HISTORY, &[], b"").status, 200);
+    wait_until("no node has the model", || clients.iter().all(|client| learned_at(client).is_null()));
+    assert_eq!(items(), unlearned);
+    assert_eq!(client.get(HISTORY).status, 404);
+    cluster.stop().unwrap();
+}

@@ -19,7 +19,7 @@ offers: [{id: upgrade, title: Upgrade, value: {clv: 1}, rules: {eligible: "t.pla
 "#;
 
 /// Returns the breakages.
-fn publish(client: &Client, text: &str) -> Json {
+pub(super) fn publish(client: &Client, text: &str) -> Json {
     let body = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
     let reply = client.json("POST", "/v1/playbooks", &body);
     assert!(reply.status < 300, "{reply}");

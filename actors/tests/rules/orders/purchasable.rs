@@ -34,14 +34,14 @@ const STEPS: &str = "journeys: [{id: sell, entry: {on: begin, reentry: 1m}, step
     {id: choose, branch: [{when: t.is_young, then: free}, {then: book}]},
     {id: book, order: sale, then: end}, {id: free, order: other, then: end}, {id: rest, wait: {for: 30d}, then: end}]}]";
 
-fn customer(pack: &str, sale: &str, more: &str) -> Subject {
+pub(super) fn customer(pack: &str, sale: &str, more: &str) -> Subject {
     Subject::consenting(playbook_of(&format!(
         "{}{more}",
         PLAYBOOK.replace("PACK", pack).replace("SALE", sale)
     )))
 }
 
-fn accept(ann: &mut Subject, decision: &Decision, offer: &str) -> Outcome {
+pub(super) fn accept(ann: &mut Subject, decision: &Decision, offer: &str) -> Outcome {
     let decision_id = Some(decision.decision_id.clone());
     let acceptance =
         Response { decision_id, offer: Some(offer.to_owned()), ..response(ResponseKind::Accepted) };
@@ -49,14 +49,14 @@ fn accept(ann: &mut Subject, decision: &Decision, offer: &str) -> Outcome {
 }
 
 /// Buys an offer, and lets the fulfilment system take its order.
-fn buy(ann: &mut Subject, offer: &str) {
+pub(super) fn buy(ann: &mut Subject, offer: &str) {
     let decision = ann.decide(if offer == "rival" { "desk" } else { "app" }, Direction::Inbound);
     let outcome = accept(ann, &decision, offer);
     dispatched(ann, only(&outcome), DispatchResult::Sent);
     ann.wait(MINUTE_MS);
 }
 
-fn shows_pack(ann: &mut Subject) -> bool {
+pub(super) fn shows_pack(ann: &mut Subject) -> bool {
     ann.decide("app", Direction::Inbound).items.iter().any(|item| &*item.offer == "pack")
 }
 
