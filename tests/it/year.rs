@@ -21,6 +21,7 @@ mod service;
 mod operations;
 mod protocols;
 mod purchases;
+mod holdings;
 mod audit;
 mod learner;
 mod faults;
@@ -72,6 +73,7 @@ const ACTIONS: &[Action] = &[
     operations::import_cohorts,
     operations::drop_purchase_file,
     purchases::import_and_learn,
+    holdings::visit_shops,
     protocols::text_bills,
     protocols::mail_bills,
     protocols::reply_stop_in_ucs2,

@@ -4,7 +4,7 @@ use super::books::{ACCEPTANCE_CENTS, Books, Message, Source};
 use super::customers::{self, choose};
 use super::site::{cents, count, items, text};
 use super::world::{DAY, World, date, month};
-use super::{gateway, marketers, operations, predictions};
+use super::{gateway, holdings, marketers, operations, predictions};
 use crate::harness::{Gateway, GatewayResponse, until};
 use serde_json::{Value as Json, json};
 use std::sync::mpsc;
@@ -169,6 +169,19 @@ pub fn is_in_doubt(books: &Books, person: usize, offer: &str) -> bool {
     in_doubt.any(|order| order.reference == offer && books.survivor(order.person) == books.survivor(person))
 }
 
+/// Whether an order of the offer has no result, or was placed after `since` and is done.
+pub fn has_or_awaits(books: &Books, person: usize, offer: &str, since: Option<u64>) -> bool {
+    let mut own = books
+        .orders
+        .iter()
+        .filter(|order| order.reference == offer && books.survivor(order.person) == person);
+    own.any(|order| match order.state {
+        State::Open | State::TimedOut => true,
+        State::Done => Some(order.caused_at) > since,
+        State::Declined => false,
+    })
+}
+
 /// Books the attempts that have arrived, and the orders whose result is overdue.
 pub fn collect(world: &mut World) {
     for (body, status) in Vec::from_iter(world.charging.attempts.try_iter()) {
@@ -288,7 +301,8 @@ fn receive(world: &mut World, body: &Json) -> Option<usize> {
 }
 
 fn report(world: &mut World, index: usize, result: State) {
-    let Order { person, id, price_cents, state: earlier, .. } = world.books.orders[index].clone();
+    let Order { person, id, price_cents, state: earlier, reference, caused_at, .. } =
+        world.books.orders[index].clone();
     if !world.books.is_erased(person) {
         let state = if result == State::Done { "done" } else { "failed" };
         let path = customers::path(person, &format!("/orders/{}", id.expect("the order has arrived")));
@@ -300,6 +314,7 @@ fn report(world: &mut World, index: usize, result: State) {
             let confirmation =
                 Message::new(survivor, CONFIRMATION_ORIGIN, "shortcode", CONFIRMATION, world.hour);
             predictions::expect(world, confirmation);
+            holdings::report_tomorrow(world, person, reference, caused_at);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::books::ACCEPTANCE_CENTS;
 use super::customers::COHORTS;
+use super::holdings;
 use super::site::{count, items, number, text};
 use super::world::{DAY, World};
 use super::{Parameters, campaigns};
@@ -62,6 +63,8 @@ pub fn publish_first(world: &mut World, parameters: &Parameters) {
             "excludes",
             json!(["pass"]),
         ),
+        lasting(holdings::COVER, "forever"),
+        lasting(holdings::WEEK_PASS, "7d"),
         offer("router", 2),
         offer("sample", 1),
         with(without(offer("gift", 2), "answer_within"), "journey_only", json!(true)),
@@ -273,6 +276,11 @@ fn offer(id: &str, parts: u64) -> Json {
     let value = if matches!(id, "pass" | "gift") { 1 } else { 10_000 };
     json!({"id": id, "title": id, "value": {"clv": value}, "cost": ACCEPTANCE_CENTS as f64 / 100.0, "price": 2.99,
            "answer_within": "7d", "channels": ["brand", "promo", "email"], "content": offer_content(id, parts)})
+}
+
+fn lasting(id: &str, lasts: &str) -> Json {
+    let ordered = with(offer(id, 1), "order", json!("sale"));
+    with(with(ordered, "lasts", json!(lasts)), "channels", json!(holdings::CHANNELS))
 }
 
 fn audience(cohort: u64) -> Json {

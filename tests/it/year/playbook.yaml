@@ -25,6 +25,8 @@ sources:
 channels:
   app: {kind: inbound}
   desk: {kind: inbound}
+  shop: {kind: inbound}
+  kiosk: {kind: inbound}
   # No SMS channel has the word "sms" in its name. Marketing leaves by the first two, and replies arrive at the others.
   brand: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   promo: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
