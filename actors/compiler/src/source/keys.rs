@@ -1006,7 +1006,7 @@ keys! {
         "id": Text, required;
         /// Who enters, and how often.
         "entry": Object(&ENTRY), required;
-        /// Conditions that end the journey at any step, and cancel its queued messages.
+        /// Conditions that end the journey at any step, and cancel its queued messages. They are also checked before its offer is shown or accepted.
         "exit_on": List(&Object(&EXIT)), since(ClusterVersion::V2);
         /// The steps. The first one is the start, 64 at most.
         "steps": List(&Object(&STEP)), required_later;
