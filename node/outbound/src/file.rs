@@ -5,16 +5,13 @@
 use engine::sending::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
 use rustix::fs::{Access, access};
-use serde_json::{Deserializer, Value};
 use std::fs::{File, OpenOptions};
-use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 /// Serialises writes, so that lines do not interleave.
 pub(crate) static WRITE_LOCK: Mutex<()> = Mutex::new(());
-/// The start of the line that replaces an erased customer's line. Spaces pad it to the original length.
-const ERASED: &str = "{\"erased\":true";
 
 /// Appends one or more lines, and a final newline.
 pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
@@ -101,71 +98,6 @@ pub(crate) fn end_of_last_line(file: &File) -> io::Result<u64> {
     Ok(0)
 }
 
-/// Overwrites the lines of erased customers, and returns their number. Other lines keep their offsets, for readers that tail the
-/// file. A missing file is not an error. `is_erased` gets each id and its line, which is null if it is torn.
-pub fn erase_lines(path: &Path, is_erased: &dyn Fn(&str, &Value) -> bool) -> io::Result<usize> {
-    let _guard = WRITE_LOCK.lock();
-    let file = match OpenOptions::new().read(true).write(true).open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
-        Err(error) => return Err(error),
-    };
-    let mut lines = BufReader::new(&file);
-    let mut offset = 0;
-    let mut erased = Vec::new();
-    let mut line = Vec::new();
-    while lines.read_until(b'\n', &mut line)? > 0 {
-        let text = line.strip_suffix(b"\n").unwrap_or(&line);
-        let should_erase = match serde_json::from_slice(text) {
-            Ok(value) => refers_to(&value, &|id| is_erased(id, &value)),
-            // A torn line, left by a full disk.
-            Err(_) => quoted_strings(text).any(|id| is_erased(&id, &Value::Null)),
-        };
-        if should_erase {
-            file.write_all_at(&erased_line(text.len()), offset)?;
-            erased.push((offset, text.to_vec()));
-        }
-        offset += line.len() as u64;
-        line.clear();
-    }
-    flush_or_restore(&file, &erased)?;
-    Ok(erased.len())
-}
-
-/// Flushes overwritten lines, given by offset and former contents. If that fails, the disk still has those contents. They are then
-/// written back, because a retry would otherwise read the page cache, find nothing to erase, and succeed.
-pub(crate) fn flush_or_restore(file: &File, overwritten: &[(u64, Vec<u8>)]) -> io::Result<()> {
-    let Err(error) = file.sync_data() else { return Ok(()) };
-    for (offset, line) in overwritten {
-        file.write_all_at(line, *offset)?;
-    }
-    Err(error)
-}
-
-/// A replacement line of exactly `bytes` bytes.
-fn erased_line(bytes: usize) -> Vec<u8> {
-    match bytes.checked_sub(ERASED.len() + 1) {
-        Some(blanks) => format!("{ERASED}{:blanks$}}}", "").into_bytes(),
-        None => vec![b' '; bytes],
-    }
-}
-
-/// Every JSON string that may begin in a text.
-fn quoted_strings(text: &[u8]) -> impl Iterator<Item = String> {
-    let starts =
-        (0..text.len()).filter(move |index| text[*index] == b'"' && !text[..*index].ends_with(b"\\"));
-    starts
-        .filter_map(move |start| Deserializer::from_slice(&text[start..]).into_iter::<String>().next()?.ok())
-}
-
-/// Whether a message, a fact, or an instruction to billing, is about a matching customer.
-fn refers_to(value: &Value, is_match: &dyn Fn(&str) -> bool) -> bool {
-    let Value::Object(fields) = value else { return false };
-    let ids = ["customer", "subject", "filled_for"].map(|field| fields.get(field).and_then(Value::as_str));
-    ids.into_iter().flatten().any(is_match)
-        || fields.get("instruction").is_some_and(|instruction| refers_to(instruction, is_match))
-}
-
 /// Opens the parent directory and the file.
 pub(crate) fn open(path: &Path) -> io::Result<(File, File)> {
     let folder = File::open(path.parent().unwrap_or(path))?;
@@ -220,38 +152,6 @@ mod tests {
         append("4");
         assert_eq!(fs::read_to_string(&rotated).expect("text"), "1\n2\n");
         assert_eq!(fs::read_to_string(&path).expect("text"), "3\n{\"cut o\n4\n");
-    }
-
-    #[test]
-    fn erased_lines_are_replaced_by_markers_of_the_same_length() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let path = dir.path().join("pilot.ndjson");
-        let lines = [
-            r#"{"customer":"ann","content":{"text":"Hello ann"}}"#,
-            r#"{"customer":"bob","content":{"text":"Say hello to ann"}}"#,
-            r#"{"key":"b-1","instruction":{"customer":"msisdn:1"}}"#,
-            r#"{"customer":"+49 1","filled_for":"ann","content":{"text":"Hello ann"}}"#,
-            r#"{"id":"1.0.0","subject":"ann","data":{}}"#,
-            r#"{"customer":"ann","cut o"#,
-        ];
-        let before = lines.join("\n");
-        fs::write(&path, &before).expect("written");
-        let is_erased = |id: &str, _: &Value| ["ann", "msisdn:1"].contains(&id);
-        assert_eq!(erase_lines(&path, &is_erased).expect("erased"), 5);
-        let after = fs::read_to_string(&path).expect("text");
-        assert_eq!(after.len(), before.len());
-        let lines_after: Vec<&str> = after.lines().collect();
-        assert_eq!(lines_after[1], lines[1]);
-        for index in [0, 2, 3, 4, 5] {
-            assert_eq!(lines_after[index].len(), lines[index].len());
-            let line: Value = serde_json::from_str(lines_after[index]).expect("a line of JSON");
-            assert_eq!(line, serde_json::json!({"erased": true}));
-        }
-        assert_eq!(erase_lines(&path, &is_erased).expect("erased"), 0, "already erased");
-        assert_eq!(
-            erase_lines(&dir.path().join("missing"), &is_erased).expect("a missing file is not an error"),
-            0
-        );
     }
 
     #[test]

@@ -6,6 +6,7 @@ pub mod allowlist;
 pub mod authorities;
 mod connection;
 pub mod csv_file;
+pub mod erasure;
 pub mod download;
 pub mod file;
 pub mod kafka;

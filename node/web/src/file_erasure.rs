@@ -3,28 +3,25 @@
 //! A node rewrites only its own files. It asks the other members through their queues of [`pending`] erasures. Parquet files never
 //! change: they get the erasure's fact.
 
+mod passes;
 pub mod pending;
+
+pub(crate) use passes::Passes;
 
 use crate::Core;
 use crate::error::Problem;
-use actix_web::web;
 use cluster::NodeId;
 use cluster::membership::Phase;
-use node_api::fact::FactPosition;
 use node_outbound::allowlist::NO_PATH;
-use node_outbound::csv_file::erase_rows;
-use node_outbound::file::erase_lines;
 use node_tables::cells::single_line_cell;
 use pending::QueuedErasure;
 use playbook::base::customer_id::CustomerId;
-use playbook::{Destination, Name, Timestamp};
-use serde_json::Value as Json;
+use playbook::{Destination, Name};
 use std::collections::BTreeSet;
-use std::io;
 use std::path::Path;
 use tokio::sync::Mutex;
 
-/// Held from reading facts until they are appended to a file, and while a customer is erased from files. Facts read before an erasure are
+/// Held from reading facts until they are appended to a file. An erasure waits for it once. Facts read before an erasure are
 /// thus in the file when it runs, and facts read later no longer name the customer.
 pub static FILE_WRITE_LOCK: Mutex<()> = Mutex::const_new(());
 
@@ -75,9 +72,7 @@ impl<'a> FileErasure<'a> {
     }
 
     async fn erase_here(&self) -> Result<(), Problem> {
-        let spellings = self.spellings.clone();
-        let result =
-            rewrite_files(self.core, move |id| spellings.contains(id).then_some(Timestamp::MAX)).await;
+        let result = passes::erase_ids(self.core, self.spellings.clone()).await;
         result.map_err(|detail| Problem::internal("internal", detail))
     }
 }
@@ -115,53 +110,4 @@ fn paths(core: &Core, node: &str) -> BTreeSet<Name> {
         paths.extend([node_path(&path, node), path]);
     }
     paths
-}
-
-/// Overwrites lines in this node's files. For an erased id, `erased_until` returns the time after which its lines are a new customer's.
-async fn rewrite_files(
-    core: &Core,
-    erased_until: impl Fn(&str) -> Option<Timestamp> + Send + 'static,
-) -> Result<(), String> {
-    let allowlist = &core.outbound.options().allowlist;
-    let paths = paths(core, core.node.ownership().node().as_str());
-    let files = Vec::from_iter(paths.iter().filter_map(|path| allowlist.usable_path(path).ok()));
-    if files.is_empty() {
-        return Ok(());
-    }
-    let _guard = FILE_WRITE_LOCK.lock().await;
-    let now = (core.clock)();
-    let errors = web::block(move || {
-        // One file's failure must not spare the others.
-        Vec::from_iter(files.iter().filter_map(|file| {
-            rewrite_file(file, &erased_until, now).err().map(|error| format!("{}: {error}", file.display()))
-        }))
-    });
-    let errors = errors.await.map_err(|error| error.to_string())?;
-    if errors.is_empty() {
-        return Ok(());
-    }
-    Err(format!("the customer's messages can't be erased from {}", errors.join("; ")))
-}
-
-fn rewrite_file(
-    file: &Path,
-    erased_until: &dyn Fn(&str) -> Option<Timestamp>,
-    now: Timestamp,
-) -> io::Result<()> {
-    let is_csv = erase_rows(file, &|cell| erased_until(cell).is_some())?;
-    if !is_csv {
-        erase_lines(file, &|id, line| {
-            erased_until(id)
-                .is_some_and(|until| written_at(line).is_none_or(|at| at <= until || at.is_future_dated(now)))
-        })?;
-    }
-    Ok(())
-}
-
-/// When a fact was logged, or a message was dispatched.
-fn written_at(line: &Json) -> Option<Timestamp> {
-    match line["position"].as_str() {
-        Some(position) => FactPosition::parse(position).ok().map(FactPosition::at),
-        None => Timestamp::parse(line["at"].as_str()?),
-    }
 }

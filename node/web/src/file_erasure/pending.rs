@@ -3,7 +3,7 @@
 //! Each member has a queue of rows, which it deletes once its files are rewritten. A queue belongs to the node's name, so it also reaches a
 //! node that returns with its files after the loss of its data directory, or after a restore.
 
-use super::{other_members_with_files, paths, rewrite_files};
+use super::{other_members_with_files, passes, paths};
 use crate::Core;
 use crate::journal::SubjectKey;
 use crate::personal_rows::{RowWrites, decode, encode};
@@ -197,7 +197,7 @@ async fn apply_queue(core: &Core) -> JobResult {
             }
         }
         let key = SubjectKey::load_or_create(&*core.store).await?;
-        rewrite_files(core, move |id| erased_until.get(&key.hash(id)).copied()).await?;
+        passes::erase_matching(core, move |id| erased_until.get(&key.hash(id)).copied()).await?;
         core.store.write_rows(rows.into_iter().map(deletion).collect(), now_ms).await?;
     }
     if !from.is_empty() {
