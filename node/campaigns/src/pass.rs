@@ -12,7 +12,6 @@ use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
 use actors::serving::backlog::Urgency;
-use actors::serving::rate_limiter::RateLimiter;
 use engine::policy::holds;
 use engine::rendering::links::NO_LINKS_URL;
 use engine::sending::campaign::OVER_BUDGET;
@@ -23,15 +22,16 @@ use learning::active::PlaybookState;
 use node_api::campaign::CampaignReject;
 use node_delivery::gateway::Gateway;
 use node_runtime::call_error::CallError;
-use node_runtime::jobs::{JobContext, JobResult};
+use node_runtime::jobs::JobResult;
 use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use node_web::masks::TagAccess;
 use node_web::masks::runs::private_tags;
 use node_web::scan::writing::{NoOutcome, WritingScan};
-use node_web::scan::{PartPage, ScanCounters, ScanKind, ScanPart, lists};
+use node_web::scan::{PartGroup, PartPage, ScanCounters, ScanKind, ScanPart, lists};
 use playbook::base::timestamp::DAY_MS;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -48,8 +48,6 @@ pub const KIND: ScanKind = ScanKind {
 const PAGE_MEMBERS: (f64, f64) = (10.0, 200.0);
 const PAGE_SECONDS: f64 = 2.0;
 pub(crate) const PAGE_ROWS_MAX: usize = 1_000;
-/// How much idle time between pages the rate limiter makes up for. A larger burst would delay other decisions.
-const CATCH_UP: Duration = Duration::from_millis(100);
 /// How often a pause checks whether the run may still go on.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a run checks whether its busy channel has room again.
@@ -99,12 +97,12 @@ async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
 
 struct Worker<'a> {
     core: &'a Core,
-    job: JobContext,
+    group: Rc<PartGroup>,
+    /// The group's count of changes when the run was read.
+    seen_changes: Cell<u64>,
     /// The run as last read from the store.
     run: RefCell<Arc<CampaignRun>>,
     evaluator: Evaluator,
-    limiter: RateLimiter,
-    started_at: Instant,
     page: RefCell<PageState>,
 }
 
@@ -127,7 +125,7 @@ impl WritingScan for Worker<'_> {
 
     async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Selection>>> {
         if self.page.borrow().has_met_outage {
-            self.job.idle().await;
+            self.group.idle().await;
         }
 
         loop {
@@ -141,7 +139,7 @@ impl WritingScan for Worker<'_> {
                 RunStep::End(_) => {
                     drop(self.run.replace(Arc::new(rounds::end_if_due(self.core, &run.run).await?)));
                 }
-                RunStep::Wait(_) => self.job.idle().await,
+                RunStep::Wait(_) => self.group.idle().await,
                 RunStep::Evaluate => return self.begin_page(part).await,
             }
         }
@@ -164,8 +162,8 @@ impl WritingScan for Worker<'_> {
                 return Ok(false);
             }
         }
-        let rate = self.rate(self.page.borrow().node_share);
-        self.pause(self.limiter.reserve(self.started_at.elapsed(), rate)).await
+        let rate = || self.rate(self.page.borrow().node_share);
+        self.group.pace(rate, async |delay| self.pause(delay).await).await
     }
 
     async fn attempt(&self, selection: &Selection, waited: Duration) -> Result<Self::Outcome, NoOutcome> {
@@ -226,7 +224,10 @@ impl WritingScan for Worker<'_> {
 
         let mut counters = self.page.borrow().counters.clone();
         let PageState { started_at, node_share, .. } = *self.page.borrow();
-        counters.insert(BUSY_MS.into(), (started_at.elapsed().as_millis() as f64 * node_share) as u64);
+        counters.insert(
+            BUSY_MS.into(),
+            (started_at.elapsed().as_millis() as f64 * self.part_share(node_share)) as u64,
+        );
         let mut counts = RunCounts { scanned: page.scanned as u64, ..RunCounts::default() };
         outcomes.iter().for_each(|outcome| outcome.add_to(&mut counts));
         for selection in &page.items {
@@ -260,6 +261,7 @@ impl<'a> Worker<'a> {
     async fn new(core: &'a Core, part: &mut ScanPart, name: &str) -> JobResult<Self> {
         let key = SecretKey::new(secret_key::CAMPAIGNS).get(&*core.store).await?.into();
         let evaluator = Evaluator { router: Arc::clone(&core.router), store: Arc::clone(&core.store), key };
+        let seen_changes = Cell::new(part.group().change_count());
         let run = RefCell::new(Arc::new(registry(core).peek(name).await?));
         if let Some(unread) = &run.borrow().unread {
             part.restrict_to(unread);
@@ -275,25 +277,15 @@ impl<'a> Worker<'a> {
             counters: ScanCounters::new(),
             has_met_outage: false,
         });
-        let worker = Worker {
-            core,
-            job: part.job().clone(),
-            run,
-            evaluator,
-            limiter: RateLimiter::new(CATCH_UP),
-            started_at,
-            page,
-        };
-        // Skip the first rate limiter slot, so that the nodes do not all evaluate their first customer at the same moment.
-        let _first = worker.limiter.reserve(Duration::ZERO, worker.rate(node_share));
-        Ok(worker)
+        Ok(Worker { core, group: Rc::clone(part.group()), seen_changes, run, evaluator, page })
     }
 
     /// Reads about as many members as the rate allows in [`PAGE_SECONDS`].
     async fn begin_page(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Selection>>> {
         let started_at = Instant::now();
         let node_share = part.node_share();
-        let target_members = (self.rate(node_share) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
+        let target_members =
+            (self.rate(self.part_share(node_share)) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
         let rows = ((target_members / self.page.borrow().density) as usize).min(PAGE_ROWS_MAX);
         let Some(page) = self.select(part, rows).await? else { return Ok(None) };
 
@@ -430,7 +422,8 @@ impl<'a> Worker<'a> {
 
     /// The run's next step. Reloads the run only after a change notification.
     async fn step(&self) -> JobResult<RunStep> {
-        if self.job.record_may_have_changed() {
+        let changes = self.group.change_count();
+        if self.seen_changes.replace(changes) != changes {
             let name = self.run().run.clone();
             self.run.replace(Arc::new(registry(self.core).peek(&name).await?));
         }
@@ -441,10 +434,15 @@ impl<'a> Worker<'a> {
         Arc::clone(&self.run.borrow())
     }
 
-    /// This node's customers per second.
-    fn rate(&self, node_share: f64) -> f64 {
+    /// This part's share of the work that is going on in the cluster.
+    fn part_share(&self, node_share: f64) -> f64 {
+        node_share / self.group.running_count() as f64
+    }
+
+    /// A share of the run's customers per second.
+    fn rate(&self, share: f64) -> f64 {
         let rate = self.core.node.playbook().map_or(1, |active| self.run().effective_rate(&active.playbook));
-        f64::from(rate) * node_share
+        f64::from(rate) * share
     }
 }
 

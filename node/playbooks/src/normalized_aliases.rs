@@ -115,7 +115,7 @@ impl WritingScan for Link<'_> {
         let mut playbook = self.0.node.require_playbook()?.playbook;
         while json!(declared_kinds(&playbook)) != part.scan().params {
             // Either this node is about to activate the playbook, or the scan is about to be cancelled.
-            part.job().idle().await;
+            part.group().idle().await;
             playbook = self.0.node.require_playbook()?.playbook;
         }
 

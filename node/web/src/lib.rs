@@ -129,6 +129,7 @@ pub struct Core {
     /// A separate pool for parsing large bodies, so that events never queue behind a preview or a playbook edit.
     pub body_pool: BlockingPool,
     scan_throttle: scan::ScanThrottle,
+    read_throttle: scan::ScanThrottle,
     file_passes: file_erasure::Passes,
     states: States,
     requests_in_flight: AtomicUsize,
@@ -179,6 +180,7 @@ impl Core {
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),
             file_passes: file_erasure::Passes::default(),
+            read_throttle: scan::ScanThrottle::for_reads(&options),
             scan_throttle: scan::ScanThrottle::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
             row_versions: storage::RowVersions::default(),

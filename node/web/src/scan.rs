@@ -5,11 +5,13 @@
 mod throttle;
 mod slices;
 pub mod lists;
+mod group;
 mod part;
 mod registry;
 mod runner;
 pub mod writing;
 
+pub use group::PartGroup;
 pub use part::{PageEnd, PartPage, ScanPart};
 pub use registry::{
     NewScan, Scan, ScanCounters, cancel, get, list, merge_counters, not_found, notify_parts, running, start,

@@ -94,7 +94,7 @@ impl WritingScan for Enrol<'_> {
         let sequence: u32 = serde_json::from_value(part.scan().params.clone())?;
         while self.0.node.require_playbook()?.phases.holdouts.last_inheriting() < Some(sequence) {
             // This node is about to activate the playbook.
-            part.job().idle().await;
+            part.group().idle().await;
         }
 
         let phases = self.0.node.require_playbook()?.phases;

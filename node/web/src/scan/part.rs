@@ -4,16 +4,17 @@
 //! version begins with the epoch of the part's shard, so a former owner can't move it back.
 
 use super::registry::{Scan, ScanCounters, merge_counters};
-use super::scan_page;
+use super::{PartGroup, scan_page};
 use crate::Core;
 use cluster::Epoch;
 use engine::state::Customer;
 use futures_util::future::try_join_all;
 use node_api::scan::{ListFilter, ScanPage};
-use node_runtime::jobs::{JobContext, JobResult};
+use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::unreadable;
 use playbook::TagNumber;
 use serde::{Deserialize, Serialize};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Row, RowRange, ScanCursor, StoreError, TokenRange, token_range};
@@ -29,7 +30,7 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// A part that this node is running.
 pub struct ScanPart {
     core: Arc<Core>,
-    job: JobContext,
+    group: Rc<PartGroup>,
     scan: Arc<Scan>,
     epoch: Epoch,
     checkpoint: Checkpoint,
@@ -102,9 +103,14 @@ impl ScanPart {
         self.scan.owned_parts(&self.core).len().max(1) as f64 / self.scan.part_count() as f64
     }
 
-    /// The job that runs the scan on this node. A part waits with [`JobContext::idle`], and [`super::notify_parts`] wakes it.
-    pub fn job(&self) -> &JobContext {
-        &self.job
+    /// The parts of the scan that this node is running.
+    pub fn group(&self) -> &Rc<PartGroup> {
+        &self.group
+    }
+
+    /// This part's share of the calls that the scan may have in flight on the node: `node_min`, or `bulk_turns_max` if that is more.
+    pub(super) fn concurrency(&self, node_min: usize) -> usize {
+        node_min.max(self.core.options.bulk_turns_max).div_ceil(self.group.running_count())
     }
 
     /// Reads only these tokens, which are in ascending order.
@@ -184,7 +190,7 @@ impl ScanPart {
     /// Loads a part; `None` if it is finished.
     pub(super) async fn resume(
         core: &Arc<Core>,
-        job: &JobContext,
+        group: &Rc<PartGroup>,
         scan: &Arc<Scan>,
         (number, epoch): (usize, Epoch),
         is_read_only: bool,
@@ -199,11 +205,11 @@ impl ScanPart {
         checkpoint.version = checkpoint.version.max((epoch.0 << SEQUENCE_BITS) as i64);
         checkpoint.node.clone_from(&core.options.node_id);
         let core = Arc::clone(core);
-        let job = job.clone();
+        let group = Rc::clone(group);
         let scan = Arc::clone(scan);
         let stored_at = is_read_only.then(Instant::now);
         let ranges = vec![token_range(0, 1)];
-        let part = ScanPart { core, job, scan, epoch, checkpoint, stored_at, ranges, lists: Vec::new() };
+        let part = ScanPart { core, group, scan, epoch, checkpoint, stored_at, ranges, lists: Vec::new() };
         Ok((!part.checkpoint.is_done).then_some(part))
     }
 
@@ -214,7 +220,7 @@ impl ScanPart {
             if !self.core.node.fence.is_behind() {
                 return activation;
             }
-            self.job.idle().await;
+            self.group.idle().await;
         }
     }
 

@@ -1,5 +1,6 @@
 //! The job that runs this node's parts of each open scan. There is no coordinator: the node that finishes last ends the scan.
 
+use super::PartGroup;
 use super::part::ScanPart;
 use super::registry::{self, LIST_KEY, Scan};
 use crate::Core;
@@ -10,6 +11,7 @@ use node_api::job::ScanState;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_runtime::routing::cluster_change::change_cluster;
 use playbook::base::version::ClusterVersion;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -23,8 +25,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 pub struct ScanKind {
     /// Its name, which is stored with each scan.
     pub name: &'static str,
-    /// Without side effects, a node runs several parts at once and stores checkpoints about once a second. Otherwise it runs one part
-    /// at a time and stores every commit.
+    /// Without side effects, checkpoints are stored about once a second. Otherwise every commit is stored.
     pub is_read_only: bool,
     /// Reads and commits the pages of one part, which is finished when this returns `Ok`. It may be dropped at any point, and is then
     /// called again from the stored checkpoint, perhaps on another node. So its side effects must be idempotent.
@@ -63,9 +64,9 @@ async fn run_scan(core: &Arc<Core>, job: &JobContext, id: &str) -> JobResult {
         let owned = scan.owned_parts(core);
         if !owned.is_empty() {
             let kind = kind_of(core, &scan).ok_or("this release lacks the scan's kind; cancel the scan")?;
-            let concurrency = if kind.is_read_only { core.options.thread_count.max(1) } else { 1 };
-            let parts = stream::iter(&owned).map(|part| run_part(core, job, kind, &scan, *part));
-            parts.buffer_unordered(concurrency).try_collect::<()>().await?;
+            let group = Rc::new(PartGroup::new(job));
+            let parts = stream::iter(&owned).map(|part| run_part(core, &group, kind, &scan, *part));
+            parts.buffer_unordered(core.read_throttle.slot_count()).try_collect::<()>().await?;
             let current = registry::get(core, id).await?;
             if let Some(finished) = current.filter(|scan| scan.is_done() || scan.state != ScanState::Running)
             {
@@ -83,18 +84,19 @@ async fn run_scan(core: &Arc<Core>, job: &JobContext, id: &str) -> JobResult {
 /// Runs a part until it is finished or has moved to another node.
 async fn run_part(
     core: &Arc<Core>,
-    job: &JobContext,
+    group: &Rc<PartGroup>,
     kind: &ScanKind,
     scan: &Arc<Scan>,
     (number, epoch): (usize, Epoch),
 ) -> JobResult {
+    let _running = group.join();
     let moved = async {
         while scan.is_owned(core, number, epoch) {
             sleep(PLACEMENT_CHECK_INTERVAL).await;
         }
     };
     let work = async {
-        let part = ScanPart::resume(core, job, scan, (number, epoch), kind.is_read_only).await?;
+        let part = ScanPart::resume(core, group, scan, (number, epoch), kind.is_read_only).await?;
         let Some(mut part) = part else { return Ok(()) };
         // Check the state after loading the checkpoint, since checkpoints are deleted when a scan ends.
         if registry::record(core, &scan.id)

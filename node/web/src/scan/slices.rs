@@ -1,7 +1,7 @@
 //! Reads a page of customers in slices. Each holds a slot of the [throttle](super::throttle) from its read until it has been processed.
 
-use super::lists;
 use super::throttle::Slot;
+use super::{lists, throttled};
 use crate::Core;
 use crate::error::Problem;
 use actix_web::web;
@@ -29,11 +29,11 @@ impl<'a> SliceReader<'a> {
     /// `None` at the end of the page.
     pub async fn read(&mut self) -> Result<Option<Slice>, StoreError> {
         let core = self.core;
-        let rows = self.rest.rows_max.min(core.scan_throttle.slice_rows());
+        let rows = self.rest.rows_max.min(core.read_throttle.slice_rows());
         if rows == 0 {
             return Ok(None);
         }
-        let slot = core.scan_throttle.take_slot().await;
+        let slot = core.read_throttle.take_slot().await;
         let CustomerPage { customers, next } = if self.uses_index {
             lists::read(core, &self.rest, rows).await?
         } else {
@@ -58,8 +58,8 @@ impl Slice {
         work: impl FnOnce(&[(Arc<str>, StoredCustomer)]) -> R + Send + 'static,
     ) -> Result<R, Problem> {
         let Slice { customers, slot } = self;
-        let result = web::block(move || work(&customers)).await;
-        core.scan_throttle.release(slot, core.router.live_call_total());
+        let result = throttled(core, async { web::block(move || work(&customers)).await }).await;
+        core.read_throttle.release(slot, core.router.live_call_total());
         result.map_err(|error| Problem::internal("internal", error.to_string()))
     }
 }

@@ -1,6 +1,9 @@
-//! Throttles all scans on a node. Each slice of a page takes a slot, and there is one for each thread. Under live traffic the slot then cools
-//! down, so that scans get a bounded share of the CPUs and the store. A slower store lengthens slices, and with them the cooldowns.
+//! Throttles all scans on a node. Each slice of a page takes a slot. Under live traffic the slot then cools down, so that scans get a
+//! bounded share of the CPUs and the store. A slower store lengthens slices, and with them the cooldowns.
+//!
+//! A node has two throttles: one for the slices in flight, and one with a slot per thread for the work on them.
 
+use node_runtime::options::{NodeOptions, StoreKind};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +20,9 @@ const LIVE_TRAFFIC_WINDOW: Duration = Duration::from_secs(1);
 pub(super) const SLICE_ROWS: usize = 200;
 /// Under live traffic slices are small, since a concurrent decision may have to wait for a whole one.
 const LIVE_SLICE_ROWS: usize = 25;
+
+/// A read of a CQL server mostly waits for the network, so even a small node has this many in flight.
+const REMOTE_READS_MIN: usize = 8;
 
 pub(crate) struct ScanThrottle {
     slots: Arc<Semaphore>,
@@ -35,6 +41,11 @@ impl ScanThrottle {
     pub(crate) fn new(slot_count: usize) -> ScanThrottle {
         let slot_count = slot_count.clamp(1, Semaphore::MAX_PERMITS);
         ScanThrottle { slots: Arc::new(Semaphore::new(slot_count)), slot_count, traffic: Mutex::default() }
+    }
+
+    pub(crate) fn for_reads(options: &NodeOptions) -> ScanThrottle {
+        let minimum = if options.store == StoreKind::Scylla { REMOTE_READS_MIN } else { 1 };
+        ScanThrottle::new(options.thread_count.max(minimum))
     }
 
     pub(super) async fn take_slot(&self) -> Slot {

@@ -24,7 +24,7 @@ pub trait WritingScan {
     type Item;
     type Outcome;
 
-    /// Items in flight on a node: enough to batch the store's commits, but few compared with other callers.
+    /// Items in flight on a small node: enough to batch the store's commits, but few compared with other callers.
     const CONCURRENCY: usize = 64;
 
     /// The next page; `None` finishes the part.
@@ -70,7 +70,7 @@ impl From<CallError> for NoOutcome {
 
 impl ScanPart {
     /// Runs the part to its end.
-    pub async fn write_all(&mut self, scan: &impl WritingScan) -> JobResult {
+    pub async fn write_all<S: WritingScan>(&mut self, scan: &S) -> JobResult {
         loop {
             let activation = self.wait_for_playbook().await;
             let Some(page) = scan.read(self).await? else { return Ok(()) };
@@ -79,7 +79,7 @@ impl ScanPart {
                 continue;
             }
 
-            let outcomes = settle_all(scan, &page.items).await?;
+            let outcomes = settle_all(scan, &page.items, self.concurrency(S::CONCURRENCY)).await?;
             if outcomes.len() == page.items.len() {
                 let counters = scan.count(&page, outcomes).await?;
                 self.commit(page.end, &counters).await?;
@@ -103,11 +103,15 @@ pub fn count_outcomes(codes: impl IntoIterator<Item = String>) -> ScanCounters {
 }
 
 /// Returns fewer outcomes than items if the page was interrupted.
-async fn settle_all<S: WritingScan>(scan: &S, items: &[S::Item]) -> JobResult<Vec<S::Outcome>> {
+async fn settle_all<S: WritingScan>(
+    scan: &S,
+    items: &[S::Item],
+    concurrency: usize,
+) -> JobResult<Vec<S::Outcome>> {
     let paced = stream::iter(items)
         .then(|item| async move { scan.pace(item).await.map(|may_start| (may_start, item)) });
     let started = paced.try_take_while(|(may_start, _)| ready(Ok(*may_start)));
-    let settled = started.map_ok(|(_, item)| settle(scan, item)).try_buffer_unordered(S::CONCURRENCY);
+    let settled = started.map_ok(|(_, item)| settle(scan, item)).try_buffer_unordered(concurrency);
     settled.try_filter_map(|outcome| ready(Ok(outcome))).try_collect().await
 }
 
