@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use node_web::scan::{self, NewScan, ScanKind};
+use node_web::scan::{self, NewScan, ScanKind, ScanStart};
 use playbook::Timestamp;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use serde::{Deserialize, Serialize};
@@ -104,7 +104,11 @@ async fn start_if_due(
     }
     let round = DailyRound { since, ..previous };
     let id = round.scan_id(zone);
-    scan::start(core, NewScan { id: &id, kind: KIND.name, params: json!(round), after: None }).await?;
+    scan::start(
+        core,
+        NewScan { id: &id, kind: KIND.name, params: json!(round), start: ScanStart::Beginning },
+    )
+    .await?;
     Ok(round)
 }
 

@@ -10,8 +10,9 @@ use node_api::job::ScanState;
 use node_delivery::gateway::holds::{HoldRegistry, run_key};
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_web::Core;
-use node_web::scan::{self, NewScan, Scan};
+use node_web::scan::{self, NewScan, Scan, ScanStart};
 use playbook::Timestamp;
+use playbook::arms::seeded_tie_break;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,8 +127,12 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
         }
         if let Some(id) = run.scan_id() {
             let params = json!({"run": name});
-            let after = run.cursor.clone().map(ScanCursor::from);
-            let scan = scan::start(core, NewScan { id: &id, kind: KIND.name, params, after }).await?;
+            let start = match run.cursor.clone() {
+                Some(cursor) => ScanStart::After(ScanCursor::from(cursor)),
+                // Otherwise every budget would be spent on the same customers.
+                None => ScanStart::Rotated(seeded_tie_break(run.round.into(), name) as u32),
+            };
+            let scan = scan::start(core, NewScan { id: &id, kind: KIND.name, params, start }).await?;
             if scan.state != ScanState::Running {
                 finish_pass(core, &scan).await?;
                 continue;

@@ -14,7 +14,9 @@ use node_api::scan::{ScanPage, parse_part_page};
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, decode_customer, scan_page};
+use node_web::scan::{
+    self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, ScanStart, decode_customer, scan_page,
+};
 use playbook::base::customer_id::CustomerId;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -197,7 +199,8 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             // A new id, since an earlier one may have been cancelled.
             let id = format!("unsent-index-{:x}", (core.clock)().ms());
             let params = serde_json::Value::Null;
-            scan::start(core, NewScan { id: &id, kind: BACKFILL.name, params, after: None }).await?;
+            scan::start(core, NewScan { id: &id, kind: BACKFILL.name, params, start: ScanStart::Beginning })
+                .await?;
         }
         Ok(())
     });

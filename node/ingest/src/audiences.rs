@@ -23,7 +23,7 @@ use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::request::Body;
 use node_web::scan::lists::committed_load;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
-use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart, ScanStart};
 use node_web::{Core, path_parameter};
 use playbook::Name;
 use playbook::audiences::{Audience, AudienceLabel};
@@ -146,7 +146,8 @@ pub async fn commit_load(
 ) -> ApiResult<AudienceLoadAnswer> {
     let (audience, load, id) = find_load(&id, load, &core).await?;
     let params = json!([audience, load]);
-    let scan = scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, after: None }).await?;
+    let scan = scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, start: ScanStart::Beginning })
+        .await?;
     committed_load(&core, &audience).update(|committed| *committed = load.max(*committed)).await?;
     Ok(load_response(load, Some(scan)))
 }

@@ -12,7 +12,7 @@ use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::reply::{self, ApiResult};
-use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, ScanStart};
 use playbook::Timestamp;
 use playbook::audiences::Audience;
 use playbook::base::timestamp::DAY_MS;
@@ -88,8 +88,11 @@ async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError
         number = latest(core).update(advance).await?;
     }
     // Also start a running scan, in case its start was interrupted.
-    scan::start(core, NewScan { id: &scan_id(number), kind: SCAN.name, params: Json::Null, after: None })
-        .await?;
+    scan::start(
+        core,
+        NewScan { id: &scan_id(number), kind: SCAN.name, params: Json::Null, start: ScanStart::Beginning },
+    )
+    .await?;
     Ok((number, None))
 }
 

@@ -16,7 +16,7 @@ use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::access::token::new_id;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
-use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart, ScanStart};
 use playbook::base::customer_id::CustomerId;
 use playbook::{AliasKind, Playbook};
 use serde::{Deserialize, Serialize};
@@ -96,7 +96,8 @@ async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
         }
     }
     if let Some(id) = &last.pending {
-        scan::start(core, NewScan { id, kind: SCAN.name, params: json!(kinds), after: None }).await?;
+        scan::start(core, NewScan { id, kind: SCAN.name, params: json!(kinds), start: ScanStart::Beginning })
+            .await?;
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ mod throttle;
 mod slices;
 pub mod lists;
 mod group;
+mod order;
 mod part;
 mod registry;
 mod runner;
@@ -14,8 +15,8 @@ pub mod writing;
 pub use group::PartGroup;
 pub use part::{PageEnd, PartPage, ScanPart};
 pub use registry::{
-    NewScan, Scan, ScanCounters, cancel, get, list, merge_counters, not_found, notify_parts, running, start,
-    start_count,
+    NewScan, Scan, ScanCounters, ScanStart, cancel, get, list, merge_counters, not_found, notify_parts,
+    running, start, start_count,
 };
 pub use runner::ScanKind;
 pub(crate) use runner::start_job;

@@ -11,7 +11,7 @@ use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::customer_rows::storage_key;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
-use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart, ScanStart};
 use playbook::base::customer_id::CustomerId;
 use playbook::holdout_phases::HoldoutPhase;
 use serde::{Deserialize, Serialize};
@@ -70,7 +70,12 @@ pub(crate) fn start_job(core: &Arc<Core>) {
                     let id = format!("enrolment-{sequence}-{}", enrolment.cancellations);
                     scan::start(
                         core,
-                        NewScan { id: &id, kind: SCAN.name, params: sequence.into(), after: None },
+                        NewScan {
+                            id: &id,
+                            kind: SCAN.name,
+                            params: sequence.into(),
+                            start: ScanStart::Beginning,
+                        },
                     )
                     .await?;
                 }

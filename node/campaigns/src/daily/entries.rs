@@ -14,7 +14,7 @@ use node_api::job::ScanState;
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::JobResult;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
-use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanPart};
+use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanPart, ScanStart};
 use node_web::{Core, missed_entries};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
@@ -160,7 +160,7 @@ impl Entries<'_> {
             let id = detached_id(&self.scan_id, journey);
             scan::start(
                 self.core,
-                NewScan { id: &id, kind: KIND.name, params: json!(self.round), after: None },
+                NewScan { id: &id, kind: KIND.name, params: json!(self.round), start: ScanStart::Beginning },
             )
             .await?;
         }

@@ -4,7 +4,7 @@
 //! version begins with the epoch of the part's shard, so a former owner can't move it back.
 
 use super::registry::{Scan, ScanCounters, merge_counters};
-use super::{PartGroup, scan_page};
+use super::{PartGroup, order, scan_page};
 use crate::Core;
 use cluster::Epoch;
 use engine::state::Customer;
@@ -123,18 +123,15 @@ impl ScanPart {
         self.lists = lists;
     }
 
-    /// The part's tokens after the last commit.
+    /// The part's tokens after the last commit, in the order of reading.
     pub fn unread(&self) -> Vec<TokenRange> {
-        let part_range = token_range(self.number(), self.scan.part_count());
-        let first = self
-            .cursor()
-            .and_then(|cursor| cursor.token())
-            .map_or(Some(i64::MIN), |last| last.checked_add(1));
-        let Some(first) = first.filter(|_| !self.checkpoint.is_at_end) else { return Vec::new() };
-        let overlap = |range: &TokenRange| {
-            first.max(*part_range.start()).max(*range.start())..=*part_range.end().min(range.end())
-        };
-        self.ranges.iter().map(overlap).filter(|range| !range.is_empty()).collect()
+        let mut unread = Vec::new();
+        for span in self.checkpoint.remaining(&self.scan) {
+            let overlap =
+                |range: &TokenRange| *span.start().max(range.start())..=*span.end().min(range.end());
+            unread.extend(self.ranges.iter().map(overlap).filter(|range| !range.is_empty()));
+        }
+        unread
     }
 
     /// Adds to the counters without moving the cursor. They are stored with the next commit, or when the part is finished.
@@ -158,8 +155,10 @@ impl ScanPart {
             return Ok(Some(PartPage { items: Vec::new(), scanned: 0, tokens: None, end }));
         };
         let filter = ListFilter { lists: self.lists.clone(), since_ms: self.scan.started_at_ms };
-        let page =
-            ScanPage { tokens: range.clone(), after: self.cursor(), rows_max: rows_max.max(1), filter };
+        // When the part wraps round, its cursor is beyond the range.
+        let after =
+            self.checkpoint.position(&self.scan).filter(|cursor| cursor.token() < Some(*range.start()));
+        let page = ScanPage { tokens: range.clone(), after, rows_max: rows_max.max(1), filter };
         let (items, scanned, next) = scan_page(&self.core, page, map).await?;
         let last = next.clone().and_then(|next| ScanCursor::from(next).token()).unwrap_or(*range.end());
         let next = next.or_else(|| (unread.len() > 1).then(|| last.to_string()));
@@ -229,10 +228,6 @@ impl ScanPart {
         self.store().await
     }
 
-    fn cursor(&self) -> Option<ScanCursor> {
-        self.checkpoint.cursor.as_ref().or(self.scan.after.as_ref()).cloned().map(ScanCursor::from)
-    }
-
     async fn store(&mut self) -> JobResult {
         self.require_ownership().await;
         self.checkpoint.version += 1;
@@ -273,12 +268,22 @@ impl Checkpoint {
     }
 
     /// The share of its range that has been read.
-    pub fn progress(&self, part_count: usize) -> f64 {
-        match self.cursor.clone().and_then(|cursor| ScanCursor::from(cursor).progress()) {
-            _ if self.is_at_end => 1.0,
-            Some(share) => (share * part_count as f64 - self.number as f64).clamp(0.0, 1.0),
-            None => 0.0,
+    pub fn progress(&self, scan: &Scan) -> f64 {
+        let length = |range: &TokenRange| range.end().abs_diff(*range.start()) as f64;
+        let remaining: f64 = self.remaining(scan).iter().map(length).sum();
+        (1.0 - remaining / length(&token_range(self.number, scan.part_count()))).max(0.0)
+    }
+
+    fn position(&self, scan: &Scan) -> Option<ScanCursor> {
+        self.cursor.as_ref().or(scan.after.as_ref()).cloned().map(ScanCursor::from)
+    }
+
+    fn remaining(&self, scan: &Scan) -> Vec<TokenRange> {
+        if self.is_at_end {
+            return Vec::new();
         }
+        let last_read = self.position(scan).and_then(|cursor| cursor.token());
+        order::remaining(&token_range(self.number, scan.part_count()), scan.rotation.unwrap_or(0), last_read)
     }
 
     fn decode(row: &Row) -> Result<Checkpoint, StoreError> {

@@ -14,6 +14,7 @@ use node_runtime::store::kv::Document;
 use node_runtime::store::partial;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -50,8 +51,16 @@ pub struct NewScan<'a> {
     pub kind: &'static str,
     /// Parameters for the kind's functions.
     pub params: Json,
+    pub start: ScanStart,
+}
+
+/// Where a scan starts.
+pub enum ScanStart {
+    Beginning,
     /// Customers up to this cursor are skipped.
-    pub after: Option<ScanCursor>,
+    After(ScanCursor),
+    /// This hash chooses the first parts, and the point at which each part starts before it wraps round.
+    Rotated(u32),
 }
 
 /// A partitioned scan. Its counters and progress are stored at its end; until then [`get`] sums them from the checkpoints.
@@ -80,6 +89,9 @@ pub struct Scan {
     /// For each part, the shard whose owner runs it.
     shards: Vec<u32>,
     pub(super) after: Option<String>,
+    /// Since `ClusterVersion::V4`. See [`ScanStart::Rotated`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) rotation: Option<u32>,
 }
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -94,6 +106,11 @@ pub(super) struct ScanList {
 /// # Errors
 /// The store failed. Safe to retry.
 pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
+    let (after, rotation) = match new.start {
+        ScanStart::Beginning => (None, None),
+        ScanStart::After(cursor) => (Some(cursor.as_str().to_owned()), None),
+        ScanStart::Rotated(hash) => (None, ClusterVersion::V4.is_active().then_some(hash)),
+    };
     let fresh = Scan {
         id: new.id.to_owned(),
         kind: new.kind.to_owned(),
@@ -109,7 +126,8 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
         shards: assign_shards(
             core.node.ownership().placement().owners().map(|(shard, node, _)| (shard, node)),
         ),
-        after: new.after.map(|cursor| cursor.as_str().to_owned()),
+        after,
+        rotation,
     };
     let create = |stored: &mut Option<Scan>| Ok::<_, StoreError>(stored.get_or_insert(fresh.clone()).clone());
     let scan = record(core, new.id).update_option(create).await?;
@@ -142,7 +160,7 @@ pub async fn start_count(core: &Core, kind: &'static str, params: Json) -> Resul
             format!("{kind}-{:016x}", u64::from_be_bytes(bytes))
         }
     };
-    Ok(start(core, NewScan { id: &id, kind, params, after: None }).await?)
+    Ok(start(core, NewScan { id: &id, kind, params, start: ScanStart::Beginning }).await?)
 }
 
 /// A scan with its current counters and progress.
@@ -272,12 +290,16 @@ impl Scan {
         self.parts_done == self.part_count()
     }
 
-    /// The parts of this node, each with the epoch of its shard.
+    /// The parts of this node in the order of their start, each with the epoch of its shard.
     pub(super) fn owned_parts(&self, core: &Core) -> Vec<(usize, Epoch)> {
         let placement = core.node.ownership().placement();
         let node = core.node.ownership().node();
         let owned = |(number, shard)| Some((number, placement.owned_epoch(shard_id(core, shard), node)?));
-        self.shards.iter().copied().enumerate().filter_map(owned).collect()
+        let mut parts = Vec::from_iter(self.shards.iter().copied().enumerate().filter_map(owned));
+
+        let first = self.rotation.unwrap_or(0) as usize % parts.len().max(1);
+        parts.rotate_left(first);
+        parts
     }
 
     pub(super) fn is_owned(&self, core: &Core, number: usize, epoch: Epoch) -> bool {
@@ -289,7 +311,7 @@ impl Scan {
         self.scanned += checkpoint.scanned;
         *self.scanned_by_node.entry(checkpoint.node.clone()).or_default() += checkpoint.scanned;
         let part_count = self.part_count();
-        self.progress = (self.progress + checkpoint.progress(part_count) / part_count as f64).min(1.0);
+        self.progress = (self.progress + checkpoint.progress(self) / part_count as f64).min(1.0);
         self.parts_done += usize::from(checkpoint.is_done);
     }
 }
