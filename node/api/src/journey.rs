@@ -96,16 +96,57 @@ pub struct JourneyMoveBody {
 impl JourneyMoveBody {
     /// Validates the body and converts it to the engine's command.
     pub fn into_move(self) -> Result<JourneyMigration, FieldError> {
-        limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
-        if self.steps.is_empty() || self.steps.len() > STEPS_MAX {
-            return Err(FieldError::new("bad_request", format!("steps must hold 1 to {STEPS_MAX} steps")));
-        }
-        for (from, to) in &self.steps {
-            limits::check_name("steps", from, NAME_BYTES_MAX)?;
-            limits::check_name(&format!("steps.{from}"), to, NAME_BYTES_MAX)?;
-        }
+        check_steps(&self.journey, &self.steps, 1)?;
         Ok(JourneyMigration { journey: self.journey, steps: self.steps })
     }
+}
+
+/// The outcome of a migrated instance, in a migration's job.
+pub const MOVED: &str = "moved";
+/// The outcome of an instance whose step has no successor.
+pub const STAYED: &str = "stayed";
+/// The target that ends a journey.
+pub const END: &str = "end";
+const RATE_MAX: u32 = 100_000;
+
+/// A migration of all customers in older versions of a journey. Since `ClusterVersion::V4`.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JourneyMigrationBody {
+    /// The journey's id.
+    #[schemars(length(min = 1, max = 128))]
+    pub journey: Name,
+    /// Maps old steps to steps of the active version, or to `end`. Customers at other steps continue at the step of the same name, or stay.
+    #[serde(default, deserialize_with = "strict::typed_map")]
+    pub steps: BTreeMap<Name, Name>,
+    /// Customers per second in the whole cluster, 1 to 100,000.
+    #[schemars(range(min = 1, max = 100_000))]
+    pub rate: u32,
+}
+
+impl JourneyMigrationBody {
+    /// Validates what does not depend on the playbook.
+    pub fn check(&self) -> Result<(), FieldError> {
+        if !(1..=RATE_MAX).contains(&self.rate) {
+            return Err(FieldError::new("bad_request", format!("rate must be 1 to {RATE_MAX}")));
+        }
+        check_steps(&self.journey, &self.steps, 0)
+    }
+}
+
+fn check_steps(journey: &str, steps: &BTreeMap<Name, Name>, count_min: usize) -> Result<(), FieldError> {
+    limits::check_name("journey", journey, NAME_BYTES_MAX)?;
+    if !(count_min..=STEPS_MAX).contains(&steps.len()) {
+        return Err(FieldError::new(
+            "bad_request",
+            format!("steps must hold {count_min} to {STEPS_MAX} steps"),
+        ));
+    }
+    for (from, to) in steps {
+        limits::check_name("steps", from, NAME_BYTES_MAX)?;
+        limits::check_name(&format!("steps.{from}"), to, NAME_BYTES_MAX)?;
+    }
+    Ok(())
 }
 
 /// The result of the migration.

@@ -23,6 +23,7 @@ mod export;
 mod scans;
 mod counts;
 mod bulk_retry;
+mod journey_migration;
 mod message_index;
 mod warehouse;
 mod tag_quality;
@@ -41,7 +42,7 @@ pub const FEATURE: Feature = Feature {
         message_index::start_job(core);
         erasure_requests::start_job(core);
     },
-    scans: &[counts::KIND, bulk_retry::KIND, message_index::BACKFILL],
+    scans: &[counts::KIND, bulk_retry::KIND, journey_migration::KIND, message_index::BACKFILL],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(message_index::erase(core, ids))),
     export: Some(("erasure_requests", |core, ids| Box::pin(erasure_requests::export(core, ids)))),

@@ -233,6 +233,18 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/journeys", "listStanding", Count, scans::journey_positions)
         .summary("List the customers in a journey, with step and version. Paginated.")
         .errors(&[400, 503]),
+    route!(Post, "/v1/journey-migrations", "beginJourneyMigration", Publish, crate::journey_migration::start)
+        .summary("Migrate all customers of a journey, as a job on all nodes. Joins an identical running one.")
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(
+        Get,
+        "/v1/journey-migrations/{id}",
+        "showJourneyMigration",
+        Publish,
+        crate::journey_migration::show
+    )
+    .summary("Get the progress and the outcomes of a journey's migration.")
+    .errors(&[400, 404, 503]),
     route!(Post, "/v1/customers/{id}/journeys", "moveJourney", Publish, customers::move_journey)
         .summary(
             "Migrate a customer from an older version of a journey to the active one, mapping step to step.",

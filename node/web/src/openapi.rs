@@ -54,6 +54,7 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
             "/v1/customers/duplicates",
             "/v1/counts",
             "/v1/journeys",
+            "/v1/journey-migrations",
             "/v1/messages",
             "/v1/unsent",
             "/v1/engaged",

@@ -1,24 +1,27 @@
 //! `rapport journey`: shows customers' positions in a journey, removes a customer, and migrates those in older versions to the active one.
 //!
-//! A migration executes the displayed plan one customer at a time, rate-limited. It can be interrupted and rerun, since migrated
-//! customers stay in the active version.
+//! A migration is a scan on the nodes. It can be repeated, since migrated customers stay in the active version.
 
-use crate::client::{Client, pages};
+use crate::client::{CallError, Client, pages};
 use crate::cmd::decide_many::RateLimit;
 use crate::cmd::flags::CallArgs;
+use crate::cmd::segment_scan::follow_scan;
 use crate::error::Failure;
 use crate::output::{OutputFormat, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use node_api::code_labels::missed_entry;
 use node_api::delivery::{JourneyMessages, StepMessages};
+use node_api::job::ScanAnswer;
 use node_api::journey::{
-    JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, JourneyRemoval,
-    MoveJourneyAnswer,
+    JourneyMigrationBody, JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage,
+    JourneyPositionsQuery, JourneyRemoval, MOVED, MoveJourneyAnswer, STAYED,
 };
 use node_api::url::{customer_path, encode};
 use playbook::Name;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+
+const MIGRATIONS: &str = "/v1/journey-migrations";
 
 /// `rapport journey`.
 #[derive(Debug, Subcommand)]
@@ -139,14 +142,17 @@ fn for_each_page(
     mut visit: impl FnMut(&JourneyPositionsPage) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let query = |cursor| JourneyPositionsQuery { journey: journey.to_owned(), limit: Some(1_000), cursor };
+    let mut is_known = false;
     for page in pages(|cursor| client.query::<JourneyPositionsPage>("/v1/journeys", &query(cursor))) {
         let page = page?;
-        if page.version.is_none() {
-            return Err(Failure::Failed(format!("the active playbook has no journey {journey}")));
-        }
+        is_known |= page.version.is_some() || !page.standing.is_empty();
         visit(&page)?;
     }
-    Ok(())
+    if is_known { Ok(()) } else { Err(unknown_journey(journey)) }
+}
+
+fn unknown_journey(journey: &str) -> Failure {
+    Failure::Failed(format!("the active playbook has no journey {journey}, and nobody is in it"))
 }
 
 fn destination(
@@ -203,10 +209,61 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
 
 fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
+    let query = JourneyPositionsQuery { journey: args.journey.clone(), limit: Some(1), cursor: None };
+    let is_active = client.query::<JourneyPositionsPage>("/v1/journeys", &query)?.version.is_some();
+
+    let body = JourneyMigrationBody {
+        journey: args.journey.as_str().into(),
+        steps: named_steps(args).collect(),
+        rate: args.rate,
+    };
+    let (moved, stayed) = match client.post::<ScanAnswer>(MIGRATIONS, &body) {
+        Err(CallError::Refused(problem)) if problem.code == "not_finalized" || problem.status == 404 => {
+            migrate_one_by_one(&client, args)?
+        }
+        started => {
+            count_migrated(&*follow_scan(&client.with_reconnects()?, MIGRATIONS, started?, |job| job)?)?
+        }
+    };
+    if !is_active && moved + stayed == 0 {
+        return Err(unknown_journey(&args.journey));
+    }
+
+    match format {
+        OutputFormat::Json => print_json(&json!({"journey": args.journey, "moved": moved, "stayed": stayed})),
+        OutputFormat::Text => {
+            print(&format!(
+                "{} moved to the {}, {} stay where they are",
+                format_count(moved),
+                if is_active { "active version" } else { "end" },
+                format_count(stayed)
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// How many have moved, and how many stay.
+fn count_migrated(job: &ScanAnswer) -> Result<(u64, u64), Failure> {
+    let count = |code: &str| job.outcomes.get(code).copied().unwrap_or(0);
+    // A customer may be erased during the scan.
+    match job.outcomes.iter().find(|(code, _)| ![MOVED, STAYED, "unknown_customer"].contains(&code.as_str()))
+    {
+        Some((code, failed)) => Err(Failure::Failed(format!(
+            "{} moved, but {failed} failed with {code}; see `rapport job show {}`, and repeat the command",
+            format_count(count(MOVED)),
+            job.id
+        ))),
+        None => Ok((count(MOVED), count(STAYED))),
+    }
+}
+
+/// For a cluster before `ClusterVersion::V4`.
+fn migrate_one_by_one(client: &Client, args: &JourneyArgs) -> Result<(u64, u64), Failure> {
     let mut moved = 0;
     let mut stayed = 0;
     let rate_limit = RateLimit::new(args.rate);
-    for_each_page(&client, &args.journey, |page| {
+    for_each_page(client, &args.journey, |page| {
         let mut seen = BTreeSet::new();
         for position in &page.standing {
             match destination(args, page, position) {
@@ -226,23 +283,17 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
         }
         Ok(())
     })?;
-    match format {
-        OutputFormat::Json => print_json(&json!({"journey": args.journey, "moved": moved, "stayed": stayed})),
-        OutputFormat::Text => {
-            print(&format!(
-                "{} moved to the active version, {} stay where they are",
-                format_count(moved),
-                format_count(stayed)
-            ));
-        }
-    }
-    Ok(())
+    Ok((moved, stayed))
+}
+
+fn named_steps(args: &JourneyArgs) -> impl Iterator<Item = (Name, Name)> {
+    args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))
 }
 
 /// Maps each step of the active version to itself, and adds the explicit mappings.
 fn step_mapping(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
     let identity = page.steps.iter().map(|step| (step.clone(), step.clone()));
-    identity.chain(args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))).collect()
+    identity.chain(named_steps(args)).collect()
 }
 
 #[cfg(test)]

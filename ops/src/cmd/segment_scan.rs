@@ -22,7 +22,16 @@ pub fn run_count<T: DeserializeOwned>(
     body: &impl Serialize,
     job: fn(&T) -> &ScanAnswer,
 ) -> Result<TypedResponse<T>, Failure> {
-    let mut response = client.post::<T>(path, body)?;
+    follow_scan(client, path, client.post::<T>(path, body)?, job)
+}
+
+/// Waits until a scan that was started at `path` is complete.
+pub fn follow_scan<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    mut response: TypedResponse<T>,
+    job: fn(&T) -> &ScanAnswer,
+) -> Result<TypedResponse<T>, Failure> {
     let id = job(&response).id.clone();
     let bar = spinner(&id);
     let mut pause = POLL_INTERVAL_RANGE.0;

@@ -577,7 +577,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/reach".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false
+                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false,
+                "lists_only": false
             }),
             &[
                 "segment",
@@ -591,6 +592,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "control_share",
                 "notice",
                 "journey",
+                "lists_only",
             ],
         ),
         object(
@@ -599,7 +601,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/reach/counts".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false
+                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false,
+                "lists_only": false
             }),
             &[
                 "segment",
@@ -613,6 +616,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "control_share",
                 "notice",
                 "journey",
+                "lists_only",
             ],
         ),
         object(
@@ -621,6 +625,13 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/counts".into(),
             json!({"segment": "t.age < 30", "channel": "sms"}),
             &["segment", "channel"],
+        ),
+        object(
+            "beginJourneyMigration",
+            "POST",
+            "/v1/journey-migrations".into(),
+            json!({"journey": "dunning", "steps": {"remind": "end"}, "rate": 100}),
+            &["steps", "steps.remind"],
         ),
         object(
             "beginRetry",
@@ -657,8 +668,14 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             &["last"],
         ),
         object("countRefusedValues", "POST", "/v1/tags/refused".into(), json!({"values": {"age": 1}}), &[]),
-        object("reportImport", "POST", "/v1/imports".into(), import_summary(), &[]),
-        object("reportConsentImport", "POST", "/v1/imports/consents/totals".into(), import_summary(), &[]),
+        object("reportImport", "POST", "/v1/imports".into(), import_summary(), &["counts.opt_outs_undone"]),
+        object(
+            "reportConsentImport",
+            "POST",
+            "/v1/imports/consents/totals".into(),
+            import_summary(),
+            &["counts.opt_outs_undone"],
+        ),
         object(
             "checkTagDrift",
             "POST",
@@ -727,6 +744,6 @@ fn campaign() -> Json {
 }
 
 fn import_summary() -> Json {
-    let counts = json!({"applied": 1, "unchanged": 1, "rejected": 1, "created": 1, "older_than_stored": 1, "granted": 1, "withdrawn": 1});
+    let counts = json!({"applied": 1, "unchanged": 1, "rejected": 1, "created": 1, "older_than_stored": 1, "granted": 1, "withdrawn": 1, "opt_outs_undone": 1});
     json!({"kind": "consents", "name": "crm.csv", "started_at": "2026-03-01T09:00:00Z", "finished": true, "counts": counts})
 }
