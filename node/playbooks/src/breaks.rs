@@ -145,6 +145,7 @@ async fn sample_changes(
         }
     };
     changes.is_sample_complete = share == Some(1.0);
+    changes.share = share;
 
     let definitions = core.state::<Playbooks>().definitions();
     for (id, version) in changes.older_journey_versions() {

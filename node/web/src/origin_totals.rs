@@ -6,11 +6,18 @@ use storage::{RowRange, Store, StoreError};
 
 /// The partition of the totals, keyed by [`playbook::base::origin::Origin`].
 pub const PARTITION: &str = "reports/origins";
+/// The partition with one row of arrivals per journey.
+pub const ARRIVALS_PARTITION: &str = "reports/steps";
+/// Like the rows of reports, these are readable until they are purged.
+const ANY_AGE: i64 = 0;
+
+/// Whether a customer was ever counted in this journey. Some may still be in it after its removal.
+pub async fn was_entered(store: &dyn Store, journey: &str) -> Result<bool, StoreError> {
+    Ok(!store.rows(RowRange::single(ARRIVALS_PARTITION, journey), ANY_AGE).await?.is_empty())
+}
 
 /// The totals of an origin, by its key. They are zero until something is counted.
 pub async fn read(store: &dyn Store, key: &str) -> Result<MessageTotals, StoreError> {
-    // Like the rows of reports, it is readable until it is purged.
-    const ANY_AGE: i64 = 0;
     let Some(row) = store.rows(RowRange::single(PARTITION, key), ANY_AGE).await?.pop() else {
         return Ok(MessageTotals::default());
     };

@@ -9,11 +9,12 @@ use super::progress::{IGNORE_EXPIRY, Progress, corrupt_row, decode, for_each_row
 use super::upgrade;
 use crate::learner::predictions::PREDICTIONS_PARTITION;
 use crate::learner::sample;
-use crate::results::rows::{ACTIVITY_KEY, ARRIVALS_PARTITION, Additive, activity_partition};
+use crate::results::rows::{ACTIVITY_KEY, Additive, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeCounts;
 use node_runtime::store::kv::{Document, Revision};
 use node_web::origin_totals;
+use node_web::origin_totals::ARRIVALS_PARTITION;
 use playbook::Timestamp;
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;

@@ -6,6 +6,7 @@ use crate::counting::progress::{IGNORE_EXPIRY, decode, for_each_row};
 use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
 use node_api::origin::MessageTotals;
+use node_web::origin_totals::ARRIVALS_PARTITION;
 use std::collections::BTreeMap;
 use storage::{RowRange, Store, StoreError};
 
@@ -62,8 +63,6 @@ impl<K: Ord + Clone, T: Additive> Additive for BTreeMap<K, T> {
 
 /// How often customers have reached each step of a journey.
 pub type Arrivals = BTreeMap<playbook::Name, u64>;
-/// The partition with one row of arrivals per journey.
-pub(crate) const ARRIVALS_PARTITION: &str = "reports/steps";
 
 /// The row of that partition which counts a journey's missed entries by reason. Since `ClusterVersion::V2`.
 pub(crate) fn missed_entries_key(journey: &str) -> String {

@@ -8,6 +8,7 @@ use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAns
 use node_web::access::caller::Caller;
 use node_web::admission::audit_change;
 use node_web::error::Problem;
+use node_web::origin_totals::was_entered;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
@@ -44,7 +45,9 @@ pub async fn hold(
             format!("there is no campaign run {}; `rapport campaign list` shows them", new_hold.subject);
         return Err(Problem::invalid("unknown_run", detail));
     }
-    if new_hold.scope != HoldScope::All {
+    let is_journey = new_hold.scope == HoldScope::Journey && !new_hold.stops_experiment;
+    let may_have_customers = is_journey && was_entered(&*core.store, &new_hold.subject).await?;
+    if new_hold.scope != HoldScope::All && !may_have_customers {
         check_subject(&new_hold, &core.node.require_playbook()?.playbook)?;
     }
     let active_hold = core.state::<HoldRegistry>().hold(&new_hold, &core.node).await?;

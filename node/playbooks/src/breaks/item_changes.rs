@@ -1,11 +1,12 @@
 //! The ids that a version adds, removes or reuses, and the evidence that something depends on them.
 //!
-//! The evidence comes from a sample of customers. The warnings have no counts, because a tag may be private.
+//! The evidence comes from a sample of customers. The warnings count only the customers in a journey, because a tag may be private.
 
 use super::sections::{Protection, SECTIONS, Section, State};
 use super::tags::{self, TagReaders};
 use crate::uses::names_after_entry;
 use engine::state::Customer;
+use node_api::estimate::{bounds, extrapolate};
 use node_api::uses::{Breakage, ItemUser};
 use node_web::dependents::Dependent;
 use playbook::{Journey, Name, Playbook, Timestamp};
@@ -19,12 +20,16 @@ const BREAKS_PER_SECTION_MAX: usize = 100;
 pub struct ItemChanges {
     /// If not, every item may have state, and every journey may be running.
     pub is_sample_complete: bool,
+    /// The sampled fraction of all customers.
+    pub(super) share: Option<f64>,
     active: Arc<Playbook>,
     next: Arc<Playbook>,
     /// Only the sections that have changes.
     sections: Vec<(&'static Section, BTreeMap<Name, Change>)>,
     /// The ids and versions of the journeys that sampled customers are in.
     running: BTreeSet<(Name, Name)>,
+    /// The number of sampled customers in each journey.
+    inside: BTreeMap<Name, u64>,
     older_journeys: Vec<Arc<Journey>>,
 }
 
@@ -52,10 +57,12 @@ impl ItemChanges {
         sections.retain(|(_, changes)| !changes.is_empty());
         ItemChanges {
             is_sample_complete: true,
+            share: None,
             active,
             next,
             sections,
             running: BTreeSet::new(),
+            inside: BTreeMap::new(),
             older_journeys: Vec::new(),
         }
     }
@@ -71,6 +78,9 @@ impl ItemChanges {
     pub fn add_customer(&mut self, customer: &Customer, now: Timestamp) {
         let instances = customer.journeys.running();
         self.running.extend(instances.map(|instance| (instance.journey.clone(), instance.version.clone())));
+        for journey in BTreeSet::from_iter(customer.journeys.running().map(|instance| &instance.journey)) {
+            *self.inside.entry(journey.clone()).or_default() += 1;
+        }
 
         for (section, changes) in &mut self.sections {
             match section.state {
@@ -142,7 +152,11 @@ impl ItemChanges {
                         }
                     };
                     let code = if loss.is_some() { "values_hidden" } else { "still_used" };
-                    let effects = Vec::from_iter(loss.into_iter().chain(users.map(describe_users)));
+                    let effects = Vec::from_iter(
+                        loss.into_iter()
+                            .chain(users.map(describe_users))
+                            .chain(self.describe_inside(section, id)),
+                    );
                     let text = format!("{} {}; {}", change.description, effects.join(", and "), section.fix);
                     found.push(Breakage { loses_protection, ..item.clone().breakage(code, text) });
                 }
@@ -158,6 +172,19 @@ impl ItemChanges {
             breakages.extend(found.into_iter().take(BREAKS_PER_SECTION_MAX));
         }
         breakages
+    }
+
+    /// The customers who would be left in a removed journey.
+    fn describe_inside(&self, section: &Section, id: &str) -> Option<String> {
+        let is_removed_journey = section.key == "journeys" && self.next.journeys.get(id).is_none();
+        let share = self.share.filter(|share| is_removed_journey && *share > 0.0)?;
+        let estimate = match (self.inside.get(id), share < 1.0) {
+            (None, false) => return None,
+            (None, true) => format!("at most {}", bounds(0, share, None).1),
+            (Some(count), false) => count.to_string(),
+            (Some(count), true) => format!("about {}", extrapolate(*count, share)),
+        };
+        Some(format!("leaves {estimate} in it, who continue to its end"))
     }
 
     /// `None` if no state is lost.
