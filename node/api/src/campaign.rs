@@ -135,6 +135,9 @@ pub struct ReachBody {
     /// Count as for a campaign with `notice`. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
+    /// If the rule requires a list, read only its members, as a count always does. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_only: bool,
 }
 
 /// Options for submitting a campaign.
@@ -594,6 +597,9 @@ pub struct ReachPage {
     /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rounded: bool,
+    /// Whether the page has only the members of the lists that the rule requires.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_only: bool,
     /// Cursor of the next page; null: this was the last.
     pub next_cursor: Option<String>,
 }
@@ -628,6 +634,7 @@ impl ReachPage {
         self.parts += page.parts;
         self.later_parts += page.later_parts;
         self.rounded |= page.rounded;
+        self.lists_only |= page.lists_only;
 
         for (code, count) in &page.later {
             *self.later.entry(code.clone()).or_default() += count;

@@ -3,6 +3,7 @@
 
 use crate::enums::EnumStr;
 use crate::playbook_edit::ItemEdit;
+use crate::sample::SampleStatus;
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -20,6 +21,10 @@ pub const ORIGINAL_LANGUAGE: &str = "default";
 pub struct LaunchCheckQuery {
     /// Apply the unpublished edits of this playbook draft first; needs the right `draft`.
     pub draft: Option<String>,
+    /// While the sample has too few of the audience, go on for up to this long: 0 to 50; default: 0.
+    #[schemars(range(min = 0, max = 50))]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
+    pub search_seconds: Option<i64>,
 }
 
 /// The result of a launch check. Counts are of the sample, for its next round, and ignore budgets and stock.
@@ -39,6 +44,9 @@ pub struct LaunchCheck {
     pub scanned: u64,
     /// The scanned fraction of all customers; null if unknown.
     pub share: Option<f64>,
+    /// Whether the sample is large enough.
+    #[serde(default)]
+    pub sample: SampleStatus,
     /// Scanned customers whose tags the audience may not read, because they have not consented to profiling.
     pub without_consent: u64,
     /// Customers in the audience.
@@ -97,7 +105,7 @@ pub struct JourneyReach {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchFinding {
     /// `no_links_url`, `no_unsubscribe_link`, `no_language_tag`, `id_is_no_address`, `empty_audience`, `no_recipients`, `list_not_loaded`,
-    /// `no_profiling`, `no_values`, `messages_to_file`, `orders_to_file`, `unconfirmed_order`, or the code of a campaign's warning.
+    /// `small_sample`, `no_profiling`, `no_values`, `messages_to_file`, `orders_to_file`, `unconfirmed_order`, or the code of a campaign's warning.
     pub code: EnumStr,
     /// The problem and its fix.
     pub text: String,

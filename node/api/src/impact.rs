@@ -1,6 +1,7 @@
 //! The customers that a playbook change would affect.
 
 use crate::playbook::{HasPlaybookFiles, PlaybookFile};
+use crate::sample::SampleStatus;
 use crate::strict;
 use playbook::Name;
 use schemars::JsonSchema;
@@ -28,6 +29,9 @@ pub struct ImpactAnswer {
     pub walked: u64,
     /// The scanned fraction of all customers, 0 to 1; null: unknown.
     pub share: Option<f64>,
+    /// Whether the sample is large enough.
+    #[serde(default)]
+    pub sample: SampleStatus,
     /// The first 100 changed offers.
     pub offers: Vec<OfferImpactAnswer>,
     /// The first 100 changed or removed journey steps.

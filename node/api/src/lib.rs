@@ -104,4 +104,5 @@ pub mod problem;
 pub mod job;
 pub mod count;
 pub mod estimate;
+pub mod sample;
 pub mod remedies;

@@ -1,6 +1,7 @@
 //! Lookalike audiences.
 
 use crate::limits::FieldError;
+use crate::sample::SampleStatus;
 use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,6 +65,9 @@ pub struct AlikeAnswer {
     pub walked: u64,
     /// The sampled fraction of all customers; null: unknown.
     pub share: Option<f64>,
+    /// Whether the sample is large enough.
+    #[serde(default)]
+    pub sample: SampleStatus,
     /// The number of sampled customers who match the rule.
     pub size: u64,
     /// The number of matching customers who are not in the seed.

@@ -25,6 +25,7 @@ use node_api::campaign_check::{
 };
 use node_api::estimate::extrapolate;
 use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
+use node_api::sample::SampleQuery;
 use node_api::time::Time;
 use node_api::value::to_json;
 use node_playbooks::edits::try_edits;
@@ -37,7 +38,8 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::sample::{SAMPLE_TIME, Sampler};
+use node_web::sample::Sampler;
+use node_web::scan::lists::required_by;
 use orders::Fulfilment;
 use playbook::addresses::AddressSource;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
@@ -91,7 +93,8 @@ pub async fn check(
     let dry_run = Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run });
     let roundings = dry_run.roundings(&request, &mask, None)?;
     let Tally { mut check, pseudonyms, misaddressed, unprofiled } =
-        Box::pin(sample(&core, &dry_run, roundings)).await?;
+        Box::pin(sample(&core, &dry_run, roundings, SampleQuery { search_seconds: query.search_seconds }))
+            .await?;
 
     let playbook = &dry_run.active.playbook;
     let is_hidden = |number: TagNumber| playbook.tags.get(&number).is_some_and(|tag| mask.hides(tag));
@@ -140,21 +143,29 @@ async fn with_draft(core: &Core, mask: &TagMask, id: &str) -> Result<PlaybookSta
     Ok(PlaybookState { holds: core.node.require_playbook()?.holds, ..as_if_active(core, edited.playbook) })
 }
 
-async fn sample(core: &Core, dry_run: &Arc<DryRun>, roundings: Roundings) -> Result<Tally, Problem> {
+async fn sample(
+    core: &Core,
+    dry_run: &Arc<DryRun>,
+    roundings: Roundings,
+    query: SampleQuery,
+) -> Result<Tally, Problem> {
     let mut tally = Tally::default();
-    let mut sampler = Sampler::new(SAMPLE_TIME, None);
+    let mut sampler = Sampler::for_preview(core, required_by(dry_run.segment.as_ref()), query).await?;
+    sampler.is_rounded = roundings.offers.is_rounded();
     while let Some(page) = sampler.next_page() {
-        let (forecasts, scanned, next) = dry_run.read_page(core, roundings.offers.page(page)).await?;
+        let (forecasts, scanned, next) = dry_run.read_page(core, page).await?;
         sampler.advance(scanned, next);
 
         tally.check.without_consent += forecasts.without_consent;
         for (customer, forecast) in forecasts.members {
             tally.add(&customer, forecast, dry_run);
         }
+        sampler.found = tally.check.customers;
     }
 
     tally.check.scanned = sampler.scanned;
     tally.check.share = sampler.share;
+    tally.check.sample = sampler.status();
     Ok(tally)
 }
 

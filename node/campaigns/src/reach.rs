@@ -52,13 +52,22 @@ pub async fn page(
     core: web::Data<Core>,
     body: Body<ReachBody>,
 ) -> ApiResult<ReachPage> {
-    let (definition, page) = body.read(&core).await?.validate()?;
+    let body = body.read(&core).await?;
+    let may_skip = body.lists_only;
+    let (definition, mut page) = body.validate()?;
     let dry_run = Arc::new(DryRun::from_request(&core, definition, core.node.require_playbook()?)?);
     let mask = TagMask::from_request(&request, &core);
     let roundings = dry_run.roundings(&request, &mask, page.after.as_ref().map(ScanCursor::as_str))?;
 
+    if may_skip {
+        page.filter =
+            scan::lists::members_filter(&core, scan::lists::required_by(dry_run.segment.as_ref())).await?;
+    }
+    let lists_only = !page.filter.lists.is_empty();
+
     let (forecasts, scanned, next_cursor) = dry_run.read_page(&core, roundings.offers.page(page)).await?;
-    let mut reach = ReachPage { next_cursor, ..roundings.report(&to_counters(&forecasts), scanned) };
+    let mut reach =
+        ReachPage { lists_only, next_cursor, ..roundings.report(&to_counters(&forecasts), scanned) };
 
     // A pseudonym, or the number of examples, would undo the rounding.
     if !roundings.segment.is_rounded() {
@@ -75,7 +84,8 @@ pub async fn start(
     core: web::Data<Core>,
     body: Body<ReachBody>,
 ) -> ApiResult<ReachCountAnswer> {
-    let body = body.read(&core).await?;
+    // The body is stored, and earlier releases do not know that field.
+    let body = ReachBody { lists_only: false, ..body.read(&core).await? };
     if body.limit.is_some() || body.cursor.is_some() {
         return Err(Problem::bad_request(
             "bad_request",

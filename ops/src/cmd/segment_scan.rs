@@ -1,10 +1,11 @@
 //! Shared by counts, campaign runs and exports: following a scan, and progress and reject files that survive a kill.
 
-use crate::client::{Client, TypedResponse};
+use crate::client::{CallError, Client, TypedResponse};
 use crate::error::{Failure, file_failure};
 use crate::output::print_status;
 use indicatif::{ProgressBar, ProgressStyle};
 use node_api::job::{ScanAnswer, ScanState};
+use node_api::sample::{SEARCH_SECONDS, SampleStatus};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions};
@@ -44,6 +45,25 @@ pub fn follow_scan<T: DeserializeOwned>(
     bar.finish_and_clear();
     if job(&response).state != ScanState::Complete {
         return Err(Failure::Failed(format!("{id} was cancelled; repeat the command to start again")));
+    }
+    Ok(response)
+}
+
+/// Repeats a preview with longer searches, until its sample is large enough or at its limit.
+pub fn search_sample<T: DeserializeOwned>(
+    client: &Client,
+    path: impl Fn(Option<i64>) -> String,
+    body: &impl Serialize,
+    progress: fn(&T) -> (u64, SampleStatus),
+) -> Result<TypedResponse<T>, CallError> {
+    let client = client.clone().for_playbooks();
+    let mut response = client.post::<T>(&path(None), body)?;
+    for _ in SEARCH_SECONDS {
+        let (found, SampleStatus { next_search_seconds: Some(seconds), .. }) = progress(&response) else {
+            break;
+        };
+        print_status(&format!("the sample has {found} of them so far; searching for up to {seconds} s"));
+        response = client.post(&path(Some(seconds)), body)?;
     }
     Ok(response)
 }

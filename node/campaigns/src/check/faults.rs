@@ -76,6 +76,16 @@ pub fn misaddressed(channel: &Name, count: u64, recipients: u64, playbook: &Play
 
 /// Warns of a sample without recipients. Rounded counts can't show that.
 pub fn in_reach(check: &LaunchCheck) -> Option<LaunchFinding> {
+    // A list's sample has its members, so what excludes all of them is worth saying.
+    let has_only_unprofiled = check.sample.lists_only && check.without_consent == check.scanned;
+    if let Some(bound) = check.sample.at_most.filter(|_| check.recipients == 0 && !has_only_unprofiled) {
+        let text = format!(
+            "the sample is too small: {} of its {} customers are in the audience, which has at most {bound}",
+            check.customers, check.scanned
+        );
+        return Some(finding("small_sample", text, false));
+    }
+
     let scope = if check.share == Some(1.0) { "" } else { " in the sample" };
     match (check.customers, check.recipients) {
         _ if check.rounded => None,

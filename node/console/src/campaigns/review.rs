@@ -35,7 +35,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     let context = wizard.context;
     let body = &wizard.plan.body;
     let own_message = wizard.unpublished_message();
-    let query = LaunchCheckQuery { draft: own_message.map(|draft| draft.id.clone()) };
+    let query = LaunchCheckQuery { draft: own_message.map(|draft| draft.id.clone()), search_seconds: None };
     let check = context.api.post::<LaunchCheck>(&with_query("/v1/campaign-checks", &query), body).await;
     let mixed_draft = own_message.filter(|draft| !composer::is_only_message(context, draft));
     let summary = summary(wizard, body);

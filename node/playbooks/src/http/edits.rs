@@ -11,6 +11,7 @@ use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemChange, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
+use node_api::sample::SampleQuery;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -125,7 +126,7 @@ async fn edit(
     };
     let (mut response, files) = core.blocking_pool.run(describe).await?;
     if mode == EditMode::DryRun && response.items.iter().any(ItemChange::has_impact) {
-        response.impact = super::impact::estimate(&request, &core, files).await.ok();
+        response.impact = super::impact::estimate(&request, &core, files, SampleQuery::default()).await.ok();
     }
     Ok(reply::json(&response))
 }

@@ -6,14 +6,19 @@ use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
 use engine::forecast::impact::Impact;
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
+use node_api::sample::SampleQuery;
+use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::{Core, sample};
-use playbook::Name;
+use node_web::sample::{FOUND_ENOUGH, Sampler};
+use node_web::scan::lists::required_by;
+use playbook::offer::Offer;
+use playbook::{Name, Playbook, Rule, TagNumber};
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Maximum changed offers, and changed steps, to evaluate. A larger change amounts to a different playbook.
@@ -27,17 +32,19 @@ const CHANGES_MAX: usize = 100;
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
+    query: web::Query<SampleQuery>,
     body: Body<ImpactQuestion>,
 ) -> ApiResult<ImpactAnswer> {
     let params = body.read_with_files(&core).await?;
     let files = params.files.into_iter().map(|file| (file.name, file.text)).collect();
-    Ok(reply::json(&estimate(&request, &core, files).await?))
+    Ok(reply::json(&estimate(&request, &core, files, *query).await?))
 }
 
 pub(crate) async fn estimate(
     request: &HttpRequest,
     core: &Core,
     files: PlaybookFiles,
+    query: SampleQuery,
 ) -> Result<ImpactAnswer, Problem> {
     let active = core.node.require_playbook()?.playbook;
     let changed = core.state::<Playbooks>().check_with_catalogue(files).await?;
@@ -55,13 +62,49 @@ pub(crate) async fn estimate(
         (offers, changed_steps(&before["journeys"], &after["journeys"]))
     };
     let (offers, steps) = core.blocking_pool.run(compare).await?;
-    let impact = Impact::new([Arc::clone(&active), changed.playbook], offers, steps);
-    let (impact, share) = if impact.offers.is_empty() && impact.steps.is_empty() {
-        (impact, Some(0.0))
-    } else {
-        sample::fold(core, &active, impact, Impact::count).await?
+
+    let playbooks = [Arc::clone(&active), changed.playbook];
+    let lists = covering_lists(&offers, &playbooks).filter(|_| steps.is_empty()).unwrap_or_default();
+    let mut sampler = Sampler::for_preview(core, lists, query).await?;
+    sampler.is_rounded = rounding.is_rounded();
+
+    // An offer that keeps its rules is not expected to gain or lose anybody.
+    let retargeted = Vec::from_iter(offers.iter().filter(|id| has_other_rules(id, &playbooks)).cloned());
+    let count_rarest = |impact: &Impact| {
+        let offers = impact.offers.iter().filter(|offer| retargeted.contains(&offer.offer));
+        let at_steps = impact.steps.iter().map(|step| step.customers + step.approaching);
+        Some(offers.map(|offer| offer.gains + offer.losses).chain(at_steps).min().unwrap_or(FOUND_ENOUGH))
     };
-    Ok(to_response(impact, share, rounding))
+
+    let mut impact = Impact::new(playbooks, offers, steps);
+    if impact.offers.is_empty() && impact.steps.is_empty() {
+        sampler.share = Some(0.0);
+    } else {
+        impact = sampler.fold(core, &active, impact, Impact::count, &count_rarest).await?;
+    }
+    Ok(to_response(impact, &sampler, rounding))
+}
+
+fn rules(offer: &Offer) -> [Option<&Rule>; 3] {
+    [&offer.eligible, &offer.applicable, &offer.suitable].map(Option::as_ref)
+}
+
+fn has_other_rules(id: &str, playbooks: &[Arc<Playbook>; 2]) -> bool {
+    let [before, after] = playbooks
+        .each_ref()
+        .map(|playbook| Some(rules(playbook.offer(id)?).map(|rule| rule.map(Rule::text))));
+    before != after
+}
+
+/// Lists that contain everybody who qualifies for one of the offers, in either playbook.
+fn covering_lists(offers: &[Name], playbooks: &[Arc<Playbook>; 2]) -> Option<Vec<TagNumber>> {
+    let mut lists = BTreeSet::new();
+    for playbook in playbooks {
+        for offer in offers.iter().filter_map(|id| playbook.offer(id)) {
+            lists.extend(rules(offer).into_iter().map(required_by).find(|required| !required.is_empty())?);
+        }
+    }
+    Some(lists.into_iter().collect())
 }
 
 /// The existing journey steps that were changed or removed. Customers may currently be at these steps.
@@ -83,12 +126,13 @@ fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
     steps
 }
 
-fn to_response(impact: Impact, share: Option<f64>, rounding: Rounding) -> ImpactAnswer {
+fn to_response(impact: Impact, sampler: &Sampler, rounding: Rounding) -> ImpactAnswer {
     let offers = impact.offers.into_iter();
     let steps = impact.steps.into_iter();
     ImpactAnswer {
         walked: impact.customers,
-        share,
+        share: sampler.share,
+        sample: sampler.status(),
         offers: offers
             .map(|offer| OfferImpactAnswer {
                 offer: offer.offer,

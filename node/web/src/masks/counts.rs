@@ -19,7 +19,7 @@ const STEP: u64 = 10;
 /// Counts below this, after the offset is added, are reported as 0.
 const SHOWN_MIN: u64 = 15;
 /// The fixed page size when counts are rounded. Pages are rounded separately, so small ones would all report 0.
-const PAGE_ROWS: usize = 10_000;
+pub(crate) const ROUNDED_PAGE_ROWS: usize = 10_000;
 
 /// The secret of this process from which offsets are derived.
 static SECRET: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -70,7 +70,7 @@ impl Rounding {
 
     /// The page to scan instead of the requested one.
     pub fn page(self, requested: ScanPage) -> ScanPage {
-        if self.is_rounded() { ScanPage { rows_max: PAGE_ROWS, ..requested } } else { requested }
+        if self.is_rounded() { ScanPage { rows_max: ROUNDED_PAGE_ROWS, ..requested } } else { requested }
     }
 }
 

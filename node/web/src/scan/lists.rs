@@ -60,6 +60,12 @@ fn covering_lists(condition: &Expr) -> Option<Vec<TagNumber>> {
     }
 }
 
+/// A filter for today's members of these lists. It is empty if the index can't be used.
+pub async fn members_filter(core: &Core, lists: Vec<TagNumber>) -> Result<ListFilter, StoreError> {
+    let filter = ListFilter { lists, since_ms: (core.clock)().ms() };
+    Ok(if is_usable(core, &filter).await? { filter } else { ListFilter::default() })
+}
+
 /// Whether a page can be read through the index.
 pub(super) async fn is_usable(core: &Core, filter: &ListFilter) -> Result<bool, StoreError> {
     if !(1..=LISTS_MAX).contains(&filter.lists.len()) {

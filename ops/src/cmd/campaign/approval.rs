@@ -56,7 +56,7 @@ fn review(client: &Client, format: OutputFormat, id: &str) -> Result<(), Failure
         Failure::Failed(format!("there is no campaign draft {id}; it may have been launched or discarded"))
     };
     let draft = drafts.into_iter().find(|draft| draft.id == id).ok_or_else(unknown)?;
-    let check = match launch_check::run(client, &draft.campaign, Some(message_draft_id(id))) {
+    let check = match launch_check::run(client, &draft.campaign, Some(&message_draft_id(id))) {
         Err(CallError::Refused(problem)) if problem.code == "unknown_draft" => {
             launch_check::run(client, &draft.campaign, None)
         }

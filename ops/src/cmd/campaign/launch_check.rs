@@ -2,6 +2,7 @@
 
 use super::run_text::reasons;
 use crate::client::{CallError, Client};
+use crate::cmd::segment_scan::search_sample;
 use crate::output::{Show, format_count};
 use node_api::campaign::CampaignBody;
 use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery};
@@ -11,13 +12,15 @@ use node_api::url::with_query;
 const TEXT_CHARS_MAX: usize = 500;
 
 /// `draft` is a playbook draft to apply first.
-pub fn run(
-    client: &Client,
-    campaign: &CampaignBody,
-    draft: Option<String>,
-) -> Result<LaunchCheck, CallError> {
-    let path = with_query("/v1/campaign-checks", &LaunchCheckQuery { draft });
-    Ok(client.post::<LaunchCheck>(&path, campaign)?.into_inner())
+pub fn run(client: &Client, campaign: &CampaignBody, draft: Option<&str>) -> Result<LaunchCheck, CallError> {
+    let path = |search_seconds| {
+        with_query(
+            "/v1/campaign-checks",
+            &LaunchCheckQuery { draft: draft.map(str::to_owned), search_seconds },
+        )
+    };
+    Ok(search_sample(client, path, campaign, |check: &LaunchCheck| (check.customers, check.sample))?
+        .into_inner())
 }
 
 /// The check as a forecast of its own.

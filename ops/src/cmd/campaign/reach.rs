@@ -71,6 +71,13 @@ fn describe_estimate(sample: &LaunchCheck) -> Option<String> {
         format!("about {count} ({} to {})", format_count(low), format_count(high))
     };
     let size = format_count(sample.scanned);
+    if let Some(bound) = sample.sample.at_most.filter(|_| sample.customers == 0) {
+        return Some(format!(
+            "estimate from {size} customers: at most {} in the segment",
+            format_count(bound)
+        ));
+    }
+
     let members = estimate(sample.customers);
     let reached = estimate(sample.recipients);
     Some(format!("estimate from {size} customers: {members} in the segment, {reached} get it"))

@@ -2,11 +2,14 @@
 
 use crate::cmd::flags::CallArgs;
 use crate::cmd::import::list::read_list;
+use crate::cmd::segment_scan::search_sample;
 use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
 use learning::lookalike::SEEDS_MIN;
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion, SEED_IDS_MAX};
+use node_api::sample::SampleQuery;
+use node_api::url::with_query;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};
@@ -28,7 +31,8 @@ pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
     let customers = args.ids.as_deref().map(read_ids).transpose()?;
     let (client, format) = args.call.client_and_format();
     let request = AlikeQuestion { segment: args.segment.clone(), customers };
-    let response = client.post::<AlikeAnswer>("/v1/learning/alike", &request)?;
+    let path = |search_seconds| with_query("/v1/learning/alike", &SampleQuery { search_seconds });
+    let response = search_sample(&client, path, &request, |alike: &AlikeAnswer| (alike.these, alike.sample))?;
     response.print(format, &render(&response));
     Ok(())
 }
@@ -41,6 +45,12 @@ fn read_ids(path: &Path) -> Result<Vec<String>, Failure> {
 
 fn render(response: &AlikeAnswer) -> String {
     let seed_count = format_count(response.these);
+    if let Some(bound) = response.sample.at_most.filter(|_| response.rule.is_none()) {
+        return format!(
+            "The sample is too small: it has {seed_count} of at most {} such customers. Load them as a list, or name them with --ids.",
+            format_count(bound)
+        );
+    }
     if response.these < SEEDS_MIN as u64 {
         return format!(
             "Too few to compare: {seed_count} were found who have consented to profiling, and {SEEDS_MIN} are \

@@ -11,13 +11,16 @@ use learning::binary_features::TagTest;
 use learning::lookalike::condition::{Condition, Feature};
 use learning::lookalike::{LookalikeExample, LookalikeModel, Profile, SEEDS_MIN};
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
+use node_api::sample::{SampleQuery, SampleStatus};
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
+use node_web::sample::{FOUND_ENOUGH, SAMPLE_TIME, Sampler};
 use node_web::scan::compile_active_segment;
-use node_web::{Core, sample};
+use node_web::scan::lists::required_by;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Playbook, Rule, TagValue, Timestamp};
@@ -29,7 +32,7 @@ use storage::CustomerKey;
 struct LookalikeSearch {
     playbook: Arc<Playbook>,
     segment: Option<Rule>,
-    /// Seed customers from the request's list that the sample has not reached.
+    /// Seed customers whom the sample of all customers has not reached.
     unsampled_seeds: HashMap<String, LookalikeExample>,
     sampled: Vec<LookalikeExample>,
     scanned: u64,
@@ -41,6 +44,7 @@ struct LookalikeSearch {
 /// 422 `bad_segment`, 403 `forbidden` for a rule over private tags, and request and store errors.
 pub async fn find(
     core: web::Data<Core>,
+    query: web::Query<SampleQuery>,
     caller: Caller,
     body: Body<AlikeQuestion>,
 ) -> ApiResult<AlikeAnswer> {
@@ -67,8 +71,20 @@ pub async fn find(
             search.to_example(&customer, now).map(|example| LookalikeExample { is_seed: true, ..example });
         search.unsampled_seeds.extend(example.map(|example| (customer.id().to_owned(), example)));
     }
-    let (search, share) = sample::fold(&core, &active.playbook, search, LookalikeSearch::record).await?;
-    Ok(reply::json(&AlikeAnswer { share, ..core.blocking_pool.run(|| search.into_response()).await? }))
+
+    let mut everybody = Sampler::new(SAMPLE_TIME, None);
+    search = everybody.fold(&core, &active.playbook, search, LookalikeSearch::record, &|_| Some(0)).await?;
+
+    let mut seeds = Sampler::for_preview(&core, required_by(search.segment.as_ref()), *query).await?;
+    if search.segment.is_some() && everybody.cursor.is_some() && search.seed_count() < FOUND_ENOUGH {
+        seeds.cursor = everybody.cursor;
+        let count = |search: &LookalikeSearch| Some(search.seed_count());
+        search = seeds.fold(&core, &active.playbook, search, LookalikeSearch::record_seed, &count).await?;
+    }
+
+    let response = core.blocking_pool.run(|| search.into_response()).await?;
+    let sample = SampleStatus { lists_only: false, ..seeds.status() };
+    Ok(reply::json(&AlikeAnswer { share: everybody.share, sample, ..response }))
 }
 
 /// Reads a customer by id or alias directly from the store, without a turn.
@@ -91,14 +107,32 @@ impl LookalikeSearch {
         self.sampled.extend(example);
     }
 
+    /// Adds a seed from beyond the sample of all customers.
+    fn record_seed(&mut self, customer: &Customer, now: Timestamp) {
+        if self.is_in_segment(customer, now)
+            && let Some(example) = self.to_example(customer, now)
+        {
+            self.unsampled_seeds.insert(customer.id().to_owned(), example);
+        }
+    }
+
+    fn seed_count(&self) -> u64 {
+        (self.unsampled_seeds.len() + self.sampled.iter().filter(|example| example.is_seed).count()) as u64
+    }
+
+    fn is_in_segment(&self, customer: &Customer, now: Timestamp) -> bool {
+        self.segment
+            .as_ref()
+            .is_some_and(|rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now))
+    }
+
     fn to_example(&self, customer: &Customer, now: Timestamp) -> Option<LookalikeExample> {
         let mut profile = tag_profile(customer, &self.playbook, now)?;
         // Exclude the segment's own tags, or the result would be the segment itself.
         profile
             .tags
             .retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|used| used == *tag));
-        let matches_segment = |rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
-        Some(LookalikeExample { profile, is_seed: self.segment.as_ref().is_some_and(matches_segment) })
+        Some(LookalikeExample { profile, is_seed: self.is_in_segment(customer, now) })
     }
 
     fn into_response(self) -> AlikeAnswer {
