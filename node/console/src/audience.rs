@@ -34,6 +34,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/new", web::get().to(editor::open))
         .route("/audiences/new", web::post().to(editor::save))
         .route("/audiences/count", web::get().to(exact::show))
+        .route("/audiences/reach", web::get().to(reach::fragment))
         .route("/audiences/discover", web::get().to(discovery::show))
         .route("/audiences/discover/summary", web::get().to(discovery::summary))
         .route("/audiences/lookalikes", web::get().to(lookalikes::show))

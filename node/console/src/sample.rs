@@ -2,7 +2,9 @@
 
 use crate::api_client::ApiError;
 use crate::formatting::format_count;
-
+use crate::page_context::PageContext;
+use maud::{Markup, html};
+use node_api::sample::{SampleQuery, SampleStatus};
 use node_web::sample::Sampler;
 use std::time::Duration;
 
@@ -60,4 +62,25 @@ pub async fn scan(
         sampler.advance(scanned, next);
     }
     Ok((SampleCoverage { scanned: sampler.scanned, share: sampler.share }, sampler.cursor))
+}
+
+/// The search that the page's address asks for.
+pub fn requested_search(context: &PageContext) -> SampleQuery {
+    SampleQuery { search_seconds: context.query().text("search_seconds").parse().ok() }
+}
+
+/// Says that a sample has too few of `whom`, and links to a longer search at `path`. A script follows that link, and replaces the elements
+/// with `data-sample`.
+pub fn search_note(status: SampleStatus, whom: &str, path: Option<&str>) -> Markup {
+    html! {
+        @if let Some(bound) = status.at_most {
+            p.quiet role="status" {
+                "The sample has too few " (whom) " for a good estimate. There are at most " (format_count(bound)) "."
+                @if let Some((path, seconds)) = path.zip(status.next_search_seconds) {
+                    @let separator = if path.contains('?') { "&" } else { "?" };
+                    " " a data-search href={ (path) (separator) "search_seconds=" (seconds) } { "Search further" }
+                }
+            }
+        }
+    }
 }

@@ -92,6 +92,27 @@ for (const part of /** @type {NodeListOf<HTMLElement>} */ (document.querySelecto
   if (seconds) setInterval(() => { if (!document.hidden && !part.dataset.final && !part.contains(document.activeElement)) load(part); }, seconds * 1000);
 }
 
+/** Follows the link of a sample that is too small, and shows the larger one in its place. */
+async function searchFurther() {
+  const link = document.querySelector("a[data-search]:not([aria-busy])");
+  if (!(link instanceof HTMLAnchorElement)) return;
+  link.setAttribute("aria-busy", "true");
+  link.textContent = "Searching further…";
+
+  const answer = await fetch(link.href, { headers: { accept: "text/html" } }).catch(() => null);
+  const html = answer?.ok && !answer.redirected ? await answer.text().catch(() => "") : "";
+  link.setAttribute("aria-busy", "false");
+  link.textContent = "Search further";
+  // The rule may have been edited meanwhile.
+  if (!link.isConnected) return;
+
+  for (const fresh of new DOMParser().parseFromString(html, "text/html").querySelectorAll("[data-sample]")) {
+    document.querySelector(`[data-sample="${fresh.getAttribute("data-sample")}"]`)?.replaceWith(fresh);
+  }
+}
+new MutationObserver(searchFurther).observe(document.body, { childList: true, subtree: true });
+searchFurther();
+
 document.addEventListener("click", (event) => {
   for (const menu of document.querySelectorAll("details.menu[open]")) {
     if (menu !== closest(event, "details.menu")) menu.removeAttribute("open");

@@ -5,22 +5,25 @@ use crate::api_client::ApiError;
 use crate::campaigns::plan::channels;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::page_context::PageContext;
-use crate::sample::{SampleCoverage, scan};
+use crate::sample::{SampleCoverage, requested_search, scan, search_note};
 use crate::ui::{self, Tone};
+use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
 use node_api::code_labels::reason;
 use node_api::estimate::{bounds, extrapolate};
+use node_api::sample::SampleStatus;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
+use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
+use node_web::sample::{SAMPLE_TIME, Sampler};
 use playbook::channels::PREFERRED;
 use playbook::statistics::shares::Share;
+use serde_json::json;
 use std::time::Duration;
 
-/// How long a sample of reach may take.
-const REACH_SAMPLE_TIME: Duration = Duration::from_millis(600);
 /// How long a size sample may take. Shorter, because the list requests a page of sizes at once.
 const SIZE_SAMPLE_TIME: Duration = Duration::from_millis(150);
 /// Customers evaluated between two checks of the time.
@@ -33,6 +36,7 @@ const QUIET_HOURS: &str = "quiet_hours";
 pub struct Sample {
     /// The sum of all pages.
     pub totals: ReachPage,
+    pub status: SampleStatus,
     coverage: SampleCoverage,
     rule: Option<String>,
     /// The exact size of the audience, if it is a list and the sample is partial.
@@ -44,6 +48,7 @@ impl Sample {
         context: &PageContext,
         totals: ReachPage,
         coverage: SampleCoverage,
+        status: SampleStatus,
         audience: Option<&str>,
         segment: Option<&str>,
     ) -> Result<Sample, ApiError> {
@@ -53,7 +58,7 @@ impl Sample {
             }
             None => None,
         };
-        Ok(Sample { totals, list_size, coverage, rule: audience_rule(audience, segment) })
+        Ok(Sample { totals, status, list_size, coverage, rule: audience_rule(audience, segment) })
     }
 
     /// Whether every customer was evaluated.
@@ -61,9 +66,10 @@ impl Sample {
         self.coverage.is_complete()
     }
 
-    /// Whether the counts can be extrapolated: the sampled share is known, and the sample has at least one member of a non-empty list.
+    /// Whether the counts can be extrapolated: the sampled share is known, and the sample has a member unless there is none to find.
     pub fn can_extrapolate(&self) -> bool {
-        self.share().is_some() && (self.totals.customers > 0 || self.list_size.is_none_or(|size| size == 0))
+        let may_have_members = self.list_size.map_or(self.status.at_most.is_some(), |size| size > 0);
+        self.share().is_some() && (self.totals.customers > 0 || !may_have_members)
     }
 
     /// Extrapolates a count in the sample to all customers.
@@ -90,6 +96,9 @@ impl Sample {
     pub fn format_count(&self, observed: u64) -> String {
         match self.share() {
             _ if self.is_complete() => format_count(observed),
+            Some(share) if observed == 0 && !self.totals.rounded => {
+                format!("at most {}", format_count(bounds(0, share, self.list_size).1))
+            }
             Some(share) => format!("about {}", format_count(extrapolate(observed, share))),
             None => {
                 format!("{} of all", percent(Share { count: observed, total: self.coverage.scanned }.rate()))
@@ -98,6 +107,9 @@ impl Sample {
     }
 
     fn bounds(&self, observed: u64) -> Option<String> {
+        if observed == 0 || self.totals.rounded {
+            return None;
+        }
         let share = self.coverage.share.filter(|share| *share > 0.0 && !self.is_complete())?;
         let (low, high) = bounds(observed, share, self.list_size);
         Some(format!("{} to {}", format_count(low), format_count(high)))
@@ -113,14 +125,26 @@ pub fn default_request(context: &PageContext) -> ReachBody {
 /// Samples `/v1/reach`.
 pub async fn estimate(context: &PageContext, request: &ReachBody) -> Result<Sample, ApiError> {
     let mut totals = ReachPage::default();
-    let (coverage, _) = scan(REACH_SAMPLE_TIME, None, async |cursor| {
-        let body = ReachBody { limit: Some(PAGE_SIZE), cursor, ..request.clone() };
+    let mut sampler = Sampler::new(SAMPLE_TIME, None);
+    sampler.search_time = requested_search(context).search_time().map_err(Problem::from)?;
+    while sampler.next_page().is_some() {
+        let body = ReachBody {
+            limit: Some(PAGE_SIZE),
+            cursor: sampler.cursor.clone(),
+            lists_only: true,
+            ..request.clone()
+        };
         let page: ReachPage = context.api.post("/v1/reach", &body).await?;
         totals.add(&page, EXAMPLES_MAX);
-        Ok((page.walked, page.next_cursor))
-    })
-    .await?;
-    Sample::new(context, totals, coverage, request.audience.as_deref(), request.segment.as_deref()).await
+        sampler.found = totals.customers;
+        sampler.is_rounded = totals.rounded;
+        sampler.advance(page.walked, page.next_cursor);
+    }
+
+    let coverage = SampleCoverage { scanned: sampler.scanned, share: sampler.share };
+    let status = SampleStatus { lists_only: totals.lists_only, ..sampler.status() };
+    Sample::new(context, totals, coverage, status, request.audience.as_deref(), request.segment.as_deref())
+        .await
 }
 
 /// `None` for an audience that is defined by a rule.
@@ -139,7 +163,7 @@ pub(super) async fn size(context: &PageContext, id: &str) -> Result<String, ApiE
             size => size.unwrap_or_else(|| "Being counted".to_owned()),
         });
     }
-    let mut count = 0;
+    let mut totals = ReachPage::default();
     let (coverage, _) = scan(SIZE_SAMPLE_TIME, None, async |cursor| {
         let query = SegmentQuery {
             segment: audience_rule(Some(id), None),
@@ -148,19 +172,33 @@ pub(super) async fn size(context: &PageContext, id: &str) -> Result<String, ApiE
             ..SegmentQuery::default()
         };
         let page: SegmentPage = context.api.query("/v1/customers", &query).await?;
-        count += page.count as u64;
+        totals.customers += page.count as u64;
+        totals.rounded |= page.rounded;
         Ok((page.walked, page.next_cursor))
     })
     .await?;
-    Ok(Sample { coverage, ..Sample::default() }.format_count(count))
+    Ok(Sample { totals, coverage, ..Sample::default() }.format_audience_size())
 }
 
 /// The [`panel`] of a new sample, or an error notice.
 pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
     match estimate(context, request).await {
-        Ok(sample) => panel(context, &sample),
+        Ok(sample) => {
+            let path =
+                format!("{CONSOLE_PREFIX}/audiences/reach?request={}", encode(&json!(request).to_string()));
+            html! {
+                div data-sample="reach" { (panel(context, &sample)) (search_note(sample.status, "matching customers", Some(&path))) }
+            }
+        }
         Err(error) => ui::notice(Tone::Warn, format!("Reach can't be estimated: {}.", error.detail())),
     }
+}
+
+/// `GET /console/audiences/reach?request=JSON`: the [`section`] after a longer search.
+pub(super) async fn fragment(context: PageContext) -> Result<HttpResponse, ApiError> {
+    let request = serde_json::from_str(context.query().text("request"))
+        .map_err(|_| Problem::bad_request("bad_query", "this link is incomplete; open the audience again"))?;
+    Ok(context.respond(&section(&context, &request).await))
 }
 
 /// Renders the matching and reachable counts, and the reasons for exclusion.
@@ -172,6 +210,8 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
         let note: Vec<String> = sample.bounds(observed).into_iter().chain(share).chain(remarks).collect();
         ui::figure(label, sample.format_count(observed), note.join(" · "))
     };
+
+    let base_label = if sample.status.lists_only { "those listed" } else { "all" };
 
     // A wait depends on the time at which somebody looks, not on the audience.
     let reachable = totals.gets_now + totals.later.values().sum::<u64>();
@@ -185,7 +225,7 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
         div.reach {
             div.figures {
                 @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
-                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", Vec::new())) }
+                @else { (figure("Matching customers", totals.customers, coverage.scanned, base_label, Vec::new())) }
                 (figure("Reachable", reachable, totals.customers, "those matching", waits))
             }
             (exclusions(context, sample))
@@ -195,7 +235,7 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
 
 /// Renders the reasons for exclusion, and describes the sample.
 pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
-    let Sample { totals, coverage, rule, .. } = sample;
+    let Sample { totals, status, coverage, rule, .. } = sample;
     let excluded = totals.excluded();
     let mut reasons = Vec::from_iter(&excluded);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -206,10 +246,12 @@ pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
     html! {
         @if !reasons.is_empty() { div { p { strong { "Why the others get no message" } } (ui::bars(&reasons)) } }
         p.quiet.small {
-            @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
-            @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
+            @let scanned = pluralize(coverage.scanned, if status.lists_only { "listed customer" } else { "customer" });
+            @if !sample.is_complete() { "From a sample of " (scanned) @if !totals.rounded { ", with 95 % confidence intervals" } "." }
+            @else if status.lists_only { "From all " (scanned) "." }
+            @else { "From the whole base of " (scanned) "." }
             @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
-            @if totals.not_looked_at > 0 {
+            @if totals.not_looked_at > 0 && (status.lists_only || status.at_most.is_none()) {
                 " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))
                 " have not consented to profiling and can't match."
             }
@@ -248,7 +290,7 @@ mod tests {
             |share| Sample { coverage: SampleCoverage { scanned: 1_000, share }, ..Sample::default() };
         // The intervals are 830.5 to 1,204.0, and 0 to 34.6.
         assert_eq!(estimate(&sample(Some(0.1)), 100), "about 1,000 (830 to 1,300)");
-        assert_eq!(estimate(&sample(Some(0.1)), 0), "about 0 (0 to 35)");
+        assert_eq!(estimate(&sample(Some(0.1)), 0), "at most 35");
         assert_eq!(estimate(&sample(Some(1.0)), 987), "987");
         assert_eq!(estimate(&sample(None), 500), "50\u{a0}% of all");
     }
@@ -264,7 +306,7 @@ mod tests {
     fn a_list_shows_its_exact_size_and_no_estimate_exceeds_it() {
         let totals = ReachPage { customers: 2, ..ReachPage::default() };
         let coverage = SampleCoverage { scanned: 300, share: Some(0.1) };
-        let sample = Sample { totals, coverage, rule: None, list_size: Some(4) };
+        let sample = Sample { totals, coverage, list_size: Some(4), ..Sample::default() };
         assert_eq!([sample.format_audience_size(), estimate(&sample, 1)], ["4", "about 2 (1 to 4)"]);
     }
 }

@@ -16,7 +16,7 @@ use crate::page_context::PageContext;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::language_name;
 use crate::playbook::{journey_path, launch_check, message, offer_path};
-use crate::sample::SampleCoverage;
+use crate::sample::{SampleCoverage, requested_search, search_note};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
@@ -35,7 +35,10 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     let context = wizard.context;
     let body = &wizard.plan.body;
     let own_message = wizard.unpublished_message();
-    let query = LaunchCheckQuery { draft: own_message.map(|draft| draft.id.clone()), search_seconds: None };
+    let query = LaunchCheckQuery {
+        draft: own_message.map(|draft| draft.id.clone()),
+        search_seconds: requested_search(context).search_seconds,
+    };
     let check = context.api.post::<LaunchCheck>(&with_query("/v1/campaign-checks", &query), body).await;
     let mixed_draft = own_message.filter(|draft| !composer::is_only_message(context, draft));
     let summary = summary(wizard, body);
@@ -64,11 +67,14 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
             }))
         }
         @match &checked {
-            Ok((sample, check)) => {
-                @for entry in &check.findings { (launch_check::finding(context, entry, |key| Some(message_editor(wizard, key)))) }
+            Ok((sample, check)) => div data-sample="forecast" {
+                @for entry in check.findings.iter().filter(|entry| entry.code != "small_sample") {
+                    (launch_check::finding(context, entry, |key| Some(message_editor(wizard, key))))
+                }
                 (forecast(context, wizard.playbook, &wizard.plan, sample, check.starts_at))
                 @if let Some(at) = check.ends_at { p.quiet { "Expected end of sending: " (context.formatter.timestamp(at)) "." } }
-            }
+                (search_note(check.sample, "customers of the audience", Some(&drafts::step_path(&wizard.id, REVIEW))))
+            },
             Err(error) if error.status.is_client_error() => {
                 (ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail())))
             }
@@ -151,7 +157,8 @@ async fn to_sample(
         ..ReachPage::default()
     };
     let coverage = SampleCoverage { scanned: check.scanned, share: check.share };
-    Sample::new(context, totals, coverage, body.audience.as_deref(), body.segment.as_deref()).await
+    Sample::new(context, totals, coverage, check.sample, body.audience.as_deref(), body.segment.as_deref())
+        .await
 }
 
 /// Who would get which text at which address, and why the others would get nothing.
@@ -171,7 +178,7 @@ fn recipients(context: &PageContext, playbook: &Playbook, sample: &Sample, check
     };
     let languages = Vec::from_iter(check.languages.iter().map(bar));
     html! {
-        div.launch-check {
+        div.launch-check data-sample="recipients" {
             @if !languages.is_empty() { div { p { strong { "Who gets which text" } } (ui::bars(&languages)) } }
             @if check.deferred > 0 {
                 p { "Of these, " (sample.format_count(check.deferred)) " would get it after quiet hours, or at their best hour." }

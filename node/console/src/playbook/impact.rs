@@ -5,13 +5,13 @@ use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
-use crate::sample::SampleCoverage;
+use crate::sample::{SampleCoverage, requested_search, search_note};
 use crate::ui;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::impact::{ImpactAnswer, ImpactQuestion};
 use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
-use node_api::url::encode;
+use node_api::url::{encode, with_query};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 
@@ -20,16 +20,19 @@ const TITLE: &str = "Who is affected";
 const INLINE_OFFERS_MAX: usize = 2_000;
 
 pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Markup {
-    ui::card(TITLE, describe(context, impact))
+    ui::card(TITLE, with_search(context, impact, None))
 }
 
 /// The section for a stored version, compared with the active one.
 pub(super) async fn of_version(context: &PageContext, id: &str) -> Markup {
     if context.formatter.playbook().is_none_or(|playbook| playbook.offers.len() <= INLINE_OFFERS_MAX) {
-        return estimate(context, id).await.map(|impact| section(context, &impact)).unwrap_or_default();
+        return estimate(context, id)
+            .await
+            .map(|impact| ui::card(TITLE, with_search(context, &impact, Some(id))))
+            .unwrap_or_default();
     }
 
-    let path = format!("{CONSOLE_PREFIX}/settings/versions/id/{}/impact", encode(id));
+    let path = fragment_path(id);
     let placeholder = html! {
         div data-load=(path) aria-live="polite" { p.quiet.js-only { "Estimating…" } a.no-js href=(path) { "Estimate it" } }
     };
@@ -39,7 +42,7 @@ pub(super) async fn of_version(context: &PageContext, id: &str) -> Markup {
 /// `GET /console/settings/versions/id/{id}/impact`: the contents of [`of_version`].
 pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> HttpResponse {
     context.respond(&match estimate(&context, &id).await {
-        Ok(impact) => describe(&context, &impact),
+        Ok(impact) => with_search(&context, &impact, Some(&id)),
         Err(error) => error_notice("The estimate", &error),
     })
 }
@@ -47,7 +50,24 @@ pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> Htt
 async fn estimate(context: &PageContext, id: &str) -> Result<ImpactAnswer, ApiError> {
     let stored: PlaybookFilesAnswer = context.api.get(&format!("/v1/playbooks/{}/files", encode(id))).await?;
     let files = stored.files.into_iter().map(PlaybookFile::from).collect();
-    context.api.post("/v1/playbooks/impact", &ImpactQuestion { files }).await
+    context
+        .api
+        .post(&with_query("/v1/playbooks/impact", &requested_search(context)), &ImpactQuestion { files })
+        .await
+}
+
+fn fragment_path(id: &str) -> String {
+    format!("{CONSOLE_PREFIX}/settings/versions/id/{}/impact", encode(id))
+}
+
+/// Only the sample for a stored version can be extended.
+fn with_search(context: &PageContext, impact: &ImpactAnswer, version: Option<&str>) -> Markup {
+    let note = search_note(
+        impact.sample,
+        "customers of the smallest of these groups",
+        version.map(fragment_path).as_deref(),
+    );
+    html! { div data-sample="impact" { (describe(context, impact)) (note) } }
 }
 
 fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
