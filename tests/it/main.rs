@@ -39,6 +39,7 @@ mod explain;
 mod decision_bytes;
 mod holds;
 mod jobs;
+mod journeys;
 mod traces;
 mod kafka;
 mod overrides;

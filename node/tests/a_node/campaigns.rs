@@ -19,6 +19,8 @@ mod wizard;
 mod alerts;
 mod lists;
 mod listing;
+mod samples;
+mod scan_order;
 mod attention;
 mod notices;
 mod daily_entry;

@@ -47,6 +47,24 @@ fn a_member_whose_file_fails_stays_pending_until_it_has_erased_every_kind_of_lin
 }
 
 #[test]
+fn each_of_many_concurrent_erasures_has_left_the_file_when_it_is_confirmed() {
+    let Setup { cluster, clients, site } = start(1);
+    publish(&clients[0]);
+    let sms = site.dir.path().join("n0/sms.ndjson");
+    let line = |number: usize| json!({"customer": format!("c{}", number % 100)}).to_string() + "\n";
+    fs::write(&sms, String::from_iter((0..2_000).map(line))).unwrap();
+
+    let erase = &|number| {
+        clients[0].json("DELETE", &format!("/v1/customers/c{number}"), &json!(null)).ok();
+        assert!(!fs::read_to_string(&sms).unwrap().contains(&line(number)));
+    };
+    std::thread::scope(|scope| (0..32).for_each(|number| drop(scope.spawn(move || erase(number)))));
+
+    assert_eq!(fs::read_to_string(&sms).unwrap().matches("customer").count(), 68 * 20);
+    cluster.stop().unwrap();
+}
+
+#[test]
 fn the_pending_erasures_of_a_former_member_wait_an_hour_for_it_to_rejoin() {
     let Setup { cluster, clients, site } = start(2);
     // As in a restored store, whose new cluster has no node of this name.

@@ -50,7 +50,7 @@ fn all_rows(store: &dyn Store) -> Vec<Row> {
     partitions.iter().flat_map(|partition| wait(store.rows(RowRange::all(partition), 0)).unwrap()).collect()
 }
 
-fn until_indexed(store: &dyn KeyValueStore) {
+pub(super) fn until_indexed(store: &dyn KeyValueStore) {
     until("the index is complete", || {
         wait(store.value("list index")).unwrap().filter(|state| state.contains(r#""is_complete":true"#))
     });
