@@ -33,6 +33,7 @@ mod folders;
 mod warehouse;
 mod access;
 mod sign_on;
+mod size;
 mod console;
 mod reports;
 mod explain;
