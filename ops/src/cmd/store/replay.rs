@@ -24,6 +24,8 @@ use std::path::{Path, PathBuf};
 
 /// Approximate maximum size of a request.
 const REQUEST_BYTES_MAX: usize = 256 << 10;
+/// As many as a node runs at once, so that they share their passes over its files.
+const ERASURES_PER_REQUEST: usize = 16;
 /// Rejected lines that are printed; the rest is counted.
 const SHOWN_MAX: usize = 20;
 /// The fact types that are forwarded unchanged.
@@ -105,11 +107,14 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
                 if let Some(mut line) = erasure_of(&id).cloned() {
                     line.fact.subject = Some(id);
                     replay.push(&line)?;
-                    replay.send()?;
+                    if replay.lines.len() >= ERASURES_PER_REQUEST {
+                        replay.send()?;
+                    }
                 }
             }
         }
     }
+    replay.send()?;
     after_erasure.iter().try_for_each(|line| replay.push(line))?;
     replay.send()?;
     let JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. } =
