@@ -16,6 +16,7 @@ offers:
     purpose: marketing
     price: 1299
     order: send-device
+    lasts: forever
     value: {clv: "170", cash_flow: "49.9 * 12 - 1120", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006, push: 0.01}
     affinity:
@@ -45,6 +46,7 @@ offers:
     purpose: marketing
     price: 949
     order: send-device
+    lasts: forever
     value: {clv: "140", cash_flow: "36.9 * 12 - 820", gross_adds: "0"}
     prior: {default: 0.018, app: 0.018, web: 0.016, desk: 0.036, email: 0.009, push: 0.014}
     affinity:
@@ -75,6 +77,7 @@ offers:
     purpose: marketing
     price: 1199
     order: send-device
+    lasts: forever
     value: {clv: "150", cash_flow: "45.9 * 12 - 1030", gross_adds: "0"}
     prior: {default: 0.007, app: 0.007, web: 0.006, desk: 0.014, email: 0.004, push: 0.006}
     affinity:
@@ -103,6 +106,7 @@ offers:
     purpose: marketing
     price: 1449
     order: send-device
+    lasts: forever
     value: {clv: "175", cash_flow: "52.9 * 12 - 1230", gross_adds: "0"}
     prior: {default: 0.009, app: 0.009, web: 0.008, desk: 0.018, email: 0.004, push: 0.007}
     affinity:
@@ -132,6 +136,7 @@ offers:
     purpose: marketing
     price: 949
     order: send-device
+    lasts: forever
     value: {clv: "140", cash_flow: "35.9 * 12 - 800", gross_adds: "0"}
     prior: {default: 0.016, app: 0.016, web: 0.014, desk: 0.032, email: 0.008, push: 0.013}
     affinity:
@@ -162,6 +167,7 @@ offers:
     purpose: marketing
     price: 1899
     order: send-device
+    lasts: forever
     value: {clv: "190", cash_flow: "69.9 * 12 - 1620", gross_adds: "0"}
     prior: {default: 0.003, app: 0.003, web: 0.003, desk: 0.006, email: 0.002, push: 0.002}
     affinity:
@@ -190,6 +196,7 @@ offers:
     purpose: marketing
     price: 1149
     order: send-device
+    lasts: forever
     value: {clv: "145", cash_flow: "42.9 * 12 - 980", gross_adds: "0"}
     prior: {default: 0.007, app: 0.007, web: 0.006, desk: 0.014, email: 0.004, push: 0.006}
     affinity:
@@ -218,6 +225,7 @@ offers:
     purpose: marketing
     price: 1099
     order: send-device
+    lasts: forever
     value: {clv: "150", cash_flow: "41.9 * 12 - 930", gross_adds: "0"}
     prior: {default: 0.008, app: 0.008, web: 0.007, desk: 0.016, email: 0.004, push: 0.006}
     affinity:
@@ -247,6 +255,7 @@ offers:
     purpose: marketing
     price: 699
     order: send-device
+    lasts: forever
     value: {clv: "110", cash_flow: "26.9 * 12 - 610", gross_adds: "0"}
     prior: {default: 0.016, app: 0.016, web: 0.014, desk: 0.032, email: 0.008, push: 0.013}
     affinity:
@@ -276,6 +285,7 @@ offers:
     purpose: marketing
     price: 579
     order: send-device
+    lasts: forever
     value: {clv: "120", cash_flow: "22.9 * 12 - 440", gross_adds: "0"}
     prior: {default: 0.014, app: 0.014, web: 0.013, desk: 0.028, email: 0.007, push: 0.011}
     affinity:
@@ -303,6 +313,7 @@ offers:
     purpose: marketing
     price: 649
     order: send-device
+    lasts: forever
     value: {clv: "108", cash_flow: "24.9 * 12 - 540", gross_adds: "0"}
     prior: {default: 0.014, app: 0.014, web: 0.013, desk: 0.028, email: 0.007, push: 0.011}
     affinity:
@@ -331,6 +342,7 @@ offers:
     purpose: marketing
     price: 449
     order: send-device
+    lasts: forever
     value: {clv: "95", cash_flow: "17.9 * 12 - 370", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, email: 0.01, push: 0.016}
     affinity:
@@ -359,6 +371,7 @@ offers:
     purpose: marketing
     price: 499
     order: send-device
+    lasts: forever
     value: {clv: "98", cash_flow: "19.9 * 12 - 410", gross_adds: "0"}
     prior: {default: 0.011, app: 0.011, web: 0.01, desk: 0.022, email: 0.005, push: 0.009}
     affinity:
@@ -386,6 +399,7 @@ offers:
     purpose: marketing
     price: 549
     order: send-device
+    lasts: forever
     value: {clv: "96", cash_flow: "21.9 * 12 - 450", gross_adds: "0"}
     prior: {default: 0.009, app: 0.009, web: 0.008, desk: 0.018, email: 0.004, push: 0.007}
     affinity:
@@ -413,6 +427,7 @@ offers:
     purpose: marketing
     price: 399
     order: send-device
+    lasts: forever
     value: {clv: "85", cash_flow: "16.9 * 12 - 330", gross_adds: "0"}
     prior: {default: 0.006, app: 0.006, web: 0.005, desk: 0.012, email: 0.003, push: 0.005}
     affinity:
@@ -440,6 +455,7 @@ offers:
     purpose: marketing
     price: 599
     order: send-device
+    lasts: forever
     value: {clv: "125", cash_flow: "23.9 * 12 - 500", gross_adds: "0"}
     prior: {default: 0.007, app: 0.007, web: 0.006, desk: 0.014, email: 0.004, push: 0.006}
     affinity:
@@ -468,6 +484,7 @@ offers:
     purpose: marketing
     price: 229
     order: send-device
+    lasts: forever
     value: {clv: "62", cash_flow: "8.9 * 12 - 180", gross_adds: "0"}
     prior: {default: 0.025, app: 0.025, web: 0.023, desk: 0.05, email: 0.013, push: 0.02}
     affinity:
@@ -496,6 +513,7 @@ offers:
     purpose: marketing
     price: 179
     order: send-device
+    lasts: forever
     value: {clv: "55", cash_flow: "6.9 * 12 - 140", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, email: 0.01, push: 0.016}
     affinity:
@@ -523,6 +541,7 @@ offers:
     purpose: marketing
     price: 279
     order: send-device
+    lasts: forever
     value: {clv: "64", cash_flow: "10.9 * 12 - 225", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006, push: 0.01}
     affinity:
@@ -550,6 +569,7 @@ offers:
     purpose: marketing
     price: 249
     order: send-device
+    lasts: forever
     value: {clv: "70", cash_flow: "9.9 * 12 - 200", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006, push: 0.01}
     affinity:
@@ -576,6 +596,7 @@ offers:
     purpose: marketing
     price: 119
     order: send-device
+    lasts: forever
     value: {clv: "60", cash_flow: "4.9 * 12 - 88", gross_adds: "0"}
     prior: {default: 0.03, web: 0.027, desk: 0.06, email: 0.015, ivr: 0.013}
     affinity:
@@ -632,6 +653,7 @@ offers:
     purpose: marketing
     price: 529
     order: send-device
+    lasts: forever
     value: {clv: "125", cash_flow: "21.9 * 12 - 440", gross_adds: "1"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006}
     affinity:
@@ -659,6 +681,7 @@ offers:
     purpose: marketing
     price: 479
     order: send-device
+    lasts: forever
     value: {clv: "115", cash_flow: "19.9 * 12 - 400", gross_adds: "1"}
     prior: {default: 0.01, app: 0.01, web: 0.009, desk: 0.02, email: 0.005}
     affinity:
@@ -686,6 +709,7 @@ offers:
     purpose: marketing
     price: 199
     order: send-device
+    lasts: forever
     value: {clv: "60", cash_flow: "8.9 * 12 - 155", gross_adds: "0"}
     prior: {default: 0.025, app: 0.025, web: 0.023, desk: 0.05, email: 0.013}
     affinity:
@@ -711,6 +735,7 @@ offers:
     purpose: marketing
     price: 899
     order: send-device
+    lasts: forever
     value: {clv: "160", cash_flow: "39.9 * 12 - 770", gross_adds: "1"}
     prior: {default: 0.005, app: 0.005, web: 0.005, desk: 0.01, email: 0.003}
     affinity:
@@ -737,6 +762,7 @@ offers:
     purpose: marketing
     price: 529
     order: send-device
+    lasts: forever
     value: {clv: "110", cash_flow: "18.9 * 12 - 430", gross_adds: "1"}
     prior: {default: 0.025, app: 0.025, web: 0.023, desk: 0.05, push: 0.02}
     affinity:
@@ -764,6 +790,7 @@ offers:
     purpose: marketing
     price: 379
     order: send-device
+    lasts: forever
     value: {clv: "90", cash_flow: "13.9 * 12 - 310", gross_adds: "1"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, push: 0.016}
     affinity:
@@ -790,6 +817,7 @@ offers:
     purpose: marketing
     price: 1
     order: send-device
+    lasts: forever
     value: {clv: "95", cash_flow: "7.9 * 12 - 85", gross_adds: "1"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, push: 0.016}
     affinity:
@@ -816,6 +844,7 @@ offers:
     purpose: marketing
     price: 199
     order: send-device
+    lasts: forever
     value: {clv: "60", cash_flow: "5.9 * 12 - 140", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -842,6 +871,7 @@ offers:
     purpose: marketing
     price: 69
     order: send-device
+    lasts: forever
     value: {clv: "22", cash_flow: "20", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -866,6 +896,7 @@ offers:
     purpose: marketing
     price: 89
     order: send-device
+    lasts: forever
     value: {clv: "48", cash_flow: "3.9 * 12 - 60", gross_adds: "0"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018}
     affinity:
@@ -891,6 +922,7 @@ offers:
     purpose: marketing
     price: 129
     order: send-device
+    lasts: forever
     value: {clv: "42", cash_flow: "30", gross_adds: "0"}
     prior: {default: 0.015, app: 0.015, web: 0.013, desk: 0.03, email: 0.007}
     affinity:
@@ -919,6 +951,7 @@ offers:
     valid: {from: 2026-09-01, to: 2027-04-01}
     price: 179
     order: send-device
+    lasts: forever
     value: {clv: "45", cash_flow: "35", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006}
     affinity:
@@ -947,6 +980,7 @@ offers:
     purpose: marketing
     price: 34.9
     order: send-device
+    lasts: forever
     value: {clv: "12", cash_flow: "12", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, push: 0.024}
     affinity:
@@ -992,6 +1026,7 @@ offers:
     purpose: marketing
     price: 89
     order: send-device
+    lasts: forever
     value: {clv: "24", cash_flow: "24", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, push: 0.016}
     affinity:
@@ -1017,6 +1052,7 @@ offers:
     purpose: marketing
     price: 24.9
     order: send-device
+    lasts: forever
     value: {clv: "9", cash_flow: "9", gross_adds: "0"}
     prior: {default: 0.025, app: 0.025, web: 0.023, desk: 0.05, push: 0.02}
     affinity:

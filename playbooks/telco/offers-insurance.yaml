@@ -14,6 +14,7 @@ offers:
     purpose: marketing
     price: 4.99
     order: insure
+    lasts: forever
     value: {clv: "38", cash_flow: "4.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018}
     affinity:
@@ -41,6 +42,7 @@ offers:
     purpose: marketing
     price: 8.99
     order: insure
+    lasts: forever
     value: {clv: "66", cash_flow: "8.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.028, app: 0.028, web: 0.025, desk: 0.056, email: 0.014}
     affinity:
@@ -68,6 +70,7 @@ offers:
     purpose: marketing
     price: 12.99
     order: insure
+    lasts: forever
     value: {clv: "92", cash_flow: "12.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.014, app: 0.014, web: 0.013, desk: 0.028, email: 0.007}
     affinity:
@@ -95,6 +98,7 @@ offers:
     purpose: marketing
     price: 2.99
     order: insure
+    lasts: forever
     value: {clv: "24", cash_flow: "2.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -121,6 +125,7 @@ offers:
     purpose: marketing
     price: 1.99
     order: insure
+    lasts: forever
     value: {clv: "20", cash_flow: "1.99 * 12 * 0.4", gross_adds: "0"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018}
     affinity:
@@ -147,6 +152,7 @@ offers:
     purpose: marketing
     price: 1.49
     order: insure
+    lasts: forever
     value: {clv: "18", cash_flow: "1.49 * 12 * 0.5", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -173,6 +179,7 @@ offers:
     purpose: marketing
     price: 14.99
     order: insure
+    lasts: forever
     value: {clv: "120", cash_flow: "14.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.018, app: 0.018, web: 0.016, desk: 0.036, email: 0.009}
     affinity:
@@ -202,6 +209,7 @@ offers:
     purpose: marketing
     price: 3.99
     order: insure
+    lasts: forever
     value: {clv: "52", cash_flow: "3.99 * 12 * 0.6", gross_adds: "0"}
     prior: {default: 0.045, app: 0.045, web: 0.041, desk: 0.09, email: 0.022}
     affinity:
@@ -231,6 +239,7 @@ offers:
     purpose: marketing
     price: 5.99
     order: insure
+    lasts: forever
     value: {clv: "58", cash_flow: "5.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
@@ -258,6 +267,7 @@ offers:
     purpose: marketing
     price: 8.99
     order: insure
+    lasts: forever
     value: {clv: "80", cash_flow: "8.99 * 12 * 0.35", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
@@ -285,6 +295,7 @@ offers:
     purpose: marketing
     price: 14.9
     order: insure
+    lasts: forever
     value: {clv: "22", cash_flow: "5", gross_adds: "0"}
     prior: {default: 0.05, app: 0.05, web: 0.045, desk: 0.1, email: 0.025}
     affinity:
@@ -337,6 +348,7 @@ offers:
     purpose: marketing
     price: 3.9
     order: insure
+    lasts: forever
     value: {clv: "24", cash_flow: "3.9 * 12 * 0.3", gross_adds: "0"}
     prior: {default: 0.008, app: 0.008, web: 0.007, desk: 0.016, email: 0.004}
     affinity:
@@ -364,6 +376,7 @@ offers:
     purpose: marketing
     price: 2.49
     order: insure
+    lasts: forever
     value: {clv: "34", cash_flow: "2.49 * 12 * 0.4", gross_adds: "0"}
     prior: {default: 0.015, app: 0.015, web: 0.013, desk: 0.03, email: 0.007}
     affinity:
@@ -392,6 +405,7 @@ offers:
     valid: {from: 2026-03-01, to: 2027-12-31}
     price: 9.9
     order: insure
+    lasts: forever
     value: {clv: "70", cash_flow: "9.9 * 12 * 0.3 - 25", gross_adds: "1"}
     prior: {default: 0.008, app: 0.008, web: 0.007, desk: 0.016, email: 0.004}
     affinity:
@@ -418,6 +432,7 @@ offers:
     purpose: marketing
     price: 6.9
     order: insure
+    lasts: forever
     value: {clv: "55", cash_flow: "6.9 * 12 * 0.5 - 30", gross_adds: "1"}
     prior: {default: 0.008, app: 0.008, web: 0.007, desk: 0.016, email: 0.004}
     affinity:
@@ -444,6 +459,7 @@ offers:
     purpose: marketing
     price: 1.99
     order: insure
+    lasts: forever
     value: {clv: "22", cash_flow: "1.99 * 12 * 0.4", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006}
     affinity:

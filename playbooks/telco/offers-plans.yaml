@@ -17,6 +17,7 @@ offers:
     price: 14.9
     volume: 8192
     order: change-plan
+    lasts: forever
     value: {clv: "90", cash_flow: "14.9 * 12", gross_adds: "0"}
     prior: {default: 0.035, sms: 0.025, app: 0.035, web: 0.032, desk: 0.07, push: 0.028}
     affinity:
@@ -45,6 +46,7 @@ offers:
     price: 19.9
     volume: 18432
     order: change-plan
+    lasts: forever
     value: {clv: "140", cash_flow: "19.9 * 12", gross_adds: "0"}
     prior: {default: 0.032, sms: 0.022, app: 0.032, web: 0.029, desk: 0.064, push: 0.026}
     affinity:
@@ -83,6 +85,7 @@ offers:
     price: 24.9
     volume: 30720
     order: change-plan
+    lasts: forever
     value: {clv: "185", cash_flow: "24.9 * 12", gross_adds: "0"}
     prior: {default: 0.03, sms: 0.021, app: 0.03, web: 0.027, desk: 0.06, push: 0.024}
     affinity:
@@ -112,6 +115,7 @@ offers:
     price: 29.9
     volume: 51200
     order: change-plan
+    lasts: forever
     value: {clv: "240", cash_flow: "29.9 * 12", gross_adds: "0"}
     prior: {default: 0.028, sms: 0.02, app: 0.028, web: 0.025, desk: 0.056, push: 0.022}
     affinity:
@@ -142,6 +146,7 @@ offers:
     price: 39.9
     volume: 102400
     order: change-plan
+    lasts: forever
     value: {clv: "300", cash_flow: "39.9 * 12", gross_adds: "0"}
     prior: {default: 0.022, sms: 0.015, app: 0.022, web: 0.02, desk: 0.044, push: 0.018}
     affinity:
@@ -172,6 +177,7 @@ offers:
     purpose: marketing
     price: 49.9
     order: change-plan
+    lasts: forever
     value: {clv: "380", cash_flow: "49.9 * 12", gross_adds: "0"}
     prior: {default: 0.018, sms: 0.013, app: 0.018, web: 0.016, desk: 0.036, push: 0.014}
     affinity:
@@ -201,6 +207,7 @@ offers:
     purpose: marketing
     price: 59.9
     order: change-plan
+    lasts: forever
     value: {clv: "450", cash_flow: "59.9 * 12", gross_adds: "0"}
     prior: {default: 0.012, sms: 0.008, app: 0.012, web: 0.011, desk: 0.024, push: 0.01}
     affinity:
@@ -228,6 +235,7 @@ offers:
     purpose: marketing
     price: 2.99
     order: change-plan
+    lasts: forever
     value: {clv: "45", cash_flow: "2.99 * 12", gross_adds: "0"}
     prior: {default: 0.05, sms: 0.035, app: 0.05, web: 0.045, desk: 0.1, push: 0.04}
     affinity:
@@ -255,6 +263,7 @@ offers:
     purpose: marketing
     price: 6.99
     order: change-plan
+    lasts: forever
     value: {clv: "80", cash_flow: "6.99 * 12", gross_adds: "0"}
     prior: {default: 0.04, sms: 0.028, app: 0.04, web: 0.036, desk: 0.08, push: 0.032}
     affinity:
@@ -282,6 +291,7 @@ offers:
     purpose: marketing
     price: 3.99
     order: change-plan
+    lasts: forever
     value: {clv: "50", cash_flow: "3.99 * 12", gross_adds: "0"}
     prior: {default: 0.04, sms: 0.028, app: 0.04, web: 0.036, desk: 0.08, push: 0.032}
     affinity:
@@ -309,6 +319,7 @@ offers:
     purpose: marketing
     price: 5.99
     order: change-plan
+    lasts: forever
     value: {clv: "65", cash_flow: "5.99 * 12", gross_adds: "0"}
     prior: {default: 0.03, sms: 0.021, app: 0.03, web: 0.027, desk: 0.06, push: 0.024}
     affinity:
@@ -336,6 +347,7 @@ offers:
     purpose: marketing
     price: 2.99
     order: change-plan
+    lasts: forever
     value: {clv: "38", cash_flow: "2.99 * 12", gross_adds: "0"}
     prior: {default: 0.05, sms: 0.035, app: 0.05, web: 0.045, desk: 0.1, push: 0.04}
     affinity:
@@ -361,6 +373,7 @@ offers:
     purpose: marketing
     price: 4.99
     order: change-plan
+    lasts: forever
     value: {clv: "70", cash_flow: "4.99 * 12", gross_adds: "1"}
     prior: {default: 0.02, sms: 0.014, app: 0.02, web: 0.018, desk: 0.04, push: 0.016}
     affinity:
@@ -468,6 +481,7 @@ offers:
     price: 14.9
     volume: 25600
     order: change-plan
+    lasts: forever
     value: {clv: "130", cash_flow: "14.9 * 12", gross_adds: "0"}
     prior: {default: 0.05, sms: 0.035, app: 0.05, web: 0.045, desk: 0.1, push: 0.04}
     affinity:
@@ -496,6 +510,7 @@ offers:
     price: 22.9
     volume: 61440
     order: change-plan
+    lasts: forever
     value: {clv: "190", cash_flow: "22.9 * 12", gross_adds: "0"}
     prior: {default: 0.035, sms: 0.025, app: 0.035, web: 0.032, desk: 0.07, push: 0.028}
     affinity:
@@ -523,6 +538,7 @@ offers:
     purpose: marketing
     price: 0
     order: change-plan
+    lasts: forever
     value: {clv: "40", cash_flow: "0", gross_adds: "0"}
     prior: {default: 0.15, sms: 0.1, app: 0.15, web: 0.14, desk: 0.3, push: 0.12}
     affinity:
@@ -549,6 +565,7 @@ offers:
     purpose: marketing
     price: 9.9
     order: change-plan
+    lasts: forever
     value: {clv: "95", cash_flow: "9.9 * 12", gross_adds: "0"}
     prior: {default: 0.05, sms: 0.035, web: 0.045, desk: 0.1, email: 0.025, ivr: 0.023}
     affinity:
@@ -577,6 +594,7 @@ offers:
     purpose: marketing
     price: 12.9
     order: change-plan
+    lasts: forever
     value: {clv: "120", cash_flow: "12.9 * 12", gross_adds: "1"}
     prior: {default: 0.02, sms: 0.014, web: 0.018, desk: 0.04, email: 0.01, ivr: 0.009}
     affinity:
@@ -605,6 +623,7 @@ offers:
     purpose: marketing
     price: 7.9
     order: change-plan
+    lasts: forever
     value: {clv: "75", cash_flow: "7.9 * 12", gross_adds: "0"}
     prior: {default: 0.04, sms: 0.028, web: 0.036, desk: 0.08, email: 0.02, ivr: 0.018}
     affinity:
@@ -632,6 +651,7 @@ offers:
     purpose: marketing
     price: 4.9
     order: change-plan
+    lasts: forever
     value: {clv: "55", cash_flow: "4.9 * 12", gross_adds: "0"}
     prior: {default: 0.06, sms: 0.042, web: 0.054, desk: 0.12, email: 0.03, ivr: 0.027}
     affinity:
@@ -658,6 +678,7 @@ offers:
     purpose: marketing
     price: 9.9
     order: change-plan
+    lasts: forever
     value: {clv: "90", cash_flow: "9.9 * 12", gross_adds: "0"}
     prior: {default: 0.04, sms: 0.028, web: 0.036, desk: 0.08, email: 0.02, ivr: 0.018}
     affinity:
@@ -684,6 +705,7 @@ offers:
     purpose: marketing
     price: 5
     order: change-plan
+    lasts: forever
     value: {clv: "85", cash_flow: "5 * 12", gross_adds: "1"}
     prior: {default: 0.03, sms: 0.021, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -712,6 +734,7 @@ offers:
     purpose: marketing
     price: 4.9
     order: change-plan
+    lasts: forever
     value: {clv: "70", cash_flow: "4.9 * 12", gross_adds: "1"}
     prior: {default: 0.035, sms: 0.025, web: 0.032, desk: 0.07, email: 0.018, ivr: 0.016}
     affinity:
@@ -739,6 +762,7 @@ offers:
     purpose: marketing
     price: 1.99
     order: change-plan
+    lasts: forever
     value: {clv: "25", cash_flow: "1.99 * 12", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06}
     affinity:
@@ -953,6 +977,7 @@ offers:
     purpose: marketing
     price: 0
     order: add-data
+    lasts: forever
     value: {clv: "60", cash_flow: "30", gross_adds: "0"}
     prior: {default: 0.04, sms: 0.028, app: 0.04, ivr: 0.018, push: 0.032, desk: 0.08}
     affinity:
@@ -1067,6 +1092,7 @@ offers:
     purpose: marketing
     price: 9.9
     order: change-plan
+    lasts: forever
     value: {clv: "170", cash_flow: "9.9 * 12", gross_adds: "1"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018}
     affinity:
@@ -1094,6 +1120,7 @@ offers:
     purpose: marketing
     price: 6.9
     order: change-plan
+    lasts: forever
     value: {clv: "130", cash_flow: "6.9 * 12", gross_adds: "1"}
     prior: {default: 0.04, app: 0.04, web: 0.036, desk: 0.08, email: 0.02}
     affinity:
@@ -1120,6 +1147,7 @@ offers:
     purpose: marketing
     price: 44.9
     order: change-plan
+    lasts: forever
     value: {clv: "310", cash_flow: "44.9 * 12", gross_adds: "1"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006}
     affinity:
@@ -1147,6 +1175,7 @@ offers:
     purpose: marketing
     price: 19.9
     order: change-plan
+    lasts: forever
     value: {clv: "220", cash_flow: "9.9 * 12", gross_adds: "1"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015}
     affinity:
@@ -1176,6 +1205,7 @@ offers:
     purpose: marketing
     price: 39.9
     order: add-product
+    lasts: forever
     value: {clv: "230", cash_flow: "39.9 * 12 - 120", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015, ivr: 0.013}
     affinity:
@@ -1206,6 +1236,7 @@ offers:
     purpose: marketing
     price: 49.9
     order: add-product
+    lasts: forever
     value: {clv: "270", cash_flow: "49.9 * 12 - 120", gross_adds: "0"}
     prior: {default: 0.018, app: 0.018, web: 0.016, desk: 0.036, email: 0.009, ivr: 0.008}
     affinity:
@@ -1235,6 +1266,7 @@ offers:
     purpose: marketing
     price: 10
     order: add-product
+    lasts: forever
     value: {clv: "150", cash_flow: "10 * 12", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015, ivr: 0.013}
     affinity:
@@ -1264,6 +1296,7 @@ offers:
     purpose: marketing
     price: 24.9
     order: add-product
+    lasts: forever
     value: {clv: "260", cash_flow: "24.9 * 10 - 60", gross_adds: "1"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018, ivr: 0.016}
     affinity:
@@ -1293,6 +1326,7 @@ offers:
     purpose: marketing
     price: 34.9
     order: add-product
+    lasts: forever
     value: {clv: "240", cash_flow: "34.9 * 12 - 180", gross_adds: "1"}
     prior: {default: 0.022, app: 0.022, web: 0.02, desk: 0.044, email: 0.011, ivr: 0.01}
     affinity:
@@ -1321,6 +1355,7 @@ offers:
     purpose: marketing
     price: 4.9
     order: add-product
+    lasts: forever
     value: {clv: "65", cash_flow: "4.9 * 12 - 40", gross_adds: "0"}
     prior: {default: 0.045, app: 0.045, web: 0.041, desk: 0.09, email: 0.022, ivr: 0.02}
     affinity:
@@ -1348,6 +1383,7 @@ offers:
     purpose: marketing
     price: 3.9
     order: add-product
+    lasts: forever
     value: {clv: "55", cash_flow: "3.9 * 12", gross_adds: "0"}
     prior: {default: 0.03, app: 0.03, web: 0.027, desk: 0.06, email: 0.015, ivr: 0.013}
     affinity:
@@ -1376,6 +1412,7 @@ offers:
     purpose: marketing
     price: 4.99
     order: add-product
+    lasts: forever
     value: {clv: "85", cash_flow: "4.99 * 12", gross_adds: "0"}
     prior: {default: 0.045, app: 0.045, web: 0.041, desk: 0.09, email: 0.022, ivr: 0.02}
     affinity:
@@ -1404,6 +1441,7 @@ offers:
     purpose: marketing
     price: 3.99
     order: add-product
+    lasts: forever
     value: {clv: "65", cash_flow: "3.99 * 9", gross_adds: "0"}
     prior: {default: 0.04, app: 0.04, web: 0.036, desk: 0.08, email: 0.02, ivr: 0.018}
     affinity:
@@ -1431,6 +1469,7 @@ offers:
     purpose: marketing
     price: 5.99
     order: add-product
+    lasts: forever
     value: {clv: "95", cash_flow: "5.99 * 12", gross_adds: "0"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018, ivr: 0.016}
     affinity:
@@ -1458,6 +1497,7 @@ offers:
     purpose: marketing
     price: 2.99
     order: add-product
+    lasts: forever
     value: {clv: "40", cash_flow: "2.99 * 12", gross_adds: "0"}
     prior: {default: 0.05, app: 0.05, web: 0.045, desk: 0.1, email: 0.025, ivr: 0.023}
     affinity:
@@ -1483,6 +1523,7 @@ offers:
     purpose: marketing
     price: 9.99
     order: add-product
+    lasts: forever
     value: {clv: "150", cash_flow: "9.99 * 12", gross_adds: "0"}
     prior: {default: 0.025, app: 0.025, web: 0.023, desk: 0.05, email: 0.013, ivr: 0.011}
     affinity:
@@ -1510,6 +1551,7 @@ offers:
     purpose: marketing
     price: 4.9
     order: add-product
+    lasts: forever
     value: {clv: "50", cash_flow: "4.9 * 12", gross_adds: "0"}
     prior: {default: 0.012, app: 0.012, web: 0.011, desk: 0.024, email: 0.006, ivr: 0.005}
     affinity:
@@ -1537,6 +1579,7 @@ offers:
     purpose: marketing
     price: 7.9
     order: add-product
+    lasts: forever
     value: {clv: "105", cash_flow: "7.9 * 12", gross_adds: "0"}
     prior: {default: 0.04, app: 0.04, web: 0.036, desk: 0.08, email: 0.02}
     affinity:
@@ -1563,6 +1606,7 @@ offers:
     purpose: marketing
     price: 11.9
     order: add-product
+    lasts: forever
     value: {clv: "125", cash_flow: "11.9 * 12", gross_adds: "0"}
     prior: {default: 0.035, app: 0.035, web: 0.032, desk: 0.07, email: 0.018}
     affinity:
@@ -1589,6 +1633,7 @@ offers:
     purpose: marketing
     price: 14.9
     order: add-product
+    lasts: forever
     value: {clv: "115", cash_flow: "14.9 * 12", gross_adds: "0"}
     prior: {default: 0.02, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
@@ -1615,6 +1660,7 @@ offers:
     purpose: marketing
     price: 19.9
     order: add-product
+    lasts: forever
     value: {clv: "190", cash_flow: "19.9 * 12", gross_adds: "0"}
     prior: {default: 0.015, app: 0.015, web: 0.013, desk: 0.03, email: 0.007}
     affinity:
@@ -1643,6 +1689,7 @@ offers:
     purpose: marketing
     price: 3.9
     order: add-product
+    lasts: forever
     value: {clv: "45", cash_flow: "3.9 * 12", gross_adds: "0"}
     prior: {default: 0.04, app: 0.04, web: 0.036, desk: 0.08, email: 0.02}
     affinity:

@@ -216,6 +216,7 @@ offers:
     purpose: marketing
     price: 0
     order: grant-benefit
+    lasts: forever
     value: {clv: "t.monthly_charges * 12 * 0.12 - 6", cash_flow: "t.monthly_charges * 12 * 0.05", gross_adds: "0"}
     prior: {default: 0.22, sms: 0.15, app: 0.22, web: 0.2, desk: 0.44, email: 0.11}
     affinity:
@@ -243,6 +244,7 @@ offers:
     purpose: marketing
     price: 0
     order: grant-benefit
+    lasts: forever
     value: {clv: "t.monthly_charges * 12 * 0.22 - 60", cash_flow: "t.monthly_charges * 12 * 0.12 - 60", gross_adds: "0"}
     prior: {default: 0.18, app: 0.18, web: 0.16, desk: 0.36, email: 0.09}
     affinity:
@@ -270,6 +272,7 @@ offers:
     purpose: marketing
     price: 0
     order: grant-benefit
+    lasts: forever
     value: {clv: "t.monthly_charges * 12 * 0.32 - 120", cash_flow: "t.monthly_charges * 12 * 0.2 - 120", gross_adds: "0"}
     prior: {default: 0.2, desk: 0.4, ivr: 0.09}
     affinity:
@@ -322,6 +325,7 @@ offers:
     purpose: marketing
     price: 0
     order: grant-benefit
+    lasts: forever
     value: {clv: "t.monthly_charges * 12 * 0.14 - 15", cash_flow: "t.monthly_charges * 12 * 0.05 - 15", gross_adds: "0"}
     prior: {default: 0.16, app: 0.16, web: 0.14, desk: 0.32, email: 0.08}
     affinity:
@@ -401,6 +405,7 @@ offers:
     purpose: marketing
     price: 0
     order: grant-benefit
+    lasts: forever
     value: {clv: "t.monthly_charges * 12 * 0.06", cash_flow: "t.monthly_charges * 12 * 0.02", gross_adds: "0"}
     prior: {default: 0.15, app: 0.15, web: 0.14, desk: 0.3, email: 0.075}
     affinity:

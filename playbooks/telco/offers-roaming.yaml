@@ -492,6 +492,7 @@ offers:
     valid: {from: 2026-11-01, to: 2027-04-15}
     price: 7.9
     order: add-roaming-pass
+    lasts: forever
     value: {clv: "16", cash_flow: "7.9 * 4", gross_adds: "0"}
     prior: {default: 0.02, sms: 0.014, app: 0.02, web: 0.018, desk: 0.04, push: 0.016}
     affinity:
@@ -519,6 +520,7 @@ offers:
     purpose: marketing
     price: 19.9
     order: add-roaming-pass
+    lasts: forever
     value: {clv: "150", cash_flow: "19.9 * 12", gross_adds: "0"}
     prior: {default: 0.02, sms: 0.014, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
@@ -547,6 +549,7 @@ offers:
     purpose: marketing
     price: 9.9
     order: add-roaming-pass
+    lasts: forever
     value: {clv: "110", cash_flow: "9.9 * 12", gross_adds: "0"}
     prior: {default: 0.02, sms: 0.014, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
@@ -573,6 +576,7 @@ offers:
     purpose: marketing
     price: 39.9
     order: add-roaming-pass
+    lasts: forever
     value: {clv: "210", cash_flow: "39.9 * 12", gross_adds: "0"}
     prior: {default: 0.008, sms: 0.006, app: 0.008, web: 0.007, desk: 0.016, email: 0.004}
     affinity:
@@ -704,6 +708,7 @@ offers:
     purpose: marketing
     price: 24.9
     order: add-roaming-pass
+    lasts: forever
     value: {clv: "95", cash_flow: "24.9 * 6", gross_adds: "0"}
     prior: {default: 0.02, sms: 0.014, app: 0.02, web: 0.018, desk: 0.04, email: 0.01}
     affinity:
