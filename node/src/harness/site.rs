@@ -63,6 +63,18 @@ impl Site {
         cluster
     }
 
+    /// Starts all nodes of a stopped cluster at once, since each waits for a quorum.
+    pub fn start_again(&self, count: usize) -> TestCluster {
+        let mut cluster = TestCluster { handles: vec![None; count], ..TestCluster::default() };
+        let starts = Vec::from_iter((0..count).map(|number| {
+            let (options, environment) = self.prepare(&mut cluster, number, &self.options, &self.clock);
+            std::thread::spawn(|| start_node(options, environment).expect("the node starts"))
+        }));
+
+        cluster.nodes = starts.into_iter().map(|start| start.join().expect("the node starts")).collect();
+        cluster
+    }
+
     /// Starts one more node of a cluster.
     pub fn add(&self, cluster: &mut TestCluster) {
         cluster.handles.push(None);
@@ -87,6 +99,17 @@ impl Site {
     }
 
     fn insert(&self, cluster: &mut TestCluster, number: usize, options: &NodeOptions, clock: &TestClock) {
+        let (options, environment) = self.prepare(cluster, number, options, clock);
+        cluster.nodes.insert(number, start_node(options, environment).expect("the node starts"));
+    }
+
+    fn prepare(
+        &self,
+        cluster: &mut TestCluster,
+        number: usize,
+        options: &NodeOptions,
+        clock: &TestClock,
+    ) -> (NodeOptions, Environment) {
         let mut options = TestCluster::node_options(number, cluster.handles.len(), self.dir.path(), options);
         if options.peer.is_some() {
             // The store of a cluster stands in for a keyspace.
@@ -102,7 +125,6 @@ impl Site {
             timings: self.timings,
             ..Environment::system()
         };
-        let node = start_node(options, cluster.connect(environment)).expect("the node starts");
-        cluster.nodes.insert(number, node);
+        (options, cluster.connect(environment))
     }
 }

@@ -41,7 +41,7 @@ impl Deployment {
 
         let mut deployment =
             Deployment { cluster: TestCluster::default(), site, store: None, outside, taken: 0 };
-        deployment.start_nodes();
+        deployment.start_nodes(Site::start);
         deployment.publish(0);
         deployment
     }
@@ -153,7 +153,7 @@ impl Deployment {
             .arg(self.outside.path().join("backup"))
             .status();
         assert!(copied.unwrap().success());
-        self.start_nodes();
+        self.start_nodes(Site::start_again);
         self.wait_until_ready();
     }
 
@@ -166,7 +166,7 @@ impl Deployment {
         fs::rename(self.outside.path().join("backup"), self.site.dir.path()).unwrap();
 
         self.site.options.start_paused = true;
-        self.start_nodes();
+        self.start_nodes(Site::start_again);
         self.site.options.start_paused = false;
         self.wait_until_ready();
         self.run_command(&["store", "replay", journal.to_str().unwrap(), "--since", since]);
@@ -179,11 +179,11 @@ impl Deployment {
         self.site.store = Arc::new(Faulty::new(Arc::new(storage::Memory::default())));
     }
 
-    fn start_nodes(&mut self) {
+    fn start_nodes(&mut self, start: fn(&Site, usize) -> TestCluster) {
         let store = Arc::new(Embedded::open(self.site.dir.path(), EmbeddedOptions::default()).unwrap());
         self.store = Some(Arc::clone(&store));
         self.site.store = Arc::new(Faulty::new(store));
-        self.cluster = self.site.start(3);
+        self.cluster = start(&self.site, 3);
     }
 
     fn wait_until_ready(&self) {
