@@ -120,6 +120,8 @@ impl Deployment {
         self.wait_for("/v1/jobs", |jobs| {
             jobs["scans"].as_array().is_some_and(|scans| scans.iter().all(|scan| scan["state"] != "running"))
         });
+        // No row expires within the week, and a purge pauses for minutes at this size.
+        self.cluster.cancel_job("retention");
         self.cluster.settle_within(PATIENCE).unwrap();
         self.cluster.catch_up_within(PATIENCE).unwrap();
     }
