@@ -12,6 +12,7 @@ mod web;
 mod events;
 mod month_series;
 mod accepted_by;
+mod catalogues;
 mod offers;
 mod models;
 mod texts;
@@ -122,7 +123,8 @@ fn compile_with(
     // A file that fails to parse can cause follow-up errors in other files.
     let parse_error_count = sink.reported.len();
     let sink = RefCell::new(sink);
-    let source = source::read(&nodes, &sink);
+    let source = source::read_files(&nodes, files, &sink);
+    let has_catalogues = !source.catalogues.is_empty();
     drop(nodes);
     let mut sink = sink.into_inner();
     let lowered = lower(source, dictionary, &mut sink);
@@ -135,6 +137,10 @@ fn compile_with(
         .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
     diagnostics[parse_error_count..]
         .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
+    if has_catalogues {
+        catalogues::drop_repetitions(&mut diagnostics);
+    }
+
     match lowered {
         Some((playbook, canonical))
             if diagnostics.iter().all(|diagnostic| diagnostic.severity == Severity::Warning) =>
@@ -159,7 +165,7 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
     let mut diagnostics = DiagnosticSink::lenient();
     let nodes = text::read_all(files, &mut diagnostics);
     let diagnostics = RefCell::new(diagnostics);
-    let mut source = source::read(&nodes, &diagnostics);
+    let mut source = source::read_files(&nodes, files, &diagnostics);
     source.sort();
     let is_read = !diagnostics.into_inner().has_errors();
     is_read.then(|| id(&canonical(&source)))
@@ -231,7 +237,7 @@ fn lower(
     if source.tags.is_empty() {
         diagnostics.error(start_of_file, "the playbook declares no tags", "add a section `tags:`");
     }
-    if source.offers.is_empty() {
+    if source.offers.is_empty() && source.catalogues.is_empty() {
         diagnostics.error(start_of_file, "the playbook has no offers", "add a section `offers:`");
     }
     let dictionary = tags::dictionary(&source, dictionary, diagnostics)?;
@@ -279,6 +285,7 @@ fn compile_sections(
     let preferred_channel = channels::preferred(source, &mut cx);
     let calendar = policy::calendar(source, &tenant.zone, &mut cx);
 
+    catalogues::check(source, &mut cx);
     let kpis = offers::kpis(source);
     let kpi = offers::kpi(source, &kpis, &mut cx);
     let fit_rules = extras::fit_rules(source, &mut cx);
@@ -382,6 +389,7 @@ fn compile_sections(
         events,
         offers,
         catalogue_offers: playbook::AddedOffers::default(),
+        has_connected_catalogue: source.connected_catalogue().is_some(),
         context_weights,
         caps,
         suppress,
@@ -593,3 +601,5 @@ mod price_plan_tests;
 mod damage_tests;
 #[cfg(test)]
 mod goal_tests;
+#[cfg(test)]
+mod catalogue_tests;

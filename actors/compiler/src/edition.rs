@@ -141,7 +141,7 @@ fn resolve_regional_defaults(source: &mut Source, resolver: &mut Resolver) {
 }
 
 /// Replaces a variable in a formula; `None` if the formula does not read it.
-fn replace_name(formula: &str, name: &str, replacement: &str) -> Option<String> {
+pub(crate) fn replace_name(formula: &str, name: &str, replacement: &str) -> Option<String> {
     if !formula.contains(name) {
         return None;
     }
@@ -196,8 +196,9 @@ impl Resolver {
     }
 
     /// Only a price plan gives `c.price` a value in a decision. For any other offer it defaults to the offer's own price.
+    /// The offers of a catalogue get theirs when they are compiled, in every edition.
     fn resolve_prices(&mut self, source: &mut Source) {
-        for offer in &mut source.offers {
+        for offer in source.offers.iter_mut().filter(|offer| offer.catalogue().is_none()) {
             let Some(price) = offer.price.as_ref().map(|price| format!("{:?}", price.value)) else {
                 continue;
             };

@@ -1,6 +1,7 @@
 //! Compiles the files of a playbook into a [`playbook::Playbook`].
 //!
-//! [`text`] parses YAML and JSON into nodes, [`source`] reads the nodes into sections, and [`compile`] validates and lowers them.
+//! [`text`] parses YAML and JSON into nodes, and [`table`] the CSV of catalogues. [`source`] reads both into sections, and
+//! [`compile`] validates and lowers them.
 //! This crate is not on the hot path, so release builds compile it with little optimisation.
 
 // Doc comments of this crate become user documentation.
@@ -8,6 +9,7 @@
 
 mod parallel;
 pub mod text;
+pub mod table;
 pub mod source;
 pub mod edition;
 pub mod compile;

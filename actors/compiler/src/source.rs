@@ -10,6 +10,7 @@ pub mod extras;
 mod channels;
 pub mod http_channel;
 pub mod journeys;
+pub mod catalogues;
 mod read;
 mod read_policy;
 #[cfg(test)]
@@ -17,7 +18,7 @@ mod schema_tests;
 
 pub use extras::Extras;
 pub use journeys::Journey;
-pub use read::{UPDATE_OPERATIONS, read};
+pub use read::{UPDATE_OPERATIONS, read, read_files};
 pub(crate) use read_policy::SHARED_TAG_PREFIX;
 
 use crate::text::FilePosition;
@@ -148,6 +149,9 @@ pub struct Source {
     /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub campaign_approvals: Option<Located<i64>>,
+    /// Since `ClusterVersion::V4`. The rows of their tables are among `offers`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub catalogues: Vec<catalogues::Catalogue>,
     /// Since `ClusterVersion::TEST`.
     #[cfg(feature = "test-util")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -163,11 +167,29 @@ impl Source {
         msgpack::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
     }
 
+    /// The entry of `catalogues` for the offers that come over TMF620.
+    pub fn connected_catalogue(&self) -> Option<&catalogues::Catalogue> {
+        self.catalogues.iter().find(|catalogue| catalogue.from.is_some())
+    }
+
+    /// The families that rules and scopes may name, with repetitions.
+    pub(crate) fn families(&self) -> impl Iterator<Item = &Text> {
+        let declared = self.catalogues.iter().flat_map(|catalogue| &catalogue.families);
+        self.offers.iter().map(|offer| offer.family.as_ref().unwrap_or(&offer.id)).chain(declared)
+    }
+
+    /// The same for groups.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &Text> {
+        let declared = self.catalogues.iter().flat_map(|catalogue| &catalogue.groups);
+        self.offers.iter().filter_map(|offer| offer.group.as_ref()).chain(declared)
+    }
+
     /// Sorts the unordered sections. Updates, weights, suppressions, quiet hours, fit rules, holdouts and experiments keep their order.
     pub fn sort(&mut self) {
         self.tags.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.events.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.offers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.catalogues.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.caps.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.calendar.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.pauses.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));

@@ -8,11 +8,13 @@ pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_correction};
 pub use yaml::resolve_plain_scalar as plain_scalar;
 
 use crate::parallel::map_split_at;
+use crate::table::is_table_file;
 use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts, is_invisible};
+use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
 use playbook::diagnostic::{Diagnostic, Severity};
 use playbook::rules::RuleError;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 /// About 14,000 offers with thirty affinities each. A larger catalogue is spread over files.
@@ -64,6 +66,43 @@ pub enum NodeKind {
 }
 
 impl Node {
+    /// Converts a value, as if all of it stood at one position. Keys with null values are omitted.
+    pub fn from_value(value: &Value, at: FilePosition) -> Node {
+        let kind = match value {
+            Value::Null => NodeKind::Null,
+            Value::Bool(flag) => NodeKind::Bool(*flag),
+            Value::Int(number) => NodeKind::Int(*number),
+            Value::Number(number) => NodeKind::Number(*number),
+            Value::Text(text) => NodeKind::Text(text.clone()),
+            Value::List(items) => {
+                NodeKind::List(items.iter().map(|item| Node::from_value(item, at)).collect())
+            }
+            Value::Map(entries) => {
+                let present = entries.iter().filter(|(_, value)| !matches!(value, Value::Null));
+                NodeKind::Map(
+                    present.map(|(key, value)| (key.to_string(), Node::from_value(value, at))).collect(),
+                )
+            }
+        };
+        Node { at, kind }
+    }
+
+    /// Merges maps key by key. Any other value of `other` replaces this one.
+    pub fn overlay(&mut self, other: Node) {
+        match (&mut self.kind, other.kind) {
+            (NodeKind::Map(entries), NodeKind::Map(others)) => {
+                self.at = other.at;
+                for (key, node) in others {
+                    match entries.iter_mut().find(|(name, _)| *name == key) {
+                        Some((_, existing)) => existing.overlay(node),
+                        None => entries.push((key, node)),
+                    }
+                }
+            }
+            (_, kind) => *self = Node { at: other.at, kind },
+        }
+    }
+
     /// Whether this is the root of a file whose only key is `scenarios`. Such a file is no part of the playbook.
     pub fn is_scenario_file(&self) -> bool {
         matches!(&self.kind, NodeKind::Map(entries) if entries.len() == 1 && entries[0].0 == "scenarios")
@@ -120,6 +159,8 @@ pub(crate) enum VersionLimit {
 #[derive(Clone, Debug, Default)]
 pub struct DiagnosticSink {
     files: Vec<String>,
+    /// The names of the columns that are registered like files, by index.
+    columns: BTreeMap<u32, String>,
     /// Errors and warnings in the order they were found.
     pub reported: Vec<Diagnostic>,
     /// The severity of unknown names.
@@ -193,6 +234,13 @@ impl DiagnosticSink {
         u32::try_from(self.files.len() - 1).unwrap_or(u32::MAX)
     }
 
+    /// Like [`Self::add_file`], for positions in one column of a table.
+    pub(crate) fn add_column(&mut self, file: &str, column: &str) -> u32 {
+        let index = self.add_file(file);
+        self.columns.insert(index, column.to_owned());
+        index
+    }
+
     /// Adds an error.
     pub fn error(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
         self.push(Severity::Error, at, message.into(), fix.into());
@@ -246,6 +294,7 @@ impl DiagnosticSink {
         let unknown_name_severity = self.unknown_name_severity;
         DiagnosticSink {
             files: self.files.clone(),
+            columns: self.columns.clone(),
             is_errors_only,
             unknown_name_severity,
             ..DiagnosticSink::default()
@@ -280,6 +329,10 @@ impl DiagnosticSink {
 
     fn diagnostic(&self, severity: Severity, at: FilePosition, message: String, fix: String) -> Diagnostic {
         let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
+        let message = match self.columns.get(&at.file) {
+            Some(column) => format!("column {column}: {message}"),
+            None => message,
+        };
         Diagnostic {
             severity,
             file,
@@ -303,10 +356,13 @@ impl DiagnosticSink {
 }
 
 /// Parses files given as (name, text). Nodes and diagnostics are in file order, even when parsed in parallel. A malformed file
-/// does not stop the others.
+/// does not stop the others. Tables are skipped.
 pub fn read_all(files: &[(String, String)], diagnostics: &mut DiagnosticSink) -> Vec<Node> {
-    let files: Vec<(u32, &str)> =
-        files.iter().map(|(name, text)| (diagnostics.add_file(name), text.as_str())).collect();
+    let files: Vec<(u32, &str)> = files
+        .iter()
+        .filter(|(name, _)| !is_table_file(name))
+        .map(|(name, text)| (diagnostics.add_file(name), text.as_str()))
+        .collect();
     let empty_sink = diagnostics.fork();
     let halves = map_split_at(split_index(&files), &files, |files| {
         let mut sink = empty_sink.clone();

@@ -55,6 +55,12 @@ pub struct Extras {
     pub is_kept_from_learning: bool,
     /// How long a sale makes an owner: 0 if it makes none, or [`FOREVER_MS`].
     pub lasts_ms: i64,
+    /// Its entry in `catalogues`.
+    pub catalogue: Option<Name>,
+    /// Whether that is a table. A row's title is literal, and a cut of its price applies to open presentations.
+    pub is_table_row: bool,
+    /// A row's value before its price was inserted, for a sale at another price.
+    pub value_by_price: Option<Formula>,
 }
 
 /// `lasts: forever`
@@ -121,6 +127,9 @@ impl Extras {
             accepted_by: _,
             is_kept_from_learning: _,
             lasts_ms: _,
+            catalogue: _,
+            is_table_row: _,
+            value_by_price: _,
         } = self;
         [requires, excludes, follows, components, bundles].into_iter().any(|ids| !ids.is_empty())
             || volume_fit.is_some()

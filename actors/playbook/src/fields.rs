@@ -50,6 +50,10 @@ pub const TARGET: &str = "target";
 
 /// The placeholder for an offer's `price`.
 pub const PRICE: &str = "price";
+/// The placeholder for the title of a catalogue's offer.
+pub const TITLE: &str = "title";
+/// The placeholder for `{`, which keeps the braces in a table's cells literal.
+pub const BRACE: &str = "brace";
 /// The placeholders for the page on which a customer unsubscribes or changes preferences.
 pub const LINK_PLACEHOLDERS: [&str; 2] = ["unsubscribe_url", "preferences_url"];
 

@@ -14,6 +14,7 @@ pub mod rows;
 pub mod values;
 pub mod ties;
 
+use crate::base::msgpack;
 use crate::base::value::Name;
 use crate::offer::{Offer, OfferKind};
 use crate::{Affinity, Contents, Playbook};
@@ -47,9 +48,11 @@ pub struct OfferIndex {
     pub values: ValueIndex,
     /// By offer.
     pub tie_keys: Box<[TieKey]>,
-    /// Offers with texts that may have placeholders.
+    /// Offers with texts that may have placeholders, except those in `shared_templates`.
     pub templates: Bits,
-    /// The offers not in `templates`, classed by the channels, languages and tones for which they have a text.
+    /// A catalogue's offers, classed by the placeholders that they have from its defaults.
+    pub shared_templates: Classes,
+    /// The offers without placeholders, classed by the channels, languages and tones for which they have a text.
     pub plain_texts: Classes,
     /// Offers with a personal price plan.
     pub with_plans: Bits,
@@ -102,7 +105,14 @@ impl OfferIndex {
             values,
             affinity,
             plain_texts: Classes::from_key(offers, &templates, text_shape),
-            templates,
+            templates: select_offers(offers, |offer| {
+                may_have_placeholders(offer) && !shares_templates(offer)
+            }),
+            shared_templates: Classes::from_key(
+                offers,
+                &select_offers(offers, |offer| !shares_templates(offer)),
+                template_shape,
+            ),
             with_plans: select_offers(offers, |offer| offer.price_plan().is_some()),
             nothing_offers: select_offers(offers, |offer| offer.kind == OfferKind::Nothing),
             ids: ById::new(offers),
@@ -122,6 +132,7 @@ impl OfferIndex {
             + self.rules.bytes()
             + self.affinity.bytes()
             + size_of_val(self.templates.words())
+            + self.shared_templates.bytes()
             + self.plain_texts.bytes()
             + self.values.bytes()
             + size_of_val(&*self.tie_keys)
@@ -165,6 +176,34 @@ fn text_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
         (variant.language.clone(), variant.tone.clone(), is_untitled, blanks(&variant.content))
     });
     (offer.title == offer.id, blanks(&offer.content), variants.collect::<Vec<_>>())
+}
+
+/// Whether [`template_shape`] decides if the offer's texts can be rendered. A condition or a target may read more of the offer.
+fn shares_templates(offer: &Offer) -> bool {
+    if offer.catalogue().is_none() || !offer.variants().is_empty() || offer.accepted_by().is_some() {
+        return false;
+    }
+
+    let mut has_conditions = false;
+    offer.content.for_each_template(|text| has_conditions |= text.contains("{%"));
+    offer.content.may_have_placeholders() && !has_conditions && !offer.title.contains("{{")
+}
+
+fn template_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
+    let mut texts = Vec::new();
+    for key in offer.content.keys() {
+        let content = offer.content.get(key).map(|content| {
+            content.map_strings(&mut |_, text| {
+                if text.contains("{{") || text.trim().is_empty() {
+                    text.to_owned()
+                } else {
+                    "literal".to_owned()
+                }
+            })
+        });
+        texts.push((key.to_owned(), msgpack::to_vec(&content)));
+    }
+    (texts, offer.title == offer.id, offer.price.is_some(), offer.purpose.clone(), offer.owner.clone())
 }
 
 /// The offer fields that the stages before the rules depend on.

@@ -116,6 +116,8 @@ pub struct Playbook {
     pub offers: Vec<Offer>,
     /// The offers supplied by an external catalogue.
     pub catalogue_offers: AddedOffers,
+    /// Whether `catalogues` has an entry for those offers.
+    pub has_connected_catalogue: bool,
     /// Context weights (C), in the order of the files.
     pub context_weights: Vec<ContextWeight>,
     pub caps: Vec<Cap>,
@@ -226,6 +228,10 @@ pub struct AddedOffers {
     pub accepted: HashSet<Name>,
     /// The ids of the offers that were not added, with the reasons.
     pub rejected: BTreeMap<Name, String>,
+    /// The ids, among either, of those that are no longer on sale. They are added as ended offers, for their titles and protections.
+    pub retired: HashSet<Name>,
+    /// When the next price starts or ends, if the validity of prices counts.
+    pub prices_change_at: Option<Timestamp>,
 }
 
 /// Tenant-wide settings.
@@ -459,9 +465,11 @@ impl Playbook {
         self.tags.get(&tag).is_some_and(Tag::is_learnable)
     }
 
-    /// Whether learning may read the purchases of a product. It may if the product is no offer.
+    /// Whether learning may read the purchases of a product. It may if the product is no offer, unless it is a retired one
+    /// whose rules no longer compile.
     pub fn is_learnable_product(&self, product: &str) -> bool {
-        self.offer(product).is_none_or(Offer::is_learnable)
+        self.offer(product)
+            .map_or_else(|| !self.catalogue_offers.retired.contains(product), Offer::is_learnable)
     }
 
     /// The names available to a rule that is compiled later, such as a run's segment.

@@ -137,6 +137,21 @@ impl Offer {
         self.extras.as_ref().map_or(0, |extras| extras.lasts_ms)
     }
 
+    /// Its entry in `catalogues`.
+    pub fn catalogue(&self) -> Option<&Name> {
+        self.extras.as_ref()?.catalogue.as_ref()
+    }
+
+    #[inline]
+    pub fn is_table_row(&self) -> bool {
+        self.extras.as_ref().is_some_and(|extras| extras.is_table_row)
+    }
+
+    /// The price for a customer to whom it was presented at this one.
+    pub fn price_after_presenting(&self, presented: f64) -> f64 {
+        self.price.filter(|_| self.is_table_row()).map_or(presented, |current| current.min(presented))
+    }
+
     /// Whether accepting it is a purchase.
     pub fn is_product(&self) -> bool {
         matches!(self.kind, OfferKind::Offer | OfferKind::Retention) || self.lasts_ms() > 0

@@ -21,6 +21,7 @@ impl Playbook {
             let has_money = extras.cost.or(extras.partner_pays).is_some();
             let has_acceptance_effects = has_money
                 || extras.order.is_some()
+                || extras.catalogue.is_some()
                 || extras.accepted_by.is_some()
                 || !extras.order_texts.is_empty();
             let reversal = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref());

@@ -80,7 +80,11 @@ impl AddedOfferFilter {
         let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
         let diagnostics =
             RefCell::new(DiagnosticSink::default().errors_only(&FILES).with_limit(self.limit.clone()));
-        source.offers.extend(source::read(&[file], &diagnostics).offers);
+        let mut offers = source::read(&[file], &diagnostics).offers;
+        if let Some(catalogue) = source.connected_catalogue() {
+            offers = offers.into_iter().map(|offer| catalogue.adopt(offer)).collect();
+        }
+        source.offers.extend(offers);
         resolve_defaults(source);
         source.sort();
         self.reject_invalid(&diagnostics.into_inner().reported);
@@ -116,7 +120,7 @@ impl AddedOfferFilter {
 
     fn finish(self) -> AddedOffers {
         let accepted = self.ids.into_iter().filter(|id| !self.rejected.contains_key(id)).collect();
-        AddedOffers { accepted, rejected: self.rejected }
+        AddedOffers { accepted, rejected: self.rejected, ..AddedOffers::default() }
     }
 }
 

@@ -11,7 +11,9 @@ use std::cell::RefCell;
 pub fn edition_changes(files: &[(String, String)], target: Edition) -> Vec<Diagnostic> {
     let mut findings = DiagnosticSink::default();
     let nodes = text::read_all(files, &mut findings);
-    let mut source = source::read(&nodes, &RefCell::new(findings.fork()));
+    let sink = RefCell::new(findings);
+    let mut source = source::read_files(&nodes, files, &sink);
+    let mut findings = sink.into_inner().fork();
     let current = Edition::from_source(&source);
     if target <= current {
         return Vec::new();

@@ -10,6 +10,7 @@ use super::text_advice::{Channels, lint_offer_texts};
 use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DayBound, parse_time};
 use super::{partners, purchases, relations};
+use crate::edition::replace_name;
 use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
@@ -113,6 +114,10 @@ pub fn offers(
         let label = format!("offer {}", raw.id.value);
         affinities.push(raw.affinity.iter().filter_map(|term| affinity(term, &label, cx)).collect());
     }
+    for example in source.catalogues.iter().flat_map(|catalogue| &catalogue.example) {
+        offer(&dependencies.texts.expand_offer(example, cx), dependencies, &calendar, cx);
+    }
+
     relations::link(source, &mut offers, cx);
     purchases::check_affinities(source, &offers, &mut affinities, dependencies.partners, cx);
     (offers, affinities)
@@ -136,7 +141,7 @@ fn offer(
         cx.warning(campaign.at, message, "add it to the calendar, or correct the name");
     }
     check_templates(&raw.content, placeholder_scope(raw), &label, cx);
-    raw.title.iter().for_each(|title| check_title(title, &label, cx));
+    raw.title.iter().filter(|_| !raw.is_table_row()).for_each(|title| check_title(title, &label, cx));
     let intern_or = |text: &Option<Text>, default: &str, cx: &mut CompileContext<'_>| -> Name {
         cx.intern(text.as_ref().map_or(default, |text| text.value.as_str()))
     };
@@ -232,7 +237,12 @@ fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) ->
     let has_plan = raw.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
     let mut active = None;
     for (key, text) in &raw.value {
-        let formula = cx.number_formula(text, format_args!("{label}, value in {key}"));
+        let price = raw.price.as_ref().filter(|_| raw.catalogue().is_some());
+        let priced =
+            price.and_then(|price| replace_name(&text.value, "c.price", &format!("{:?}", price.value)));
+        let priced = priced.map(|value| Text { value, at: text.at });
+        let formula =
+            cx.number_formula(priced.as_ref().unwrap_or(text), format_args!("{label}, value in {key}"));
         let mut fields = formula.iter().flat_map(Formula::reads_context);
         if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field)) {
             let message = format!("{label}: its value reads c.{field}, which it does not have");
@@ -422,5 +432,6 @@ pub fn placeholder_scope(offer: &RawOffer) -> PlaceholderScope<'static> {
             .and_then(|extras| extras.accepted_by.as_ref())
             .is_some_and(|rule| rule.at_least.is_some()),
         has_price: offer.price.is_some(),
+        is_in_catalogue: offer.catalogue().is_some(),
     })
 }

@@ -155,14 +155,10 @@ pub struct ScopeResolver<'a>([(&'static str, BTreeSet<&'a str>); 3]);
 
 impl<'a> ScopeResolver<'a> {
     pub fn new(source: &'a Source) -> Self {
-        let offers = &source.offers;
-        let groups = offers.iter().filter_map(|offer| offer.group.as_ref()).map(|text| text.value.as_str());
-        let family = |offer: &'a Offer| offer.family.as_ref().unwrap_or(&offer.id).value.as_str();
-        let ids = offers.iter().map(|offer| offer.id.value.as_str());
         ScopeResolver([
-            ("group", groups.collect()),
-            ("family", offers.iter().map(family).collect()),
-            ("offer", ids.collect()),
+            ("group", source.groups().map(|group| group.value.as_str()).collect()),
+            ("family", source.families().map(|family| family.value.as_str()).collect()),
+            ("offer", source.offers.iter().map(|offer| offer.id.value.as_str()).collect()),
         ])
     }
 

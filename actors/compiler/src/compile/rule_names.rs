@@ -101,14 +101,8 @@ impl<'a> RuleVocabulary<'a> {
                 let journeys = self.source.journeys.iter().map(|journey| &journey.id);
                 values_or_empty(self.source.offers.iter().map(|offer| &offer.id).chain(journeys))
             })),
-            "family" => Some(self.families.get_or_init(|| {
-                values_or_empty(
-                    self.source.offers.iter().map(|offer| offer.family.as_ref().unwrap_or(&offer.id)),
-                )
-            })),
-            "group" => Some(self.groups.get_or_init(|| {
-                values_or_empty(self.source.offers.iter().filter_map(|offer| offer.group.as_ref()))
-            })),
+            "family" => Some(self.families.get_or_init(|| values_or_empty(self.source.families()))),
+            "group" => Some(self.groups.get_or_init(|| values_or_empty(self.source.groups()))),
             _ => None,
         }
     }

@@ -49,10 +49,19 @@ impl<'a> SharedTexts<'a> {
         }
         let label = format!("offer {}", offer.id.value);
         let mut offer = offer.clone();
+        // A cell may hold a single word, which is no mistyped id.
+        let mut literal = BTreeMap::new();
+        if offer.is_table_row() {
+            (offer.content, literal) = offer.content.into_iter().partition(|(_, content)| {
+                content.value.at(TEXT).and_then(Value::as_text).is_some_and(|name| self.0.contains_key(name))
+            });
+        }
+
         let variants = offer.extras.iter_mut().flat_map(|extras| &mut extras.variants);
         for contents in variants.map(|variant| &mut variant.content).chain([&mut offer.content]) {
             *contents = self.expand_contents(contents, &label, cx);
         }
+        offer.content.extend(literal);
         Cow::Owned(offer)
     }
 

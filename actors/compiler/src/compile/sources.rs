@@ -100,7 +100,13 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
 /// `rows`, `when` and the import mapping, which the node checks with the code that reads it.
 pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> RowReading {
     let rows = raw.rows.as_ref().and_then(|text| cx.keyword(text, label, &SourceRows::NAMES));
-    let filter = raw.when.as_ref().and_then(|text| {
+    let in_mapping = raw.mapping.as_ref().and_then(|mapping| mapping.table.get("when"));
+    let in_mapping = in_mapping
+        .map(|rule| Text { value: rule.value.as_text().unwrap_or_default().to_owned(), at: rule.at });
+    if let (Some(rule), Some(_)) = (&in_mapping, &raw.when) {
+        cx.error(rule.at, format!("{label} and its mapping both have when"), "join the two rules with &&");
+    }
+    let filter = raw.when.as_ref().or(in_mapping.as_ref()).and_then(|text| {
         let compiled = RecordFilter::compile(&text.value, cx.dictionary());
         cx.ok_or_report(compiled, text, format!("{label}: when"))
     });
@@ -117,6 +123,10 @@ pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -
             if matches!(&value.value, Value::Map(columns) if columns.values().any(|column| column.at("local").is_some()))
             {
                 cx.require_version(value.at, &format!("local as in {label}"), ClusterVersion::V4);
+            }
+            if matches!(&value.value, Value::Map(columns) if columns.values().any(|column| column.at("unit").and_then(Value::as_text) == Some("excel")))
+            {
+                cx.require_version(value.at, "unit: excel", ClusterVersion::V4);
             }
             entries.push((key.clone(), value.value.clone()));
         }

@@ -11,7 +11,7 @@ use playbook::channels::Channel;
 use playbook::conditions::{Syntax, select_branches};
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::TriggerTime;
-use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
+use playbook::fields::{LINK_PLACEHOLDERS, PRICE, TITLE};
 use playbook::footer::with_footer;
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
@@ -308,6 +308,7 @@ impl TextLinter<'_> {
             ("plan", "valid_to") => DATE_CHARS,
             ("plan", _) => MONEY_CHARS,
             _ if placeholder.name == PRICE => MONEY_CHARS,
+            _ if placeholder.name == TITLE => NAME_CHARS,
             _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => LINK_CHARS,
             ("order", _) => CODE_CHARS,
             ("event", field) => {

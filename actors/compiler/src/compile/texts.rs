@@ -10,7 +10,7 @@ use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
 use playbook::conditions::{Conditions, Syntax, Token, rules_in, select_branches, tokens};
 use playbook::contents::{ANY_CHANNEL, REFERENCE};
-use playbook::fields::{LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET};
+use playbook::fields::{BRACE, LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET, TITLE};
 use playbook::journeys::ORDER_CODE;
 use playbook::orders::FIELD_PREFIX;
 use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
@@ -38,6 +38,8 @@ pub struct OfferPlaceholders {
     pub has_target: bool,
     /// Whether `price` is available.
     pub has_price: bool,
+    /// Whether `title` and `brace` are available.
+    pub is_in_catalogue: bool,
 }
 
 /// The placeholders, other than tags, available to the messages of a journey or an order.
@@ -165,6 +167,11 @@ fn check_text(
                     check_journey_placeholder(placeholder.name, available, at, label, cx)
                 }
                 PlaceholderScope::Offer(available) if available.has_target && placeholder.name == TARGET => {
+                    None
+                }
+                PlaceholderScope::Offer(available)
+                    if available.is_in_catalogue && [TITLE, BRACE].contains(&placeholder.name) =>
+                {
                     None
                 }
                 PlaceholderScope::Offer(available) if placeholder.name == PRICE => (!available.has_price)

@@ -227,6 +227,7 @@ fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {
     let data = fields.value("data");
     let table = [
         "columns",
+        "when",
         "constants",
         "header",
         "names",

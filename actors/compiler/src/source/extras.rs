@@ -47,6 +47,9 @@ sections! {
         /// Since `ClusterVersion::V4`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         lasts: Option<Text>,
+        /// Since `ClusterVersion::V4`. No key sets it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        catalogue: Option<super::catalogues::Membership>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -117,6 +120,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         on_failed: fields.inner("on_failed").and_then(order_text),
         outcome: fields.text("outcome"),
         lasts: fields.text("lasts"),
+        catalogue: None,
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }

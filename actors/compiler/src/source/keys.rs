@@ -50,6 +50,8 @@ keys! {
         "audiences": List(&Object(&AUDIENCE));
         /// The offer catalogue: offers, service messages and surveys.
         "offers": List(&Object(&OFFER));
+        /// Tables of offers, and the defaults of offers that come over TMF620.
+        "catalogues": List(&Object(&CATALOGUE)), since(ClusterVersion::V4);
         /// Texts that several offers and journeys share.
         "texts": List(&OpenObject(&SHARED_TEXT));
         /// HTML frames for e-mails.
@@ -353,6 +355,8 @@ keys! {
         "data": Either(&Text, &Map(&Any)), title("field, or map of fields");
         /// What each column or field becomes: `{field: NAME}`, `{tag: NAME}` or `skip`.
         "columns": Map(&Any), title("map");
+        /// The same as the source's `when`, so that a mapping file can be pasted here.
+        "when": Text, title("rule"), since(ClusterVersion::V4);
         /// Fields that have the same value in every row, such as `type`.
         "constants": Map(&Expression), title("map");
         /// With `folder`: `false` for files whose first line is a row.
@@ -411,6 +415,21 @@ keys! {
     }
 
     /// An offer, or any other message to a customer.
+    CATALOGUE {
+        /// Its name.
+        "id": Text, required;
+        /// The CSV file with its offers, relative to the playbook's directory.
+        "file": Text;
+        /// Instead of `file`: the offers come from a [connected catalogue](../../how-to/connect-a-catalogue.md).
+        "from": OneOf(&["tmf620"]);
+        /// Any keys of an offer except `id`. Texts may hold `{{ title }}`.
+        "defaults": Map(&Any), title("map");
+        /// Families that the playbook may name even while no offer has them.
+        "families": List(&Expression), title("list of texts");
+        /// The same for groups.
+        "groups": List(&Expression), title("list of texts");
+    }
+
     OFFER {
         /// Its name.
         "id": Text, required;

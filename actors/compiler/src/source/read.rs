@@ -5,7 +5,7 @@ use super::keys::{self, PLAYBOOK};
 use super::shape::{Keys, Shape};
 use super::{
     Affinity, Event, Located, Model, Offer, Order, OrderBudget, OrderLimit, SharedText, Source, Tag, Tenant,
-    Text, TranslatedTagTexts, Update, Voucher, channels, extras, read_policy,
+    Text, TranslatedTagTexts, Update, Voucher, catalogues, channels, extras, read_policy,
 };
 use crate::edition;
 use crate::parallel::map_halves;
@@ -13,6 +13,20 @@ use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+
+/// Like [`read`], with the rows of the tables among `files`, from which `nodes` were parsed.
+pub fn read_files(
+    nodes: &[Node],
+    files: &[(String, String)],
+    diagnostics: &RefCell<DiagnosticSink>,
+) -> Source {
+    let mut source = read(nodes, diagnostics);
+    catalogues::add_rows(&mut source, files, diagnostics);
+    if !source.catalogues.is_empty() {
+        edition::resolve_defaults(&mut source);
+    }
+    source
+}
 
 /// Merges the sections of all files. Invalid items are reported and skipped.
 pub fn read(files: &[Node], diagnostics: &RefCell<DiagnosticSink>) -> Source {
@@ -49,18 +63,34 @@ pub fn read(files: &[Node], diagnostics: &RefCell<DiagnosticSink>) -> Source {
             }
         }
     }
-    let empty_sink = diagnostics.borrow().fork();
-    for (parsed, reported) in map_halves(&offers, |offers| {
-        let sink = RefCell::new(empty_sink.clone());
-        let parsed: Vec<Offer> =
-            offers.iter().filter_map(|node| item(node, "offer", &keys::OFFER, &sink, offer)).collect();
-        (parsed, sink.into_inner().reported)
-    }) {
-        source.offers.extend(parsed);
-        diagnostics.borrow_mut().merge(reported);
-    }
+    source.offers = read_offers(&offers, diagnostics, |node, sink| read_offer(node, sink));
     edition::resolve_defaults(&mut source);
     source
+}
+
+/// Reads an offer from each item, in parallel.
+pub(super) fn read_offers<T: Sync>(
+    items: &[T],
+    diagnostics: &RefCell<DiagnosticSink>,
+    read: impl Fn(&T, &RefCell<DiagnosticSink>) -> Option<Offer> + Sync,
+) -> Vec<Offer> {
+    let empty_sink = diagnostics.borrow().fork();
+    let halves = map_halves(items, |items| {
+        let sink = RefCell::new(empty_sink.clone());
+        let offers = Vec::from_iter(items.iter().filter_map(|item| read(item, &sink)));
+        (offers, sink.into_inner().reported)
+    });
+
+    let mut offers = Vec::new();
+    for (parsed, reported) in halves {
+        offers.extend(parsed);
+        diagnostics.borrow_mut().merge(reported);
+    }
+    offers
+}
+
+pub(super) fn read_offer(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Offer> {
+    item(node, "offer", &keys::OFFER, diagnostics, offer)
 }
 
 fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<DiagnosticSink>) {
@@ -83,6 +113,7 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "context_weights" => {
             source.context_weights.extend(list("a context weight").read(read_policy::context_weight));
         }
+        "catalogues" => source.catalogues.extend(list("catalogue").read(catalogues::catalogue)),
         "caps" => source.caps.extend(list("cap").read(read_policy::cap)),
         "suppress" => source.suppress.extend(list("a suppression").read(read_policy::suppress)),
         "quiet_hours" => source.quiet_hours.extend(list("quiet hours").read(read_policy::quiet_hours)),

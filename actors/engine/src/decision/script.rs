@@ -14,7 +14,7 @@ use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use playbook::affinity::Term;
 use playbook::arms::AssignedArm;
-use playbook::fields::{PRICE, TARGET};
+use playbook::fields::{BRACE, PRICE, TARGET, TITLE};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, RuleInputs, Tag, TagNumber, TagValue, Value};
 use smallvec::SmallVec;
@@ -145,7 +145,7 @@ pub(crate) fn check_text(
     let Some(content) = localiser.content(&offer.content, offer.variants(), &request.channel) else {
         let title = localiser.title(offer);
         let is_id = is_sent && *title.0 == offer.id;
-        return if is_id { Err(RenderError::Missing) } else { renderer.title(title).map(drop) };
+        return if is_id { Err(RenderError::Missing) } else { renderer.title(offer, title).map(drop) };
     };
     if !is_sent && !content.0.may_have_placeholders() {
         return Ok(());
@@ -173,7 +173,7 @@ pub fn script(
     let template = contents.find_map(|(content, language)| Some((content.text_at("script")?, language)));
     let filled = template.and_then(|text| renderer.text(text).ok());
     let mut script = filled.filter(|script| !script.is_empty()).unwrap_or_else(|| {
-        let title = renderer.title(localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string());
+        let title = renderer.title(offer, localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string());
         [title.trim_end_matches('.'), "."].concat()
     });
     let tags = || reasons.iter().filter_map(|reason| cx.inputs.playbook.tag(reason.tag.as_ref()?));
@@ -211,6 +211,8 @@ fn renderer<'a>(
         let number = |number: f64| Operand::number(number, localiser.number(number));
         match name {
             PRICE => localiser.price(price?),
+            TITLE => Some(Operand::text(&**localiser.title(offer).0)),
+            BRACE => Some(Operand::text("{")),
             TARGET => target_of(&inputs, offer).map(number),
             "plan.volume" => Some(number(plan?.volume)),
             "plan.unit" => Some(Operand::text(&*plan?.unit)),

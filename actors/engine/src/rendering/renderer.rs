@@ -52,7 +52,7 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
     /// The content of an offer that has none for the channel: its title, or else its id.
     pub fn title_content(&self, offer: &Offer) -> RenderedContent {
         let (title, language) = self.localiser.title(offer);
-        let title = self.title((title, language)).unwrap_or_else(|_| offer.id.to_string());
+        let title = self.title(offer, (title, language)).unwrap_or_else(|_| offer.id.to_string());
         let content = Value::Map([("title", Value::Text(title))].into());
         self.append_footer(RenderedContent { content, reference: None }, language)
     }
@@ -65,7 +65,15 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
     }
 
     /// Renders a title like a script, but without evaluating conditions.
-    pub fn title(&self, (title, language): Localised<'_, &Name>) -> Result<String, RenderError> {
+    pub fn title(
+        &self,
+        offer: &Offer,
+        (title, language): Localised<'_, &Name>,
+    ) -> Result<String, RenderError> {
+        if offer.is_table_row() {
+            return Ok(title.to_string());
+        }
+
         fill_text("", title, self.localiser.syntax(), MissingValuePolicy::OmitSentence, &mut |input| {
             match input {
                 Input::Placeholder(..) => self.resolve(input, language),

@@ -15,6 +15,7 @@ const STATELESS: &[&str] = &[
     "billing",
     "calendar",
     "campaign_approvals",
+    "catalogues",
     "context_weights",
     "edition",
     "explore",

@@ -5,6 +5,7 @@ use super::mentions::find_mentions;
 use crate::compile::journeys::advancing_events;
 use crate::compile::orders::leading_events;
 use crate::compile::vocabulary::vocabulary;
+use crate::source::catalogues::Membership;
 use crate::source::extras::Languages;
 use crate::source::{Event, Extras, Located, Offer, Order, Source, Text};
 use crate::text::FilePosition;
@@ -69,6 +70,10 @@ impl Extractor {
                 order: extras.order.as_deref().map(text),
                 cost: extras.cost.map(without_position),
                 partner_pays: extras.partner_pays.map(without_position),
+                catalogue: extras
+                    .catalogue
+                    .as_ref()
+                    .map(|id| Membership { id: id.to_string(), is_table: false }),
                 ..Extras::default()
             })),
             ..Offer::default()
@@ -76,7 +81,7 @@ impl Extractor {
     }
 
     fn extract_terms(&self, offer: &Offer) -> Option<Excerpt> {
-        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, lasts, .. } =
+        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, lasts, catalogue, .. } =
             *offer.extras.clone()?;
         let has_texts = on_done.is_some() || on_failed.is_some();
         if order.is_none()
@@ -84,6 +89,7 @@ impl Extractor {
             && partner_pays.is_none()
             && accepted_by.is_none()
             && lasts.is_none()
+            && catalogue.is_none()
             && !has_texts
         {
             return None;
@@ -100,6 +106,7 @@ impl Extractor {
             on_done,
             on_failed,
             lasts,
+            catalogue,
             ..Extras::default()
         }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };

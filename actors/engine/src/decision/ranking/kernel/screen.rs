@@ -59,6 +59,12 @@ pub fn screen(
             }
         }
     }
+    for class in index.shared_templates.iter() {
+        let offer = &offers[class.representative as usize];
+        if let Err(reason) = cx.passes_text(offer) {
+            withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
+        }
+    }
     scratch.marked.copy_from(&index.templates);
     check_marked(cx, scratch, withheld, |offer| cx.passes_text(offer).err());
     mark_refused(cx, index, scratch);

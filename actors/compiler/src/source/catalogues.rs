@@ -1,0 +1,264 @@
+//! The section `catalogues`. Each row of a table is laid over its catalogue's defaults, and then read like a written offer.
+
+use super::fields::Fields;
+use super::keys::OFFER;
+use super::read::{read_offer, read_offers};
+use super::shape::Shape;
+use super::{Located, Offer, Source, Text, sections};
+use crate::table::{ID, OfferTable, TableFault, TableRow, is_table_file};
+use crate::text::{DiagnosticSink, FILE_BYTES_MAX, FilePosition, Node, NodeKind};
+use playbook::base::nearest::suggest;
+use playbook::base::value::Value;
+use playbook::fields::BRACE;
+use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
+
+/// Whoever edits a table decides neither who gets an offer, nor on what legal basis, nor what an acceptance causes.
+const DEFAULTS_ONLY: [&str; 8] =
+    ["rules", "purpose", "order", "price_plan", "trigger", "accepted_by", "on_done", "on_failed"];
+
+sections! {
+    /// One of `catalogues`
+    Catalogue {
+        id: Text, file: Option<Text>, from: Option<Text>, families: Vec<Text>, groups: Vec<Text>,
+        defaults: Option<Located<Value>>,
+        /// The defaults with their positions, if they were read from a file.
+        #[serde(skip)] written_defaults: Option<Node>,
+        /// An offer that has only the defaults, so that they are checked even without a row.
+        #[serde(skip)] example: Option<Offer>,
+    }
+    /// The catalogue of an offer
+    Membership { id: String, is_table: bool, }
+}
+
+/// What the cells of a column hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CellKind {
+    /// Literal text, or a date.
+    Text,
+    /// A number, also where a written offer may have a formula.
+    Number,
+    /// `true` or `false`.
+    Flag,
+}
+
+/// The kind of a column such as `valid.to`, or the reason why a table can't have it, with a fix.
+pub fn cell_kind(column: &str) -> Result<CellKind, [String; 2]> {
+    let path = Vec::from_iter(column.split('.'));
+    let no_literal =
+        || ["it does not take a literal".to_owned(), "set it in the catalogue's defaults".to_owned()];
+    if DEFAULTS_ONLY.contains(&path[0]) {
+        return Err([
+            "a table can't set this key".to_owned(),
+            "set it in the catalogue's defaults".to_owned(),
+        ]);
+    }
+
+    let mut shape = Shape::Object(&OFFER);
+    for (depth, name) in path.iter().enumerate() {
+        shape = match shape {
+            Shape::Object(keys) => {
+                let unknown = || {
+                    [format!("an offer has no key {name}"), suggest(name, keys.names(), "remove the column")]
+                };
+                keys.get(name).ok_or_else(unknown)?.shape
+            }
+            Shape::Map(inner) | Shape::Either(_, &Shape::Map(inner)) if !name.is_empty() => *inner,
+            // A field of a channel's content.
+            Shape::Any if depth == 2 && !name.is_empty() => Shape::Text,
+            _ => return Err(no_literal()),
+        };
+    }
+
+    match shape {
+        Shape::Text | Shape::OneOf(_) | Shape::Either(..) => Ok(CellKind::Text),
+        Shape::Number | Shape::Int | Shape::Expression => Ok(CellKind::Number),
+        Shape::Flag => Ok(CellKind::Flag),
+        Shape::Map(_) | Shape::Object(_) | Shape::Any => Err([
+            "it has several values".to_owned(),
+            "name one, as in value.clv, valid.to or content.default.text".to_owned(),
+        ]),
+        _ => Err(no_literal()),
+    }
+}
+
+impl CellKind {
+    /// The value of a cell that is not empty; `None` if it is of another kind.
+    pub fn parse(self, cell: &str) -> Option<Value> {
+        match self {
+            CellKind::Text => Some(Value::Text(cell.to_owned())),
+            CellKind::Flag => cell.to_ascii_lowercase().parse().ok().map(Value::Bool),
+            CellKind::Number => match cell.parse() {
+                Ok(integer) => Some(Value::Int(integer)),
+                Err(_) => cell.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::Number),
+            },
+        }
+    }
+}
+
+impl Catalogue {
+    /// Marks an offer as one of this catalogue.
+    pub(crate) fn adopt(&self, mut offer: Offer) -> Offer {
+        let membership = Membership { id: self.id.value.clone(), is_table: self.from.is_none() };
+        offer.extras.get_or_insert_default().catalogue = Some(membership);
+        offer
+    }
+
+    fn defaults_node(&self) -> Node {
+        self.written_defaults.clone().unwrap_or(Node { at: self.id.at, kind: NodeKind::Map(Vec::new()) })
+    }
+}
+
+impl Offer {
+    pub(crate) fn catalogue(&self) -> Option<&Membership> {
+        self.extras.as_ref()?.catalogue.as_ref()
+    }
+
+    pub(crate) fn is_table_row(&self) -> bool {
+        self.catalogue().is_some_and(|catalogue| catalogue.is_table)
+    }
+}
+
+pub(super) fn catalogue(fields: &mut Fields<'_>) -> Option<Catalogue> {
+    let id = fields.id("id", "catalogue");
+    let file = fields.text("file");
+    let from = fields.text("from");
+    let families = fields.texts("families");
+    let groups = fields.texts("groups");
+    let has_defaults = !fields.map("defaults").is_empty();
+    let defaults = fields.value("defaults").filter(|_| has_defaults);
+    let written_defaults = fields.node("defaults").filter(|_| has_defaults).cloned();
+    Some(Catalogue { id: id?, file, from, families, groups, defaults, written_defaults, example: None })
+}
+
+/// Adds the rows of all tables to the offers.
+pub(super) fn add_rows(
+    source: &mut Source,
+    files: &[(String, String)],
+    diagnostics: &RefCell<DiagnosticSink>,
+) {
+    let tables = Vec::from_iter(files.iter().filter(|(name, _)| is_table_file(name)));
+    for (name, _) in &tables {
+        if !source.catalogues.iter().flat_map(|catalogue| &catalogue.file).any(|file| file.value == *name) {
+            let mut sink = diagnostics.borrow_mut();
+            let at = FilePosition { file: sink.add_file(name), line: 1 };
+            sink.error(at, "no catalogue names this table", "add it to `catalogues`, or leave it out");
+        }
+    }
+
+    let text_ids = Vec::from_iter(source.texts.iter().map(|text| text.id.value.as_str()));
+    for catalogue in &mut source.catalogues {
+        let Some(file) = &catalogue.file else {
+            catalogue.example = read_example(catalogue, diagnostics);
+            continue;
+        };
+        let Some((name, text)) = tables.iter().find(|(name, _)| *name == file.value) else {
+            let message =
+                format!("catalogue {}: the playbook has no table {}", catalogue.id.value, file.value);
+            diagnostics.borrow_mut().error(
+                file.at,
+                message,
+                "name a .csv file by its path within the playbook's directory",
+            );
+            continue;
+        };
+
+        let Some((table, columns)) = open_table(name, text, &mut diagnostics.borrow_mut()) else { continue };
+        source.offers.extend(read_offers(&table.rows, diagnostics, |row, sink| {
+            let node = row_node(row, &columns, catalogue, &text_ids, &mut sink.borrow_mut());
+            Some(catalogue.adopt(read_offer(&node, sink)?))
+        }));
+    }
+}
+
+struct Column {
+    name: String,
+    kind: CellKind,
+    /// Its index in the positions of its cells.
+    file: u32,
+}
+
+fn open_table(name: &str, text: &str, sink: &mut DiagnosticSink) -> Option<(OfferTable, Vec<Column>)> {
+    let parsed = if text.len() > FILE_BYTES_MAX {
+        let message = format!("the table has {} MB", text.len() >> 20);
+        Err(TableFault { line: 1, message, fix: "split it into catalogues of at most 32 MB" })
+    } else {
+        OfferTable::parse(text)
+    };
+    let table_file = sink.add_file(name);
+    let table = parsed
+        .map_err(|fault| {
+            sink.error(FilePosition { file: table_file, line: fault.line }, fault.message, fault.fix);
+        })
+        .ok()?;
+
+    let mut columns = Vec::new();
+    for column in &table.columns {
+        // What is reported at an offer's id concerns its whole row.
+        let file = if column == ID { table_file } else { sink.add_column(name, column) };
+        match cell_kind(column) {
+            Ok(kind) => columns.push(Column { name: column.clone(), kind, file }),
+            Err([problem, fix]) => sink.error(FilePosition { file, line: 1 }, problem, fix),
+        }
+    }
+    (columns.len() == table.columns.len()).then_some((table, columns))
+}
+
+fn row_node(
+    row: &TableRow,
+    columns: &[Column],
+    catalogue: &Catalogue,
+    text_ids: &[&str],
+    sink: &mut DiagnosticSink,
+) -> Node {
+    let mut offer = catalogue.defaults_node();
+    for (index, column) in columns.iter().enumerate() {
+        let cell = row.cell(index);
+        if cell.is_empty() && column.name != ID {
+            continue;
+        }
+
+        let at = FilePosition { file: column.file, line: row.line };
+        let is_content = column.name.starts_with("content.");
+        match column.kind.parse(cell) {
+            Some(_) if is_content && (cell.contains("{{") || cell.contains("{%")) => {
+                let escaped = cell.replace('{', &format!("{{{{ {BRACE} }}}}"));
+                offer.overlay(nested(&column.name, &Value::Text(escaped), at));
+            }
+            Some(_) if column.name.ends_with(".text") && text_ids.contains(&cell) => {
+                sink.error(
+                    at,
+                    format!("{cell} is the id of a shared text"),
+                    "reword it, or name that text in the defaults",
+                );
+            }
+            Some(value) => offer.overlay(nested(&column.name, &value, at)),
+            None if column.kind == CellKind::Flag => {
+                sink.error(at, format!("`{cell:.40}` is no flag"), "write true or false");
+            }
+            None => sink.error(
+                at,
+                format!("`{cell:.40}` is not a number"),
+                "write it like 9.99; a formula belongs in the defaults",
+            ),
+        }
+    }
+    offer
+}
+
+fn read_example(catalogue: &Catalogue, diagnostics: &RefCell<DiagnosticSink>) -> Option<Offer> {
+    let Text { value: id, at } = &catalogue.id;
+    let mut node = nested(ID, &Value::Text(format!("of catalogue {id}")), *at);
+    node.overlay(nested("price", &Value::Int(1), *at));
+    node.overlay(catalogue.defaults_node());
+    Some(catalogue.adopt(read_offer(&node, diagnostics)?))
+}
+
+/// `{valid: {to: VALUE}}` for the path `valid.to`.
+fn nested(path: &str, value: &Value, at: FilePosition) -> Node {
+    let mut node = Node::from_value(value, at);
+    for key in path.rsplit('.') {
+        node = Node { at, kind: NodeKind::Map(vec![(key.to_owned(), node)]) };
+    }
+    node
+}
