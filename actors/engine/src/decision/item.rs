@@ -40,7 +40,7 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
 
         let new_terms = || price_plan::terms(offer, &cx.inputs.with_offer(offer), cx.decision_id());
         let plan = presented_terms.cloned().or_else(new_terms);
-        let price = presented_price.or(offer.price);
+        let price = presented_price.map(|price| offer.price_after_presenting(price)).or(offer.price);
         let rendered = script::content(cx, offer, plan.as_ref(), price, localiser);
         Item {
             rank: position + 1,

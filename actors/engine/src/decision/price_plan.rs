@@ -188,6 +188,10 @@ pub struct PlanInputs<'a> {
 }
 
 impl<'a> PlanInputs<'a> {
+    pub fn with_price(inputs: &'a DecisionInputs<'a>, price: f64) -> Self {
+        PlanInputs { inputs, volume: None, price: Some(price) }
+    }
+
     /// The inputs of an offer's formula. The plan is quoted only if the formula reads it.
     pub fn new(offer: &Offer, formula: &Formula, inputs: &'a DecisionInputs<'a>) -> Self {
         let needed_plan = offer.price_plan().filter(|_| reads_plan_fields(formula, offer));

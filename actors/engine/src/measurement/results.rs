@@ -77,6 +77,7 @@ impl MeasurementMut<'_> {
         response: &Response,
         (id, impression_channel): (&Name, &Name),
         contact: Option<&Contact>,
+        accepted_price: Option<f64>,
         code: Option<InternedStr>,
         turn: Turn<'_>,
     ) -> Fact {
@@ -146,7 +147,10 @@ impl MeasurementMut<'_> {
         let reaction = ReportOutcome { worth: cost.map_or(0.0, |cost| -cost), ..ReportOutcome::new(&metric) };
         counts.extend(self.credit_response(context, reaction, turn));
 
-        if is_accepted && let Some(amount) = offer.and_then(|offer| self.offer_value(offer, channel, turn)) {
+        if is_accepted
+            && let Some(amount) =
+                offer.and_then(|offer| self.offer_value(offer, channel, accepted_price, turn))
+        {
             let metric = format!("kpi:{}", playbook.kpi).into();
             let value = ReportOutcome { amount: Some(amount), ..ReportOutcome::new(&metric) };
             counts.extend(self.credit_response(context, value, turn));
@@ -362,12 +366,17 @@ impl MeasurementMut<'_> {
 }
 
 impl Customer {
-    /// An offer's value in the active KPI.
-    pub(crate) fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
+    /// The value in the active KPI of selling an offer at this price.
+    pub(crate) fn offer_value(
+        &self,
+        offer: &Offer,
+        channel: &Name,
+        price: Option<f64>,
+        turn: Turn<'_>,
+    ) -> Option<f64> {
         let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);
-        arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
-            .ok()
-            .filter(is_plausible)
+        let inputs = self.decision_rule_inputs(&request, turn).with_offer(offer);
+        arbitration::value_at_price(&inputs, offer, price).filter(is_plausible)
     }
 }
 

@@ -138,6 +138,13 @@ impl Customer {
         request: Option<&DecisionRequest>,
         turn: Turn<'_>,
     ) -> Option<InternedStr> {
+        let playbook = &*turn.active.playbook;
+        let current = playbook.offer(&path.offer);
+        let has_ended = current.is_none_or(|offer| offer.valid.to().is_some_and(|to| accepted_at >= to));
+        if has_ended && turn.active.offer_or_removed(&path.offer).and_then(Offer::catalogue).is_some() {
+            return Some(OFFER_ENDED);
+        }
+
         if !path.needs_recheck {
             return None;
         }
@@ -147,8 +154,9 @@ impl Customer {
         if path.is_step_left {
             return Some(STEP_LEFT);
         }
-        let offer = turn.active.playbook.offer(&path.offer)?;
-        if offer.valid.to().is_some_and(|to| accepted_at >= to) {
+        // Outside `catalogues`, a removed or retired offer can still be bought.
+        let offer = current.filter(|offer| !playbook.catalogue_offers.retired.contains(&offer.id))?;
+        if has_ended {
             return Some(OFFER_ENDED);
         }
         if let (Some(request), Some(rule)) = (request, Layer::Eligible.rule(offer))

@@ -4,7 +4,7 @@
 
 use crate::decision::DecisionEffects;
 use crate::effects::Decision;
-use crate::inputs::{Response, ResponseTarget};
+use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::state::{Customer, PresentedPrice};
 use playbook::Playbook;
 
@@ -33,6 +33,28 @@ pub(crate) fn price_to_store(
 }
 
 impl Customer {
+    /// The price at which an acceptance buys an offer that has no price plan.
+    pub(crate) fn accepted_price(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        turn: Turn<'_>,
+    ) -> Option<f64> {
+        let id = &target.subject.offer;
+        let offer = turn.active.offer_or_removed(id);
+        let presented = match self.presented_price(response, target) {
+            Some(price) => price.amount?,
+            None => {
+                let standing = self
+                    .recommendations
+                    .presented(turn.now)
+                    .find(|presented| presented.original.offer == *id);
+                standing.and_then(|presented| presented.price).or_else(|| offer?.price)?
+            }
+        };
+        Some(offer.map_or(presented, |offer| offer.price_after_presenting(presented)))
+    }
+
     /// The price in the decision that a response refers to. `None` if it was not stored.
     pub(crate) fn presented_price(
         &self,

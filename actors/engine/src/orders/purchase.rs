@@ -47,8 +47,9 @@ impl OrdersMut<'_> {
         }
         // A purchase that has already happened keeps its value, even if its reward fails.
         let valued_offer = playbook.offer(&terms.offer).filter(|_| reached_target.is_none());
-        let value = valued_offer
-            .and_then(|offer| self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), turn));
+        let value = valued_offer.and_then(|offer| {
+            self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), terms.price, turn)
+        });
         sale.value = value.map(|value| (Name::clone(&playbook.kpi), value));
         sale.stock = effects.units.taken.iter().map(|taken| taken.unit.clone()).collect();
         if let Some(LedgerEntry::Issued(plan)) = effects.plans.first() {
@@ -154,18 +155,9 @@ impl Customer {
         let decision_id = self.response_decision_id(response, target)?;
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let plan = self.plans.presented_terms(decision_id, offer).cloned();
-        let price = match (&plan, self.presented_price(response, target)) {
-            (Some(plan), _) => Some(plan.price()),
-            (None, Some(price)) => price.amount,
-            (None, None) => {
-                let presented = self
-                    .recommendations
-                    .presented(turn.now)
-                    .find(|presented| presented.original.offer == *offer);
-                presented
-                    .and_then(|presented| presented.price)
-                    .or_else(|| turn.active.offer_or_removed(offer)?.price)
-            }
+        let price = match &plan {
+            Some(plan) => Some(plan.price()),
+            None => self.accepted_price(response, target, turn),
         };
         Some(AcceptedTerms {
             offer: Name::clone(offer),

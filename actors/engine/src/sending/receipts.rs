@@ -61,6 +61,11 @@ impl SendingMut<'_> {
         let channel =
             self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
         let position = self.funnel_position(response, offer, target.contact.as_deref());
+        let price = if response.kind == ResponseKind::Accepted {
+            self.accepted_price(response, target, turn)
+        } else {
+            None
+        };
 
         let update = target
             .contact
@@ -127,6 +132,7 @@ impl SendingMut<'_> {
                 response,
                 (offer, &channel),
                 contact,
+                price,
                 void_reason,
                 turn,
             );

@@ -295,6 +295,14 @@ pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f
     formula.value(&inputs).ok_or_else(reason)
 }
 
+/// Like [`value_from_inputs`], for a sale. Only the value of a table's row follows the price that is paid.
+pub(crate) fn value_at_price(inputs: &DecisionInputs<'_>, offer: &Offer, price: Option<f64>) -> Option<f64> {
+    match (offer.extras.as_ref().and_then(|extras| extras.value_by_price.as_ref()), price) {
+        (Some(formula), Some(price)) => formula.value(&PlanInputs::with_price(inputs, price)),
+        _ => value_from_inputs(inputs, offer).ok(),
+    }
+}
+
 /// Whether all of a formula's inputs are present. If so, a missing result means division by zero or overflow.
 pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl RuleInputs) -> bool {
     formula.reads_tags().all(|tag| inputs.tag(tag).is_some())

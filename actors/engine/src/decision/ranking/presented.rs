@@ -61,7 +61,9 @@ pub(crate) fn present_again(
 ) {
     let Some(presented) = presented else { return };
     if let Some(price) = presented.price.filter(|_| item.plan.is_none()) {
-        item.price = Some(price);
+        item.price = Some(
+            inputs.playbook.offer(&item.offer).map_or(price, |offer| offer.price_after_presenting(price)),
+        );
     }
     if let Some(last) = presented.last().filter(|_| inputs.request.direction == Direction::Inbound) {
         let zone = inputs.customer.zone(inputs.playbook, inputs.now);
