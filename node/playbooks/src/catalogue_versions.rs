@@ -2,17 +2,19 @@
 //!
 //! The combined id is `PLAYBOOK.CATALOGUE_VERSION`. Decisions record it for replay. Authoring (files, drafts, approvals, activations) uses
 //! the playbook's own id, which catalogue changes do not affect.
+//!
+//! Where the validity of prices counts, the id ends with `-TIME`: the last start or end of a price, in milliseconds.
 
 use super::compiling::run_blocking;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_diagnostics};
 use crate::catalogue::Catalogue;
-use crate::catalogue::offer::add_offerings;
+use crate::catalogue::offer::{add_offerings, price_changes};
 use crate::catalogue::version::CatalogueVersion;
 use compiler::source::Source;
 use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
-use playbook::{Name, Playbook};
+use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 use tracing::warn;
 
@@ -23,7 +25,16 @@ pub fn authored_id(id: &str) -> &str {
 
 /// The catalogue version in a combined id.
 pub fn parse_catalogue_version(id: &str) -> Option<u64> {
-    id.split_once('.')?.1.parse().ok()
+    id.split_once('.')?.1.split('-').next()?.parse().ok()
+}
+
+fn parse_price_time(id: &str) -> Timestamp {
+    Timestamp::from_ms(id.rsplit_once('-').and_then(|(_, ms)| ms.parse().ok()).unwrap_or(0))
+}
+
+/// Whether a price has started or ended since the playbook was combined.
+pub(crate) fn has_outdated_prices(playbook: &Playbook, now: Timestamp) -> bool {
+    playbook.catalogue_offers.prices_change_at.is_some_and(|at| at <= now)
 }
 
 impl Playbooks {
@@ -47,17 +58,20 @@ impl Playbooks {
         accepted: &AcceptedPlaybook,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let version = self.catalogue.latest().await?;
-        if version.offerings_on_sale() == 0 {
+        if !version.has_offerings_in_use() {
             return Ok(Arc::clone(&accepted.playbook));
         }
-        self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version).await
+        self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version, (self.clock)()).await
     }
 
     /// Switches this node's decisions to the latest catalogue version.
     pub async fn apply_catalogue(&self, node: &NodeState) -> Result<(), PlaybookError> {
         let version = self.catalogue.latest().await?;
-        let is_behind =
-            |active: &PlaybookState| *active.playbook.id != *combined_id(&active.playbook.id, &version);
+        let is_behind = |active: &PlaybookState| {
+            parse_catalogue_version(&active.playbook.id)
+                != version.has_offerings_in_use().then(|| version.sale_number())
+                || has_outdated_prices(&active.playbook, (self.clock)())
+        };
         if !node.playbook().as_ref().is_some_and(is_behind) {
             return Ok(());
         }
@@ -77,7 +91,7 @@ impl Playbooks {
     pub fn with_catalogue<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Arc<Playbook>, PlaybookError>> {
         Box::pin(async move {
             let version = self.catalogue.latest().await?;
-            let id = combined_id(id, &version);
+            let id = self.combined_id(authored_id(id), &version).await?;
             if parse_catalogue_version(&id).is_none() || self.get_cached(&id).is_some() {
                 return self.by_id(&id).await;
             }
@@ -96,9 +110,29 @@ impl Playbooks {
         id: &str,
         version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
-        let playbook = self.combine(id, self.load_row(id).await?.body, version).await?;
+        let playbook = self.combine(id, self.load_row(id).await?.body, version, parse_price_time(id)).await?;
         self.insert_cached(Arc::clone(&playbook));
         Ok(playbook)
+    }
+
+    async fn combined_id(
+        &self,
+        playbook: &str,
+        version: &Arc<CatalogueVersion>,
+    ) -> Result<String, PlaybookError> {
+        if !version.has_offerings_in_use() {
+            return Ok(playbook.to_owned());
+        }
+
+        let id = format!("{playbook}.{}", version.sale_number());
+        let version = Arc::clone(version);
+        let changes = run_blocking(move || price_changes(&version)).await?;
+        match changes.range(..=(self.clock)()).next_back() {
+            Some(at) if at.ms() > 0 && self.by_id(playbook).await?.has_connected_catalogue => {
+                Ok(format!("{id}-{}", at.ms()))
+            }
+            _ => Ok(id),
+        }
     }
 
     async fn combine(
@@ -106,22 +140,16 @@ impl Playbooks {
         id: &str,
         canonical: Arc<[u8]>,
         version: Arc<CatalogueVersion>,
+        priced_at: Timestamp,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let id = Name::from(id);
         let (_, dictionary) = self.dictionary().await?;
         let compile = move || {
             let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
-            let combined = add_offerings(source, &version, &dictionary)
+            let combined = add_offerings(source, &version, priced_at, &dictionary)
                 .map_err(|diagnostics| list_diagnostics(&diagnostics))?;
             Ok(Box::new(Playbook { id, ..combined }))
         };
         Ok(self.overrides.apply(*run_blocking(compile).await?.map_err(PlaybookError::Unreadable)?))
-    }
-}
-
-fn combined_id(playbook: &str, version: &CatalogueVersion) -> String {
-    match version.offerings_on_sale() {
-        0 => authored_id(playbook).to_owned(),
-        _ => format!("{}.{}", authored_id(playbook), version.sale_number()),
     }
 }

@@ -1,6 +1,7 @@
 //! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, the archive, and aliases for other spellings of ids.
 
 use crate::catalogue::log::HEAD_KEY;
+use crate::catalogue_versions::has_outdated_prices;
 use crate::{PlaybookError, Playbooks, activation_preflight, normalized_aliases, schedule};
 use node_runtime::jobs::{Job, is_owner};
 use node_web::Core;
@@ -51,7 +52,11 @@ pub(crate) fn start(core: &Arc<Core>) {
         loop {
             let started = Instant::now();
             let active = active_id();
-            if job.record_may_have_changed() || checked.as_ref() != Some(&active) {
+            let is_repriced = core
+                .node
+                .playbook()
+                .is_some_and(|state| has_outdated_prices(&state.playbook, (core.clock)()));
+            if job.record_may_have_changed() || is_repriced || checked.as_ref() != Some(&active) {
                 checked = match core.state::<Playbooks>().apply_catalogue(&core.node).await {
                     // An outage of the store is reported by other jobs, and needs no long pause.
                     Err(PlaybookError::Store(error)) if !matches!(error, StoreError::Corrupt(_)) => None,

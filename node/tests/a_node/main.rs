@@ -44,6 +44,7 @@ mod slow {
     pub mod forms;
     pub mod channel_limits;
     pub mod campaigns;
+    mod catalogues;
     pub mod scans;
     pub mod counting;
     pub mod phases;

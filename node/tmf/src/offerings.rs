@@ -118,7 +118,11 @@ impl CatalogueView {
         let added = &self.playbook.catalogue_offers;
         let is_applied = parse_catalogue_version(&self.playbook.id) >= Some(entry.version);
         let (state, reason) = match added.rejected.get(&entry.id) {
-            _ if !entry.is_on_sale && !added.accepted.contains(&entry.id) => ("notOnSale", None),
+            _ if !entry.is_on_sale
+                && (!added.accepted.contains(&entry.id) || added.retired.contains(&entry.id)) =>
+            {
+                ("notOnSale", None)
+            }
             _ if !is_applied => ("pending", None),
             Some(reason) => ("leftOut", Some(reason)),
             None => ("inForce", None),

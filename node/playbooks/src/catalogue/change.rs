@@ -1,7 +1,7 @@
 //! Evaluates a change to a resource against a catalogue version. The logic is pure, and shared by requests, events and imports.
 
-use super::resource::{ResourceKind, check_size};
-use super::version::{CatalogueEntry, CatalogueVersion};
+use super::resource::{ResourceKind, check_size, matches_any};
+use super::version::{CatalogueEntry, CatalogueVersion, Retirement};
 use node_api::merge_patch::merged;
 use node_api::time::Time;
 use playbook::base::version::ClusterVersion;
@@ -103,8 +103,17 @@ impl CatalogueChange {
             .iter()
             .map(|(id, _)| id)
             .chain(existing.iter().flat_map(|existing| &existing.seen_events));
+
+        let was_retired = existing.is_some_and(|existing| existing.retirement.is_some());
+        let may_be_retired = self.kind == ResourceKind::Offering
+            && !is_on_sale
+            && (was_retired || ClusterVersion::active() >= ClusterVersion::V4);
+        let retirement =
+            if may_be_retired { retirement(existing, after.as_ref(), context.now) } else { None };
+
         // A no-op event still advances the timestamp, so that earlier events count as late.
-        let entry = (after != before || self.event.is_some()).then(|| CatalogueEntry {
+        let is_new = after != before || self.event.is_some() || retirement.is_some() != was_retired;
+        let entry = is_new.then(|| CatalogueEntry {
             kind: self.kind,
             id: Name::clone(&self.id),
             version: version.number() + 1,
@@ -113,6 +122,7 @@ impl CatalogueChange {
             is_on_sale,
             body,
             cluster_version: Some(ClusterVersion::active().0),
+            retirement,
         });
         Ok(AppliedChange { before, after, entry })
     }
@@ -138,4 +148,17 @@ impl CatalogueChange {
         }
         Ok(Some(after))
     }
+}
+
+/// For an offering that is not on sale after a change. It is retired if it was on sale, or arrives in a state that says so.
+fn retirement(existing: Option<&CatalogueEntry>, after: Option<&Json>, now: Timestamp) -> Option<Retirement> {
+    let body = match existing {
+        Some(CatalogueEntry { retirement: Some(retirement), .. }) => return Some(retirement.clone()),
+        Some(existing) if existing.is_on_sale => existing.body.clone()?,
+        _ => to_raw_value(
+            after.filter(|after| matches_any(&after["lifecycleStatus"], &["Retired", "Obsolete"]))?,
+        )
+        .ok()?,
+    };
+    Some(Retirement { at: now, body })
 }

@@ -5,12 +5,14 @@
 use super::resource::{ResourceKind, matches_any};
 use super::version::{CatalogueEntry, CatalogueVersion};
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
-use compiler::source::Source;
-use compiler::text::{FilePosition, Node, NodeKind};
+use compiler::source::{Source, Text};
+use compiler::text::Node;
+use node_tables::column_plan::records::from_json;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::version::ClusterVersion;
-use playbook::{Diagnostic, Dictionary, Name, Playbook};
+use playbook::{Diagnostic, Dictionary, Name, Playbook, Timestamp, Value};
 use serde_json::{Value as Json, json};
+use std::collections::{BTreeSet, HashSet};
 
 /// Characteristics that map to offer keys. `purpose` and `kind` are excluded, so that a catalogue can't exempt an offer from consent or
 /// caps.
@@ -20,39 +22,113 @@ const KEYS: [&str; 9] =
 const RULES: [(&str, &str); 3] =
     [("eligibility", "eligible"), ("applicability", "applicable"), ("suitability", "suitable")];
 
-/// Compiles a playbook together with the offerings on sale in `catalogue`. The result has no id.
+/// Compiles a playbook together with the offerings that are on sale or retired in `catalogue`. The result has no id.
+///
+/// `priced_at` selects the valid prices, if the playbook has an entry for the catalogue.
 pub fn add_offerings(
     source: Source,
     catalogue: &CatalogueVersion,
+    priced_at: Timestamp,
     dictionary: &Dictionary,
 ) -> Result<Playbook, Vec<Diagnostic>> {
+    let connected = source.connected_catalogue();
+    let defaults =
+        connected.and_then(|entry| entry.defaults.as_ref()).map_or(&Value::Null, |defaults| &defaults.value);
+    let priced_at = connected.map(|_| priced_at);
+
     let mut offers = Vec::new();
     let mut skipped = Vec::new();
-    for entry in catalogue.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
+    let mut retired = HashSet::new();
+    for entry in catalogue.entries(ResourceKind::Offering) {
         let id = Name::clone(&entry.id);
-        let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
-        match to_offer(&entry.resource().unwrap_or_default(), catalogue, &source, version) {
+        let mut version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
+        let is_declared = source.offers.binary_search_by(|offer| offer.id.value.as_str().cmp(&id)).is_ok();
+        let offering = match &entry.retirement {
+            Some(retirement) if !is_declared => {
+                retired.insert(Name::clone(&id));
+                let mut offering = serde_json::from_str(retirement.body.get()).unwrap_or_default();
+                end_at(&mut offering, retirement.at);
+                offering
+            }
+            None if entry.is_on_sale => entry.resource().unwrap_or_default(),
+            _ => continue,
+        };
+        if connected.is_some() {
+            version = version.max(ClusterVersion::V4);
+        }
+
+        match to_offer(offering, catalogue, &source, priced_at, version) {
             Ok(offer) => {
-                offers.push(AddedOffer { id, node: to_node(offer, position_of(offers.len())), version });
+                let at = position_of(offers.len());
+                let mut node = Node::from_value(defaults, at);
+                node.overlay(Node::from_value(&from_json(offer), at));
+                offers.push(AddedOffer { id, node, version });
             }
             Err(reason) => skipped.push((id, reason)),
         }
     }
+
     let mut playbook = compile_with_added(source, offers, dictionary)?;
-    playbook.catalogue_offers.rejected.extend(skipped);
+    let added = &mut playbook.catalogue_offers;
+    added.rejected.extend(skipped);
+    added.retired = retired;
+    added.prices_change_at =
+        priced_at.and_then(|at| price_changes(catalogue).into_iter().find(|change| *change > at));
     Ok(playbook)
 }
 
+/// The times at which a price starts or ends.
+pub fn price_changes(catalogue: &CatalogueVersion) -> BTreeSet<Timestamp> {
+    let mut changes = BTreeSet::new();
+    for entry in catalogue.all_entries().filter(|entry| entry.is_on_sale) {
+        if entry.body.as_ref().is_some_and(|body| body.get().contains("validFor")) {
+            let resource = entry.resource().unwrap_or_default();
+            let prices = items(&resource["productOfferingPrice"])
+                .chain((entry.kind == ResourceKind::Price).then_some(&resource));
+            changes.extend(prices.flat_map(validity).flatten());
+        }
+    }
+    changes
+}
+
+/// The start and the end of a resource.
+fn validity(resource: &Json) -> [Option<Timestamp>; 2] {
+    ["startDateTime", "endDateTime"].map(|key| Timestamp::parse(resource["validFor"][key].as_str()?))
+}
+
+fn end_at(offering: &mut Json, at: Timestamp) {
+    let [_, end] = validity(offering);
+    offering["validFor"] = json!({"endDateTime": end.unwrap_or(at).min(at).to_string()});
+}
+
+/// A category's id or name, whichever the playbook declares.
+fn category_name<'a>(category: &'a Json, declared: &[Text]) -> Option<&'a str> {
+    let mut names = ["id", "name"].into_iter().filter_map(|key| category[key].as_str());
+    names.find(|name| declared.iter().any(|text| text.value == *name))
+}
+
 fn to_offer(
-    offering: &Json,
+    mut offering: Json,
     version: &CatalogueVersion,
     source: &Source,
+    priced_at: Option<Timestamp>,
     stored_under: ClusterVersion,
 ) -> Result<Json, String> {
-    let price = price(offering, version, source)?;
+    let mut price = price(&offering, version, source, priced_at)?;
+    if let (None, Some(at)) = (price, priced_at) {
+        // It must not be given away while none of its prices is valid.
+        price = self::price(&offering, version, source, None)?.inspect(|_| end_at(&mut offering, at));
+    }
+
+    let offering = &offering;
+    let kpi = source.kpi.as_ref().map_or("clv", |kpi| &kpi.value);
+    let connected = source.connected_catalogue();
+    let default_value = connected.and_then(|entry| entry.defaults.as_ref()?.value.at("value")?.at(kpi));
     let value = characteristic(offering, "value")?.or(characteristic(offering, "margin")?).cloned();
     // An offer with no value would never be shown.
-    let value = value.unwrap_or_else(|| json!(price.filter(|price| *price > 0.0).unwrap_or(1.0)));
+    let value = value.or_else(|| {
+        default_value.is_none().then(|| json!(price.filter(|price| *price > 0.0).unwrap_or(1.0)))
+    });
     let related = |kinds: &[&str]| {
         let relationships = items(&offering["productOfferingRelationship"]);
         ids(relationships.filter(|relationship| matches_any(&relationship["relationshipType"], kinds)))
@@ -68,13 +144,22 @@ fn to_offer(
         "group": offering["category"][1]["id"],
         "valid": {"from": valid["startDateTime"], "to": valid["endDateTime"]},
         "price": price,
-        "value": {(source.kpi.as_ref().map_or("clv", |kpi| &kpi.value)): value},
-        "channels": channels(offering, source)?,
+        "value": {kpi: value},
+        "channels": Some(channels(offering, source)?).filter(|channels| !channels.is_empty()),
         "content": {"default": {"title": name, "text": offering["description"]}},
         "requires": related(&["dependency", "requires"]),
         "excludes": related(&["exclusivity", "excludes"]),
         "components": ids(items(&offering["bundledProductOffering"])),
     });
+    for (key, declared) in
+        connected.into_iter().flat_map(|entry| [("family", &entry.families), ("group", &entry.groups)])
+    {
+        if let Some(name) =
+            items(&offering["category"]).find_map(|category| category_name(category, declared))
+        {
+            offer[key] = name.into();
+        }
+    }
     for (name, key) in RULES {
         offer["rules"][key] = json!(characteristic(offering, name)?);
     }
@@ -103,7 +188,12 @@ fn characteristic<'a>(offering: &'a Json, name: &str) -> Result<Option<&'a Json>
 }
 
 /// The first non-discount amount in the tenant's currency, inline or in a referenced price.
-fn price(offering: &Json, version: &CatalogueVersion, source: &Source) -> Result<Option<f64>, String> {
+fn price(
+    offering: &Json,
+    version: &CatalogueVersion,
+    source: &Source,
+    valid_at: Option<Timestamp>,
+) -> Result<Option<f64>, String> {
     let currency = source.tenant.as_ref().and_then(|tenant| tenant.currency.as_ref());
     let currency = currency.map_or("EUR", |currency| &currency.value);
     let mut result = Ok(None);
@@ -111,6 +201,13 @@ fn price(offering: &Json, version: &CatalogueVersion, source: &Source) -> Result
         let entry = offering_price["id"].as_str().and_then(|id| version.entry(ResourceKind::Price, id));
         let referenced = entry.filter(|entry| entry.is_on_sale).and_then(CatalogueEntry::resource);
         let offering_price = referenced.as_ref().unwrap_or(offering_price);
+        let [start, end] = validity(offering_price);
+        if valid_at
+            .is_some_and(|at| start.is_some_and(|start| at < start) || end.is_some_and(|end| end <= at))
+        {
+            continue;
+        }
+
         let amounts = [
             &offering_price["price"],
             &offering_price["price"]["taxIncludedAmount"],
@@ -150,22 +247,4 @@ fn items(list: &Json) -> impl Iterator<Item = &Json> {
 
 fn ids<'a>(references: impl Iterator<Item = &'a Json>) -> Option<Vec<&'a Json>> {
     Some(references.map(|reference| &reference["id"]).collect::<Vec<_>>()).filter(|ids| !ids.is_empty())
-}
-
-/// Converts JSON to a syntax node, as if parsed from a file. Keys with null values are omitted.
-fn to_node(json: Json, position: FilePosition) -> Node {
-    let kind = match json {
-        Json::Null => NodeKind::Null,
-        Json::Bool(boolean) => NodeKind::Bool(boolean),
-        Json::Number(number) => number
-            .as_i64()
-            .map_or_else(|| NodeKind::Number(number.as_f64().unwrap_or(f64::NAN)), NodeKind::Int),
-        Json::String(text) => NodeKind::Text(text),
-        Json::Array(items) => NodeKind::List(items.into_iter().map(|item| to_node(item, position)).collect()),
-        Json::Object(entries) => {
-            let non_null = entries.into_iter().filter(|(_, value)| !value.is_null());
-            NodeKind::Map(non_null.map(|(key, value)| (key, to_node(value, position))).collect())
-        }
-    };
-    Node { at: position, kind }
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub struct CatalogueVersion {
     number: u64,
     sale_number: u64,
-    offerings_on_sale: usize,
+    offerings_in_use: usize,
     /// Indexed by kind, then by id.
     entries: [BTreeMap<Name, Arc<CatalogueEntry>>; ResourceKind::ALL.len()],
 }
@@ -38,6 +38,16 @@ pub struct CatalogueEntry {
     /// The cluster version when it was written, which limits its rules and texts. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<u16>,
+    /// Set for an offering that is no longer on sale. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retirement: Option<Retirement>,
+}
+
+/// An offering as it was when it left the sale. Later changes keep it, even a deletion, since customers still own the product.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Retirement {
+    pub at: Timestamp,
+    pub body: Box<RawValue>,
 }
 
 impl CatalogueEntry {
@@ -58,8 +68,9 @@ impl CatalogueVersion {
         self.sale_number
     }
 
-    pub fn offerings_on_sale(&self) -> usize {
-        self.offerings_on_sale
+    /// Whether any offering is on sale or retired.
+    pub fn has_offerings_in_use(&self) -> bool {
+        self.offerings_in_use > 0
     }
 
     /// The latest entry of a resource, which may be a tombstone.
@@ -93,14 +104,16 @@ impl CatalogueVersion {
         for entry in entries {
             let kind = entry.kind;
             let is_on_sale = entry.is_on_sale;
+            let is_retired = entry.retirement.is_some();
             let before = self.entries[kind as usize].insert(Name::clone(&entry.id), entry);
+            let was_retired = before.as_ref().is_some_and(|before| before.retirement.is_some());
             let was_on_sale = before.is_some_and(|before| before.is_on_sale);
-            if is_on_sale || was_on_sale {
+            if is_on_sale || was_on_sale || is_retired != was_retired {
                 self.sale_number = self.number;
             }
             if kind == ResourceKind::Offering {
-                self.offerings_on_sale += usize::from(is_on_sale);
-                self.offerings_on_sale -= usize::from(was_on_sale);
+                self.offerings_in_use += usize::from(is_on_sale || is_retired);
+                self.offerings_in_use -= usize::from(was_on_sale || was_retired);
             }
         }
     }
