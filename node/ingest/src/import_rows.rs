@@ -6,7 +6,6 @@ use bytes::Bytes;
 use node_runtime::blocking::spawn_blocking;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::column_plan::records::from_json;
 use node_tables::file_lines::FileLines;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
@@ -54,7 +53,7 @@ impl ImportRows {
         mapping: &Mapping,
         schema: &TableSchema,
     ) -> Result<ImportRows, TableError> {
-        if is_ndjson {
+        if is_ndjson && mapping.filter.is_none() {
             return Ok(ImportRows {
                 rows: json_lines(&TextFormat::plain(), body.open()?, Some(body)),
                 detected_format: None,
@@ -171,14 +170,9 @@ fn json_lines(
     }))
 }
 
-/// Applies a source's `when`. A line that is not JSON passes, and is rejected when it is parsed.
 fn filter_line(line: Line, filter: &RecordFilter) -> Result<Line, Reject> {
-    let text = line.text.as_deref().unwrap_or_default();
-    let Ok(json) = serde_json::from_slice(text) else { return Ok(line) };
-    match Reject::from_filter(line.index + 1, filter.passes_record(&from_json(json))) {
-        Some(reject) => Err(Reject { raw: String::from_utf8_lossy(text).into_owned(), ..reject }),
-        None => Ok(line),
-    }
+    Reject::from_json_filter(line.index + 1, line.text.as_deref().unwrap_or_default(), filter)
+        .map_or(Ok(line), Err)
 }
 
 fn first_byte(mut lines: FileLines) -> io::Result<Option<u8>> {

@@ -230,7 +230,8 @@ async fn apply_body(
     let content_type =
         request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let body = SniffedBody::read(payload, core, content_type.contains("json")).await?;
-    if body.is_ndjson && kind != RowKind::Consents {
+    let may_filter = query.mapping.as_ref().is_some_and(|mapping| mapping.contains("when"));
+    if body.is_ndjson && kind != RowKind::Consents && !may_filter {
         let mut lines = body.lines(core);
         while let Some(batch) = lines.next_batch().await? {
             distribute(core, batch, tally).await?;
@@ -283,7 +284,11 @@ async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally)
     loop {
         let batch: RowBatch;
         (batch, rows) = rows.next_batch().await?;
-        batch.rejected.into_iter().for_each(|reject| tally.reject(core, reject));
+        batch
+            .rejected
+            .into_iter()
+            .filter(|reject| reject.code != Reject::FILTERED)
+            .for_each(|reject| tally.reject(core, reject));
         if batch.lines.is_empty() && batch.is_last {
             return Ok(());
         }

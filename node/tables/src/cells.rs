@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+pub(crate) const FORMULA_STARTS: &str = "=+-@＝＋－＠";
+
 /// A record's cells, stored in one string with a one-byte separator between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cells {
@@ -128,11 +130,11 @@ pub fn single_line_cell(text: &str) -> String {
 
 /// Puts `'` before every character that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
 /// may also start after a semicolon, a tab or a line break.
-fn without_formulas(text: &str) -> String {
+pub(crate) fn without_formulas(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     let mut is_cell_start = true;
     for ch in text.chars() {
-        if is_cell_start && "=+-@＝＋－＠".contains(ch) {
+        if is_cell_start && FORMULA_STARTS.contains(ch) {
             safe.push('\'');
         }
         safe.push(ch);

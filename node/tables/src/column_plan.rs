@@ -10,7 +10,8 @@ use crate::cell_values::{
 use crate::cells::Cells;
 use crate::consent_column::ConsentGuess;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
-use crate::dates::{DateOrder, DateStyle, EpochUnit, ParsedTime};
+use crate::currency::without_currency;
+use crate::dates::{DateOrder, DateStyle, EpochUnit, ParsedTime, is_excel_day};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::id_column::IdColumn;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
@@ -106,6 +107,7 @@ pub struct PlannedColumn {
     clock_index: Option<usize>,
     /// Set for a column of consent states in which the meaning of yes is not stated.
     consent_guess: Option<ConsentGuess>,
+    currency: Option<String>,
 }
 
 /// The section of a row's JSON that a value is written to.
@@ -161,7 +163,7 @@ impl ColumnPlan {
                     rule.clone()
                 }
                 _ if is_id || subject.kind == RowKind::Customers => continue,
-                _ if name.is_empty() => {
+                None if name.is_empty() => {
                     nameless.push(index);
                     continue;
                 }
@@ -183,7 +185,11 @@ impl ColumnPlan {
                 index.ok_or_else(|| format!("column {name}: with: list the column as `{clock}: skip`"))
             };
             let clock_index = rule.clock.as_ref().map(find_clock).transpose()?;
-            columns.push(PlannedColumn { clock_index, ..PlannedColumn::new(index, name, rule, subject)? });
+            columns.push(PlannedColumn {
+                clock_index,
+                currency: mapping.currency.clone(),
+                ..PlannedColumn::new(index, name, rule, subject)?
+            });
         }
         for (field, literal) in &mapping.constants {
             let constant = PlannedColumn::constant(field, literal, mapping, subject);
@@ -199,6 +205,11 @@ impl ColumnPlan {
         if subject.kind == RowKind::Aliases && !columns.iter().any(|column| column.rule.target == "alias") {
             return Err("no column is called alias; the file needs the columns customer and alias".to_owned());
         }
+        let has_product = columns.iter().any(|column| column.rule.target == "product");
+        if subject.kind == RowKind::Purchases && !has_product && !mapping.is_source {
+            return Err("no column is the product; map one with `{field: product}`".to_owned());
+        }
+
         let mut seen = BTreeSet::new();
         if let Some(duplicate) = columns
             .iter()
@@ -439,6 +450,7 @@ impl PlannedColumn {
             is_date_order_unknown: false,
             constant: None,
             clock_index: None,
+            currency: None,
         })
     }
 
@@ -524,6 +536,7 @@ impl PlannedColumn {
 
     /// Parses a cell as a number with this decimal separator.
     pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
+        let cell = self.currency.as_ref().map_or(Some(cell), |currency| without_currency(cell, currency))?;
         if self.kind == FieldKind::Int { read_integer(cell, decimal) } else { read_number(cell, decimal) }
     }
 
@@ -594,7 +607,13 @@ impl PlannedColumn {
     }
 
     fn parse_error(&self, cell: &str) -> CellError {
+        let in_currency =
+            self.currency.as_ref().map(|currency| format!(" in {currency}")).unwrap_or_default();
         let hint = match (self.kind, self.decimal, self.dates.order) {
+            (FieldKind::Number, ..) if self.currency.is_some() => in_currency.as_str(),
+            (FieldKind::Time | FieldKind::Day, ..) if is_excel_day(cell) => {
+                "; add `unit: excel` to the column for a spreadsheet's number of a day"
+            }
             (FieldKind::Time, ..) if cell.len() < 8 && cell.parse::<i64>().is_ok() => {
                 "; write it like 2026-03-31T09:00:00Z, or add `unit: days` to the column for days since 1970"
             }
@@ -675,7 +694,7 @@ fn unknown_column(column: &str, target: &str, subject: &TableSchema) -> String {
             );
         }
         RowKind::Consents => format!("a consent has no field {target}"),
-        RowKind::Offers => format!("an offer has no field {target}"),
+        RowKind::Offers | RowKind::Products => format!("an offer has no field {target}"),
         RowKind::Codes | RowKind::Customers | RowKind::Addresses => {
             format!("there are several columns; keep only `{}`", subject.kind.customer_field())
         }

@@ -114,7 +114,7 @@ impl ColumnType {
         FORMATS.iter().zip(&self.tallies).filter(|(_, tally)| tally.misfits == 0).map(|(format, _)| format.0)
     }
 
-    fn add(&mut self, line: u64, cell: &str) {
+    pub(crate) fn add(&mut self, line: u64, cell: &str) {
         let cell = clean_cell(cell);
         if is_non_text_null(cell) {
             return;

@@ -50,11 +50,20 @@ playbook::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum EpochUnit {
         Days = "days",
+        /// A spreadsheet's days, which count from 30 December 1899 instead.
+        Excel = "excel",
         Seconds = "seconds",
         Milliseconds = "milliseconds",
         Microseconds = "microseconds",
         Nanoseconds = "nanoseconds",
     }
+}
+
+const EXCEL_DAYS_TO_1970: f64 = 25_569.0;
+
+/// Whether a cell is a spreadsheet's day from 1982 to 2119. As days since 1970 it would be after 2051.
+pub fn is_excel_day(cell: &str) -> bool {
+    cell.replace(',', ".").parse().is_ok_and(|number: f64| (30_000.0..80_000.0).contains(&number))
 }
 
 impl EpochUnit {
@@ -76,9 +85,14 @@ impl EpochUnit {
     }
 
     pub fn parse(self, cell: &str) -> Option<ParsedTime> {
-        let number = cell.parse::<f64>().ok().filter(|number| number.is_finite())?;
+        let number =
+            if self == EpochUnit::Excel { cell.replace(',', ".").parse::<f64>() } else { cell.parse() };
+        // A column of a spreadsheet may also hold dates such as 20260314.
+        let number =
+            number.ok().filter(|number| number.is_finite() && (self != EpochUnit::Excel || *number < 1e7))?;
         let ms = match self {
             EpochUnit::Days => number * DAY_MS as f64,
+            EpochUnit::Excel => (number - EXCEL_DAYS_TO_1970) * DAY_MS as f64,
             EpochUnit::Seconds => number * 1e3,
             EpochUnit::Milliseconds => number,
             EpochUnit::Microseconds => number / 1e3,
@@ -86,7 +100,7 @@ impl EpochUnit {
         };
         Some(ParsedTime {
             as_utc: Timestamp::from_ms(ms.round() as i64),
-            has_offset: self != EpochUnit::Days,
+            has_offset: !matches!(self, EpochUnit::Days | EpochUnit::Excel),
         })
     }
 }

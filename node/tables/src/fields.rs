@@ -23,6 +23,8 @@ pub enum RowKind {
     Consents,
     /// Campaigns of another tool, each with the id of an offer.
     Offers,
+    /// The rows of a catalogue. The fields are the columns of its table.
+    Products,
     /// A list of voucher codes.
     Codes,
     /// A plain list of customer ids. Other columns are skipped.
@@ -85,7 +87,7 @@ impl RowKind {
     pub fn customer_field(self) -> &'static str {
         match self {
             RowKind::Events => "subject",
-            RowKind::Offers => "id",
+            RowKind::Offers | RowKind::Products => "id",
             RowKind::Codes => "code",
             RowKind::Addresses => "address",
             RowKind::Tags
@@ -115,7 +117,7 @@ impl RowKind {
     pub fn built_in_fields(self) -> &'static [(&'static str, FieldKind)] {
         use FieldKind::{Consent, Day, Id, Keyword, Number, Text, Time};
         match self {
-            RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
+            RowKind::Products | RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
             RowKind::Tags => &[("as_of", Time)],
             RowKind::Events => &[("id", Id), ("source", Text), ("type", Text), ("time", Time)],
             RowKind::Aliases => &[("alias", Id), ("line", Id)],

@@ -11,7 +11,7 @@ use playbook::base::customer_id::CustomerId;
 use std::collections::HashSet;
 
 /// Names that only an id column has, as [`name_key`] writes them, the most reliable first.
-const ID_NAMES: [&str; 14] = [
+pub(crate) const ID_NAMES: [&str; 14] = [
     "customer",
     "customerid",
     "customernumber",
@@ -28,7 +28,8 @@ const ID_NAMES: [&str; 14] = [
     "userid",
 ];
 /// Names that an id column may have. Customers can share an address, and `id` may just number the rows.
-const POSSIBLE_NAMES: [&str; 7] = ["msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
+pub(crate) const POSSIBLE_NAMES: [&str; 7] =
+    ["msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
 /// The last words of names such as `Contract no`.
 const ID_SUFFIXES: [&str; 5] = ["id", "no", "nr", "number", "key"];
 /// Bounds the time and memory that a check takes.
@@ -49,6 +50,8 @@ pub enum IdDoubt {
     Repeats { distinct: usize, rows: usize },
     #[error("only counts the rows")]
     CountsRows,
+    #[error("is named like the id of an order, so each order becomes a customer")]
+    NamesOrders,
 }
 
 impl IdColumn {
@@ -67,7 +70,9 @@ impl IdColumn {
 
         let field = subject.kind.customer_field();
         let keys = Vec::from_iter(header.iter().map(|name| name_key(name)));
-        if let Some(index) = keys.iter().position(|key| key == field || key == "customer") {
+        let by_name = keys.iter().position(|key| key == field || key == "customer");
+        let is_mapped = |name: &String| subject.kind != RowKind::Tags && mapping.target(name) == Some(field);
+        if let Some(index) = header.iter().position(is_mapped).or(by_name) {
             return Ok(named(index));
         }
 

@@ -6,6 +6,7 @@
 //! Reading order: bytes to lines ([`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
 //! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
 //! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
+//! For another system's [`export`] there is a [`proposal`] of its mapping, on which the reader of [`products`] builds.
 
 pub mod text_format;
 pub mod file_lines;
@@ -21,7 +22,7 @@ pub mod fields;
 pub mod id_column;
 pub mod column_plan;
 pub mod consent_line;
-mod consent_column;
+pub mod consent_column;
 pub mod row;
 mod parallel;
 pub mod table;
@@ -30,6 +31,10 @@ pub mod source;
 pub mod list;
 pub mod ids;
 pub mod column_types;
+pub mod export;
+mod column_names;
+pub mod proposal;
+pub mod currency;
 
 /// An error that prevents reading a whole file.
 #[derive(Debug, thiserror::Error)]

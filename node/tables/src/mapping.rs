@@ -10,6 +10,7 @@ use crate::numbers::Decimal;
 use crate::text_format::encoding_by_name;
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
+use playbook::Dictionary;
 use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use playbook::base::zones::find_zone;
 use playbook::sources::RecordFilter;
@@ -47,8 +48,10 @@ pub struct Mapping {
     pub sheet: Option<String>,
     /// Whether it belongs to a source, whose rows must each be a complete line.
     pub is_source: bool,
-    /// The source's `when`.
+    /// `when`: the other rows are skipped.
     pub filter: Option<RecordFilter>,
+    /// The currency of all amounts, if the caller knows it. An amount in another one is rejected.
+    pub currency: Option<String>,
 }
 
 /// The `columns` of a mapping.
@@ -123,27 +126,42 @@ impl ValueColumn {
     }
 }
 
-const KEYS: &str = "customer, source, columns, constants, encoding, separator, decimal, dates, zone, header, names, sheet, yes and no";
+const KEYS: &str = "customer or id, source, columns, when, constants, encoding, separator, decimal, dates, zone, header, names, sheet, yes and no";
 
 impl Mapping {
     /// Reads a mapping file.
     pub fn parse(text: &str) -> Result<Self, String> {
+        match <[Mapping; 1]>::try_from(Mapping::parse_all(text)?) {
+            Ok([mapping]) => Ok(mapping),
+            Err(_) => Err("it has several mappings, which only `rapport import consents` takes".to_owned()),
+        }
+    }
+
+    /// Reads a file with one or more mappings, separated by `---`.
+    pub fn parse_all(text: &str) -> Result<Vec<Self>, String> {
         if let Some(EditorArtifact { line, message, fix }) = find_editor_artifacts(text) {
             return Err(format!("line {line}: {message}; {fix}"));
         }
         let documents =
             Yaml::load_from_str(text.trim_start_matches(BOM)).map_err(|error| error.to_string())?;
-        let file =
-            documents.first().and_then(Yaml::as_mapping).ok_or_else(|| format!("expected some of {KEYS}"))?;
+        let files = Vec::from_iter(documents.iter().filter_map(Yaml::as_mapping));
+        if files.is_empty() {
+            return Err(format!("expected some of {KEYS}"));
+        }
+        files.into_iter().map(Mapping::from_yaml).collect()
+    }
+
+    fn from_yaml(file: &saphyr::Mapping<'_>) -> Result<Self, String> {
         let mut mapping = Mapping::default();
         for (key, value) in file {
             let key = scalar_string(key).unwrap_or_else(|| "?".to_owned());
             let require_scalar =
                 |expected: &str| scalar_string(value).ok_or_else(|| format!("{key}: expected {expected}"));
             match key.as_str() {
-                "customer" => mapping.customer = Some(require_scalar("a column")?),
+                "customer" | "id" => mapping.customer = Some(require_scalar("a column")?),
                 "source" => mapping.source = Some(require_scalar("a name")?),
                 "columns" => mapping.columns = Some(parse_columns(value)?),
+                "when" => mapping.filter = Some(parse_filter(&require_scalar("a rule")?)?),
                 "constants" => mapping.constants = parse_constants(value)?,
                 "encoding" => {
                     let name = require_scalar("a name such as windows-1252")?;
@@ -210,6 +228,11 @@ impl Mapping {
         self.columns.as_ref()?.rules.get(self.name_of(column))
     }
 
+    /// The tag or field to which `columns` maps a column of the file.
+    pub fn target(&self, column: &str) -> Option<&str> {
+        if let Column::Value(rule) = self.rule(column)? { Some(&rule.target) } else { None }
+    }
+
     /// The names that `columns` lists.
     pub fn listed_columns(&self) -> impl Iterator<Item = &String> {
         self.columns.iter().flat_map(|columns| columns.rules.keys())
@@ -228,9 +251,22 @@ fn parse_columns(yaml: &Yaml<'_>) -> Result<MappedColumns, String> {
         let column = parse_column(rule).map_err(|error| format!("column {name}: {error}"))?;
         Ok((name, column))
     };
-    let rules = columns.iter().map(parse_entry).collect::<Result<BTreeMap<_, _>, String>>()?;
-    let names_by_key = rules.keys().rev().map(|name| (name_key(name), name.clone())).collect();
-    Ok(MappedColumns { rules, names_by_key })
+    columns.iter().map(parse_entry).collect()
+}
+
+impl FromIterator<(String, Column)> for MappedColumns {
+    fn from_iter<T: IntoIterator<Item = (String, Column)>>(columns: T) -> Self {
+        let rules = BTreeMap::from_iter(columns);
+        let names_by_key = rules.keys().rev().map(|name| (name_key(name), name.clone())).collect();
+        MappedColumns { rules, names_by_key }
+    }
+}
+
+fn parse_filter(rule: &str) -> Result<RecordFilter, String> {
+    RecordFilter::compile(rule, &Dictionary::default()).map_err(|errors| {
+        Vec::from_iter(errors.iter().map(|error| format!("when: {}; {}", error.message, error.fix)))
+            .join("; ")
+    })
 }
 
 fn parse_constants(yaml: &Yaml<'_>) -> Result<BTreeMap<String, String>, String> {
@@ -259,7 +295,8 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
             ("as", Some("bool")) => column.kind = CellType::Bool,
             ("with", Some(name)) => column.clock = Some(name.to_owned()),
             ("unit", name) => {
-                let expected = "unit: expected days, seconds, milliseconds, microseconds or nanoseconds";
+                let expected =
+                    "unit: expected days, excel, seconds, milliseconds, microseconds or nanoseconds";
                 column.unit = Some(name.and_then(EpochUnit::from_name).ok_or(expected)?);
             }
             ("local", flag) => {

@@ -1,7 +1,9 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
 use crate::cell_values::is_corrupt_customer_id;
+use crate::column_plan::records::from_json;
 use playbook::base::customer_id::CustomerId;
+use playbook::sources::RecordFilter;
 
 /// The result of parsing one row.
 #[derive(Debug)]
@@ -52,6 +54,13 @@ impl Reject {
             Ok(false) => Some(Reject::new(line, Reject::FILTERED, String::new())),
             Err(detail) => Some(Reject::new(line, "bad_value", detail)),
         }
+    }
+
+    /// The same for a line of JSON. A line that is not JSON passes, and is rejected when it is parsed.
+    pub fn from_json_filter(line: u64, text: &[u8], filter: &RecordFilter) -> Option<Reject> {
+        let reject =
+            Reject::from_filter(line, filter.passes_record(&from_json(serde_json::from_slice(text).ok()?)))?;
+        Some(Reject { raw: String::from_utf8_lossy(text).into_owned(), ..reject })
     }
 
     /// Creates a rejection without a customer, original text or tag.

@@ -3,6 +3,7 @@
 use crate::TableError;
 use crate::cell_values::{clean_cell, is_non_text_null};
 use crate::cells::Cells;
+use crate::column_names::is_order_name;
 use crate::column_plan::{ColumnPlan, PlannedColumn, TableSchema};
 use crate::consent_column::ConsentGuess;
 use crate::consent_line::is_plausible;
@@ -10,6 +11,7 @@ use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
 use crate::fields::{FieldKind, RowKind, name_key};
 use crate::id_column::IdDoubt;
+use crate::ids::attribute_id;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::parallel::map_batches;
@@ -45,7 +47,11 @@ pub struct Table {
     consent_warning: Option<String>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
     skipped_rows: u64,
-    /// A source's `when`, with the index of each column that it reads.
+    /// The same for the rows that do not pass `when`.
+    filtered_rows: u64,
+    /// A source accounts for each row, so it gets those as rejections.
+    is_source: bool,
+    /// `when`, with the index of each column that it reads.
     filter: Option<(RecordFilter, Vec<(Name, usize)>)>,
     threads: usize,
 }
@@ -59,6 +65,7 @@ struct Observations {
     assumes_utc: bool,
     undated_opt_out: Option<u64>,
     skipped_rows: u64,
+    filtered_rows: u64,
 }
 
 impl Table {
@@ -107,13 +114,17 @@ impl Table {
             id_doubt: None,
             consent_warning: None,
             skipped_rows: 0,
+            filtered_rows: 0,
+            is_source: mapping.is_source,
             threads,
         };
         table.consent_warning = table.check_consent_guess(reopen, mapping)?;
         table.detect_formats(reopen, mapping)?;
 
         let id_column = table.plan.id_column;
-        if id_column.is_guess {
+        if id_column.is_guess && subject.kind != RowKind::Offers && is_order_name(table.id_column()) {
+            table.id_doubt = Some(IdDoubt::NamesOrders);
+        } else if id_column.is_guess {
             // Other kinds of tables have several rows per customer.
             let applies = |doubt: &IdDoubt| subject.kind == RowKind::Tags || *doubt == IdDoubt::CountsRows;
             table.id_doubt = id_column.doubt(table.records(reopen()?)).filter(applies);
@@ -171,6 +182,7 @@ impl Table {
         match record.parse(&self.layout) {
             TableRecord::Cells { cells, .. } if self.plan.lacks_call_result(&cells) => None,
             TableRecord::Cells { line, cells, raw } => Some(match self.apply_filter(line, &cells) {
+                Some(reject) if reject.code == Reject::FILTERED && !self.is_source => return None,
                 Some(reject) => Row::Rejected(Reject { raw, ..reject }),
                 None => self.plan.row(line, &cells, raw),
             }),
@@ -224,18 +236,26 @@ impl Table {
         let needs_date_format = |column: &PlannedColumn| mapping.dates.is_none() && column.has_dates();
         let needs_detection =
             |column: &PlannedColumn| needs_number_format(column) || needs_date_format(column);
-        let counts_skipped_rows = self.plan.call_results().is_some() && !mapping.fully_specifies_format();
+        let skips_rows = self.plan.call_results().is_some() || self.filter.is_some() && !self.is_source;
+        let counts_skipped_rows = skips_rows && !mapping.fully_specifies_format();
         if self.plan.nameless.is_empty()
             && !counts_skipped_rows
             && !self.plan.columns.iter().any(|column| needs_detection(column) || column.has_dates())
         {
             return Ok(());
         }
-        let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out, skipped_rows } =
-            self.observe_all(reopen, mapping)?;
+        let Observations {
+            evidence,
+            has_opt_outs,
+            assumes_utc,
+            undated_opt_out,
+            skipped_rows,
+            filtered_rows,
+        } = self.observe_all(reopen, mapping)?;
         (self.assumes_utc, self.undated_opt_out) = (assumes_utc, undated_opt_out);
         if counts_skipped_rows {
             self.skipped_rows = skipped_rows;
+            self.filtered_rows = filtered_rows;
         }
         let separator = self.layout.separator;
         // In a comma-separated file, a lone point is a decimal point.
@@ -276,7 +296,11 @@ impl Table {
         let mut records = self.records(reopen()?);
         loop {
             let observe = |batch: Vec<RawRecord>| {
-                self.observe(batch, mapping, Observations { skipped_rows: 0, ..merged.clone() })
+                self.observe(
+                    batch,
+                    mapping,
+                    Observations { skipped_rows: 0, filtered_rows: 0, ..merged.clone() },
+                )
             };
             let batches = map_batches(&mut records, self.threads, &observe);
             if batches.is_empty() {
@@ -290,6 +314,7 @@ impl Table {
                     .zip(observations.evidence)
                     .for_each(|(earlier, later)| earlier.extend(later));
                 merged.skipped_rows += observations.skipped_rows;
+                merged.filtered_rows += observations.filtered_rows;
                 merged.has_opt_outs |= observations.has_opt_outs;
                 merged.assumes_utc |= observations.assumes_utc;
                 merged.undated_opt_out = merged.undated_opt_out.or(observations.undated_opt_out);
@@ -305,7 +330,8 @@ impl Table {
     ) -> Result<Observations, TableError> {
         for record in batch {
             let TableRecord::Cells { line, cells, .. } = record.parse(&self.layout) else { continue };
-            if self.apply_filter(line, &cells).is_some() {
+            if let Some(reject) = self.apply_filter(line, &cells) {
+                observations.filtered_rows += u64::from(reject.code == Reject::FILTERED);
                 continue;
             }
             if let Some(index) = self.plan.nameless.iter().find(|index| !cells.get(**index).trim().is_empty())
@@ -377,6 +403,9 @@ impl fmt::Display for Table {
         if self.skipped_rows > 0 {
             write!(f, " ({})", self.skipped_rows)?;
         }
+        if self.filtered_rows > 0 {
+            write!(f, "; rows that `when` skips: {}", self.filtered_rows)?;
+        }
         if self.assumes_utc {
             write!(f, "; {UTC_NOTE}")?;
         }
@@ -402,7 +431,10 @@ fn bind_filter(
 ) -> Result<(RecordFilter, Vec<(Name, usize)>), TableError> {
     let mut columns = Vec::new();
     for field in filter.fields() {
-        let Some(index) = header.iter().position(|name| name_key(name) == name_key(&field)) else {
+        let exact = header.iter().position(|name| name_key(name) == name_key(&field));
+        let Some(index) =
+            exact.or_else(|| header.iter().position(|name| attribute_id(name, |_| false) == *field))
+        else {
             return Err(TableError::Format(format!(
                 "`when` reads column {field}, which the file does not have"
             )));

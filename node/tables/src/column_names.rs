@@ -1,0 +1,108 @@
+//! The names that shops and billing systems give to their columns.
+
+use crate::currency::currency_of_column;
+use crate::fields::RowKind;
+use crate::id_column::{ID_NAMES, POSSIBLE_NAMES};
+
+/// Each field with its names as [`letters`] writes them, the most reliable first.
+type Synonyms = &'static [(&'static str, &'static str)];
+
+const PRODUCT_IDS: &str = "sku productid productcode productno productnumber productsku variantsku lineitemsku itemsku itemid \
+    itemcode itemno itemnumber articleid articleno articlenumber artikelnummer artikelnr artnr stockcode offerid asin ean gtin upc isbn";
+const TITLES: &str = "title name productname producttitle productdisplayname itemname prodname bezeichnung artikelname titel product";
+
+const PURCHASE_FIELDS: Synonyms = &[
+    ("product", PRODUCT_IDS),
+    ("product", "item article artikel offer productname itemname lineitemname"),
+    (
+        "at",
+        "orderdate purchasedate purchasedat orderedat orderedon invoicedate transactiondate date createdat created paidat \
+        startdate start timestamp datetime time bestelldatum kaufdatum datum",
+    ),
+    ("ended_at", "enddate endedon end validto expiresat enddatum"),
+];
+
+/// `value` stands for the value in the active KPI, and `currency` is only checked.
+const PRODUCT_FIELDS: Synonyms = &[
+    ("title", TITLES),
+    ("title", "description productdescription"),
+    (
+        "family",
+        "family category productcategory categoryname productcategoryname categories producttype kategorie warengruppe",
+    ),
+    ("group", "group productgroup department maincategory abteilung"),
+    ("owner", "partner"),
+    (
+        "price",
+        "price unitprice sellingprice salesprice variantprice retailprice regularprice listprice grossprice productprice \
+        monthlyprice saleprice preis verkaufspreis prix precio",
+    ),
+    ("currency", "currency currencycode währung"),
+    ("value", "value margin profit marge deckungsbeitrag"),
+    ("valid.from", "validfrom availablefrom startdate from gültigab"),
+    ("valid.to", "validto validuntil availableuntil availableto enddate to gültigbis"),
+    ("content.default.text", "text shortdescription description productdescription beschreibung"),
+    ("content.default.image_url", "image imageurl imagelink imagesrc imgurl picture photo bild bildurl"),
+    ("content.default.url", "url link producturl productlink"),
+];
+
+/// A name in lower case, without punctuation or a currency: `price` for `Price (EUR)`. A percentage is no amount, so `%` stays.
+pub(crate) fn letters(name: &str) -> String {
+    let kept = String::from_iter(name.to_lowercase().chars().filter(|ch| ch.is_alphanumeric() || *ch == '%'));
+    let currency = currency_of_column(name).unwrap_or_default().to_lowercase();
+    kept.strip_suffix(&currency).unwrap_or(&kept).to_owned()
+}
+
+/// The pairs of a field and a name for it.
+pub(crate) fn synonyms(kind: RowKind) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let fields = match kind {
+        RowKind::Purchases => PURCHASE_FIELDS,
+        RowKind::Products | RowKind::Offers => PRODUCT_FIELDS,
+        _ => &[],
+    };
+    fields.iter().flat_map(|(field, names)| names.split(' ').map(move |name| (*field, name)))
+}
+
+/// The columns that may hold the ids, the most likely first. An order's id is never among them.
+pub(crate) fn id_candidates(header: &[String], kind: RowKind) -> Vec<usize> {
+    let keys = Vec::from_iter(header.iter().map(|name| letters(name)));
+    let mut names = vec![kind.customer_field()];
+    if matches!(kind, RowKind::Products | RowKind::Offers) {
+        names.extend(PRODUCT_IDS.split(' ').chain(["code", "handle", "uniqid"]).chain(TITLES.split(' ')));
+    } else {
+        names.extend(ID_NAMES.into_iter().chain([
+            "kunde",
+            "subscriber",
+            "memberid",
+            "buyerid",
+            "user",
+            "client",
+        ]));
+        // Where a customer has many rows, `id` numbers the rows.
+        names.extend(POSSIBLE_NAMES.into_iter().filter(|name| *name != "id" || kind == RowKind::Tags));
+        names.extend(["customeremail", "customerphone"]);
+    }
+    names.iter().filter_map(|name| keys.iter().position(|key| key == name)).collect()
+}
+
+/// Whether a line with this cell is likely to be the header.
+pub(crate) fn is_usual_name(name: &str, kind: RowKind) -> bool {
+    let key = letters(name);
+    ID_NAMES.contains(&key.as_str()) || synonyms(kind).any(|(_, synonym)| synonym == key)
+}
+
+pub(crate) fn is_order_name(name: &str) -> bool {
+    let key = letters(name);
+    let stems = [
+        "order",
+        "invoice",
+        "transaction",
+        "receipt",
+        "purchase",
+        "basket",
+        "bestell",
+        "auftrag",
+        "rechnung",
+    ];
+    stems.iter().any(|stem| key.contains(stem))
+}

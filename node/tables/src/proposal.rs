@@ -1,0 +1,300 @@
+//! Proposes a complete mapping for an export, from the names of its columns and from its cells.
+
+use crate::cell_values::{BooleanSpellings, bare_id, clean_cell, is_non_text_null};
+use crate::column_names::{id_candidates, is_order_name, letters, synonyms};
+use crate::column_plan::TableSchema;
+use crate::column_types::ColumnType;
+use crate::dates::is_excel_day;
+use crate::export::Export;
+use crate::fields::RowKind;
+use crate::ids::attribute_id;
+use playbook::TagKind;
+use serde_json::{Value as Json, json};
+use std::collections::{BTreeSet, HashSet};
+use std::fmt;
+
+/// The rows from which the meaning of a column is guessed.
+const SAMPLE_ROWS: usize = 10_000;
+/// Parts of the words for an order that was not completed, or was taken back.
+const UNDONE: [&str; 12] = [
+    "refund",
+    "cancel",
+    "return",
+    "void",
+    "fail",
+    "declin",
+    "reject",
+    "chargeback",
+    "storn",
+    "erstatt",
+    "retour",
+    "annul",
+];
+/// A column with more such words holds remarks, not states.
+const UNDONE_STATES_MAX: usize = 20;
+const TIME_FIELDS: [&str; 5] = ["at", "ended_at", "time", "valid.from", "valid.to"];
+
+/// A mapping that lists every column. It is displayed as its file.
+#[derive(Clone, Debug)]
+pub struct ProposedMapping {
+    /// The index of the column with the ids.
+    pub id: Option<usize>,
+    /// For each column, its entry, such as `{"field": "at"}`. Null skips it.
+    pub rules: Vec<Json>,
+    /// The conditions of `when`.
+    pub conditions: Vec<String>,
+    /// Further keys of the mapping.
+    pub settings: Vec<(&'static str, Json)>,
+    /// What the user should know.
+    pub notes: Vec<String>,
+    header: Vec<String>,
+    kind: RowKind,
+}
+
+impl ProposedMapping {
+    /// Skips every column.
+    pub fn empty(export: &Export, kind: RowKind) -> ProposedMapping {
+        let header = export.columns().to_vec();
+        ProposedMapping {
+            id: id_candidates(&header, kind).first().copied(),
+            rules: vec![Json::Null; header.len()],
+            conditions: Vec::new(),
+            settings: Vec::from_iter(export.sheet.as_ref().map(|sheet| ("sheet", json!(sheet)))),
+            notes: Vec::new(),
+            header,
+            kind,
+        }
+    }
+
+    pub fn new(export: &Export, schema: &TableSchema) -> ProposedMapping {
+        let mut mapping = ProposedMapping::empty(export, schema.kind);
+        let field_of = |name: &str| Some(schema.field(name)?.to_owned());
+        mapping.assign_by_name(&field_of, &field_of);
+
+        if schema.kind == RowKind::Purchases {
+            if mapping.column_of("at").is_none()
+                && let Some(index) = (0..mapping.header.len())
+                    .find(|index| mapping.is_free(*index) && holds_times(export, *index))
+            {
+                mapping.assign(index, "at");
+            }
+            mapping.leave_out_undone_orders(export);
+        }
+        mapping.mark_excel_days(export);
+        mapping
+    }
+
+    /// Maps a column to a field, in place of any other.
+    pub fn assign(&mut self, index: usize, field: &str) {
+        if let Some(previous) = self.column_of(field) {
+            self.rules[previous] = Json::Null;
+        }
+        self.rules[index] = json!({(self.target_key()): field});
+    }
+
+    pub fn column_of(&self, field: &str) -> Option<usize> {
+        self.rules.iter().position(|rule| rule[self.target_key()] == field)
+    }
+
+    /// The columns that could hold the ids, the most likely first.
+    pub fn id_candidates(&self) -> Vec<usize> {
+        self.id.into_iter().chain(id_candidates(&self.header, self.kind)).collect()
+    }
+
+    /// Makes `when` skip the rows with one of these cells in a column.
+    pub fn leave_out(&mut self, index: usize, cells: &BTreeSet<String>) {
+        let field = self.rule_name(index);
+        self.conditions.push(format!("!(has({field}) && {field} in {})", json!(cells)));
+    }
+
+    /// How `when` names a column.
+    pub fn rule_name(&self, index: usize) -> String {
+        format!("data.{}", attribute_id(&self.header[index], |_| false))
+    }
+
+    /// One line, such as `SKU is id, Name is title; skipped: Weight`.
+    pub fn describe(&self) -> String {
+        let mut read = Vec::new();
+        let mut skipped = Vec::new();
+        for (index, name) in self.header.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
+            match self.rules[index][self.target_key()].as_str() {
+                _ if self.id == Some(index) => read.push(format!("{name} is {}", self.kind.customer_field())),
+                Some(field) => read.push(format!("{name} is {field}")),
+                None => skipped.push(name.as_str()),
+            }
+        }
+        if skipped.is_empty() {
+            read.join(", ")
+        } else {
+            format!("{}; skipped: {}", read.join(", "), skipped.join(", "))
+        }
+    }
+
+    /// Maps the free columns: first those that `by_own_name` knows, and then those with a usual name, whose field `resolve` spells.
+    pub(crate) fn assign_by_name(
+        &mut self,
+        by_own_name: &dyn Fn(&str) -> Option<String>,
+        resolve: &dyn Fn(&str) -> Option<String>,
+    ) {
+        let keys = Vec::from_iter(self.header.iter().map(|name| letters(name)));
+        let own = Vec::from_iter(
+            self.header.iter().enumerate().filter_map(|(index, name)| Some((index, by_own_name(name)?))),
+        );
+        let usual = synonyms(self.kind)
+            .filter_map(|(field, name)| Some((keys.iter().position(|key| key == name)?, resolve(field)?)));
+
+        let mut taken: HashSet<String> =
+            self.rules.iter().filter_map(|rule| Some(rule["field"].as_str()?.to_owned())).collect();
+        taken.insert(self.kind.customer_field().to_owned());
+        for (index, field) in own.into_iter().chain(usual) {
+            if self.is_free(index) && taken.insert(field.clone()) {
+                self.rules[index] = json!({(self.target_key()): field});
+            }
+        }
+    }
+
+    /// Gives `unit: excel` to the columns of times that hold a spreadsheet's numbers.
+    pub fn mark_excel_days(&mut self, export: &Export) {
+        for field in TIME_FIELDS {
+            if let Some(index) =
+                self.column_of(field).filter(|index| sample(export, *index).any(|cell| is_excel_day(&cell)))
+            {
+                self.rules[index]["unit"] = "excel".into();
+            }
+        }
+    }
+
+    /// Reads the whole file, since a refund may be rare.
+    fn leave_out_undone_orders(&mut self, export: &Export) {
+        let is_undone = |key: &str| {
+            UNDONE.iter().any(|part| key.contains(part))
+                && !key.starts_with("no")
+                && !key.starts_with("partial")
+        };
+        for index in 0..self.header.len() {
+            let name = self.header[index].clone();
+            let key = letters(&name);
+            let column = || export.cells().map(|cells| clean_cell(cells.get(index)).to_owned());
+            let is_state =
+                key.contains("status") || ["state", "orderstate", "transactiontype"].contains(&key.as_str());
+            let is_flag = is_undone(&key) && (key.ends_with("ed") || key.ends_with("iert"));
+
+            if is_state || is_flag {
+                let undone = column().filter(|cell| {
+                    is_undone(&letters(cell))
+                        || is_flag && BooleanSpellings::default().parse(cell) == Some(true)
+                });
+                let mut count = 0;
+                let states = BTreeSet::from_iter(undone.inspect(|_| count += 1));
+                if (1..=UNDONE_STATES_MAX).contains(&states.len()) {
+                    self.leave_out(index, &states);
+                    self.notes.push(format!(
+                        "rows whose {name} is {} are no purchases: {count}",
+                        Vec::from_iter(states).join(" or ")
+                    ));
+                }
+            } else if ["quantity", "qty", "menge"].contains(&key.as_str())
+                && column().any(|cell| cell.parse().is_ok_and(|count: f64| count < 0.0))
+            {
+                let field = self.rule_name(index);
+                self.conditions.push(format!("!(has({field}) && {field} < 0)"));
+                self.notes.push(format!("rows with a negative {name} are returns, and no purchases"));
+            }
+        }
+    }
+
+    fn is_free(&self, index: usize) -> bool {
+        self.id != Some(index) && self.rules[index].is_null()
+    }
+
+    fn target_key(&self) -> &'static str {
+        if self.kind == RowKind::Tags { "tag" } else { "field" }
+    }
+}
+
+/// Names and values are written as JSON, which YAML reads as it is.
+impl fmt::Display for ProposedMapping {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let id_key = if self.kind.customer_field() == "id" { "id" } else { "customer" };
+        match self.id {
+            Some(index) => writeln!(f, "{id_key}: {}", json!(self.header[index]))?,
+            None => writeln!(f, "{id_key}: COLUMN    # name the column with the id")?,
+        }
+        for (key, value) in &self.settings {
+            writeln!(f, "{key}: {value}")?;
+        }
+        for note in &self.notes {
+            writeln!(f, "# {}", note.replace(char::is_control, " "))?;
+        }
+        if !self.conditions.is_empty() {
+            writeln!(f, "when: '{}'", self.conditions.join(" && ").replace('\'', "''"))?;
+        }
+
+        writeln!(f, "columns:{}", if self.id.is_some() && self.header.len() == 1 { " {}" } else { "" })?;
+        let mut seen = HashSet::new();
+        for (index, (name, rule)) in self.header.iter().zip(&self.rules).enumerate() {
+            if self.id != Some(index) && seen.insert(name) {
+                let entries = rule
+                    .as_object()
+                    .map(|rule| Vec::from_iter(rule.iter().map(|(key, value)| format!("{key}: {value}"))));
+                let rule = entries
+                    .map_or_else(|| "skip".to_owned(), |entries| format!("{{{}}}", entries.join(", ")));
+                writeln!(f, "  {}: {rule}", json!(name))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Finds the columns by which two exports refer to the same things: one of `keys` in `table`, and one of `referring`. The
+/// `expected` one wins if any of its cells match, and another only if most of them do.
+pub fn find_link(
+    table: &Export,
+    keys: &[usize],
+    referring: &Export,
+    expected: Option<usize>,
+) -> Option<(usize, usize)> {
+    let rows = Vec::from_iter(referring.cells().take(SAMPLE_ROWS));
+    let columns = Vec::from_iter((0..referring.columns().len()).map(|index| {
+        rows.iter()
+            .map(|cells| bare_id(cells.get(index)))
+            .filter(|cell| !cell.is_empty())
+            .collect::<HashSet<_>>()
+    }));
+    let sampled: HashSet<&str> = columns.iter().flatten().copied().collect();
+
+    let mut matched = vec![HashSet::new(); keys.len()];
+    for cells in table.cells() {
+        for (key, ids) in keys.iter().zip(&mut matched) {
+            ids.extend(sampled.get(bare_id(cells.get(*key))).copied());
+        }
+    }
+
+    let mut links = Vec::new();
+    for (key, ids) in keys.iter().zip(&matched) {
+        for (index, column) in columns.iter().enumerate() {
+            let count = column.intersection(ids).count();
+            let is_expected = expected == Some(index) && count > 0;
+            // A quantity matches a few numeric ids by chance.
+            let is_varied = count >= 10 || column.iter().any(|cell| cell.len() > 2);
+            if is_expected
+                || 2 * count > column.len() && is_varied && !is_order_name(&referring.columns()[index])
+            {
+                links.push(((is_expected, count), (*key, index)));
+            }
+        }
+    }
+    links.into_iter().rev().max_by_key(|(rank, _)| *rank).map(|(_, link)| link)
+}
+
+/// The first cells of a column that have a value.
+pub(crate) fn sample(export: &Export, index: usize) -> impl Iterator<Item = String> {
+    let cells = export.cells().take(SAMPLE_ROWS).map(move |cells| clean_cell(cells.get(index)).to_owned());
+    cells.filter(|cell| !is_non_text_null(cell))
+}
+
+fn holds_times(export: &Export, index: usize) -> bool {
+    let mut column = ColumnType::default();
+    sample(export, index).for_each(|cell| column.add(0, &cell));
+    column.kind() == TagKind::Time && !letters(&export.columns()[index]).contains("birth")
+}
