@@ -35,6 +35,7 @@ pub mod export;
 mod column_names;
 pub mod proposal;
 pub mod currency;
+pub mod products;
 
 /// An error that prevents reading a whole file.
 #[derive(Debug, thiserror::Error)]
