@@ -1,8 +1,11 @@
-//! Reads a playbook from a directory of YAML and JSON files. Every file but an import's mapping is read or reported as ignored.
+//! Reads a playbook from a directory of YAML and JSON files, with the tables that they name.
+//!
+//! Every file but an import's mapping is read or reported as ignored.
 
 use super::compiling::run_blocking;
-use crate::PlaybookFiles;
+use crate::{PlaybookFiles, product_tables};
 use compiler::compile;
+use compiler::table::is_table_file;
 use compiler::text::{DiagnosticSink, Node, read_all};
 use node_runtime::error::NodeError;
 use playbook::Name;
@@ -52,6 +55,16 @@ pub fn read_directory(dir: &Path) -> Result<Directory, NodeError> {
 pub fn list_directory(dir: &Path) -> Result<Directory, NodeError> {
     let mut directory = Directory::default();
     collect_files(dir, Path::new(""), &mut directory)?;
+
+    // Any other table may hold customers, and must not be uploaded.
+    for name in product_tables::file_names(&directory.files) {
+        if let Some(index) = directory.ignored.iter().position(|other| *other == name && is_table_file(other))
+        {
+            let text = read_text(&dir.join(name))?;
+            directory.files.push((directory.ignored.swap_remove(index), text));
+        }
+    }
+
     directory.files.sort();
     directory.scenarios.sort();
     directory.ignored.sort();
@@ -62,7 +75,12 @@ pub fn list_directory(dir: &Path) -> Result<Directory, NodeError> {
 pub fn is_playbook_file(path: &str) -> bool {
     let has_extension =
         [".yaml", ".yml", ".json"].iter().any(|extension| path.to_lowercase().ends_with(extension));
-    has_extension && path.split('/').all(|name| !name.is_empty() && !is_hidden(name))
+    has_extension && is_visible_path(path)
+}
+
+/// Whether a path is relative, and has no hidden component. It then stays within its directory.
+pub fn is_visible_path(path: &str) -> bool {
+    path.split('/').all(|name| !name.is_empty() && !is_hidden(name))
 }
 
 /// The id of the directory's playbook; `None` when its files can't be read as one.
@@ -84,9 +102,7 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
         if !is_hidden(&entry.file_name().to_string_lossy()) && path.is_dir() {
             collect_files(root, &name, directory)?;
         } else if is_playbook_file(&name.to_string_lossy()) {
-            let bytes = fs::read(&path).map_err(|error| read_error(&path, &error))?;
-            let text = decode(bytes).map_err(|error| read_error(&path, &error))?;
-            let file = (name.display().to_string(), text);
+            let file = (name.display().to_string(), read_text(&path)?);
             if is_scenario_file(&file) {
                 directory.scenarios.push(file);
             } else if !is_mapping_file(&file) {
@@ -102,6 +118,11 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
     Ok(())
 }
 
+fn read_text(path: &Path) -> Result<String, NodeError> {
+    let bytes = fs::read(path).map_err(|error| read_error(path, &error))?;
+    decode(bytes).map_err(|error| read_error(path, &error))
+}
+
 /// A file that can't be parsed is classified by its name, so that a broken scenario does not keep a node from starting.
 fn is_scenario_file(file: &(String, String)) -> bool {
     let (name, text) = file;
@@ -112,9 +133,12 @@ fn is_scenario_file(file: &(String, String)) -> bool {
     nodes.first().map_or(name.contains(".test."), Node::is_scenario_file)
 }
 
-/// The mapping of an import may be kept with the playbook. Its key `customer` is no section, so no valid playbook file is skipped.
+/// The mapping of an import may be kept with the playbook. These keys are no sections, so no valid playbook file is skipped.
 fn is_mapping_file((name, text): &(String, String)) -> bool {
-    name.ends_with(".mapping.yaml") && text.lines().any(|line| line.starts_with("customer:"))
+    name.ends_with(".mapping.yaml")
+        && text
+            .lines()
+            .any(|line| ["customer:", "id:", "columns:", "when:"].iter().any(|key| line.starts_with(key)))
 }
 
 /// Office programs begin their lock files with `~$`.

@@ -6,20 +6,26 @@
 use crate::http::playbooks::{active_id, check_base};
 use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
+use crate::product_tables;
+use crate::product_tables::rows::{self, Rows};
 use crate::yaml_edit::{YamlFile, may_have_key, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, catalogue_versions::authored_id};
+use compiler::table::is_table_file;
 use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
-use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};
+use node_api::playbook_edit::{EDITS_MAX, EditAction, ItemChange, ItemEdit, check_edits};
 use node_api::value::plain_text;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 /// Maximum changed items reported. A larger change amounts to a different playbook.
 const ITEM_CHANGES_MAX: usize = 100;
+/// More than a draft holds, so that a longer change is never taken for a whole one, and few enough to leave room for other items.
+const ROW_CHANGES_MAX: usize = EDITS_MAX + 1;
 /// Maximum diagnostics per file that get a path within an item.
 const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
@@ -47,6 +53,8 @@ const REPLIES: &str = "replies";
 const MULTI_FILE_SECTIONS: [&str; 3] = ["quiet_hours", "suppress", "context_weights"];
 /// The section whose items use `type` as their id.
 const EVENTS: &str = "events";
+/// The section whose items may be rows of a table.
+const OFFERS: &str = "offers";
 
 /// The editable sections: the ones above, and every list of items with an id in the playbook schema.
 static SECTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -148,6 +156,43 @@ pub(crate) fn conflicts(edits: &[ItemEdit], base: &PlaybookFiles, active: &Playb
 /// Applies edits to files, without compiling them.
 pub fn apply_all(mut files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, Problem> {
     edits.iter().try_for_each(|edit| apply(&mut files, edit))?;
+    if edits.iter().any(|edit| edit.section == "catalogues") {
+        let tables = product_tables::file_names(&files);
+        files.retain(|(name, _)| !is_table_file(name) || tables.contains(name));
+    }
+    Ok(files)
+}
+
+/// Ends any number of offers, rewriting each file once. `time` has an offset.
+pub fn end_offers(
+    mut files: PlaybookFiles,
+    ids: &BTreeSet<String>,
+    time: &str,
+) -> Result<PlaybookFiles, Problem> {
+    rows::end(&mut files, ids, time);
+
+    let zone = product_tables::conventions(&files).zone;
+    for (name, text) in
+        files.iter_mut().filter(|(name, text)| !is_table_file(name) && may_have_key(text, OFFERS))
+    {
+        let Some(file) = YamlFile::parse(text) else { continue };
+        let mut document = file.to_json();
+        let offers = document.get_mut(OFFERS).and_then(Json::as_array_mut).into_iter().flatten();
+        for offer in offers.filter(|offer| ids.contains(&plain_text(&offer["id"]))) {
+            if Timestamp::parse_in(&plain_text(&offer["valid"]["from"]), &zone) >= Timestamp::parse(time) {
+                offer["valid"] = Json::Null;
+            }
+            offer["valid"]["to"] = time.into();
+        }
+
+        let refusal = || {
+            Problem::bad_request(
+                "bad_request",
+                format!("{name} can't be edited in place; change the file itself"),
+            )
+        };
+        *text = file.rewrite(&document).ok_or_else(refusal)?;
+    }
     Ok(files)
 }
 
@@ -157,7 +202,9 @@ pub(crate) fn items_in_matching_files(
     section: &str,
     needle: &str,
 ) -> BTreeMap<String, Json> {
-    let files = files.iter().filter(|(_, text)| may_have_key(text, section) && text.contains(needle));
+    let files = files
+        .iter()
+        .filter(|(name, text)| !is_table_file(name) && may_have_key(text, section) && text.contains(needle));
     let lists = files.filter_map(|(_, text)| Some(YamlFile::parse(text)?.to_json().get_mut(section)?.take()));
     let items = lists.flat_map(|list| if let Json::Array(items) = list { items } else { Vec::new() });
     items.map(|item| (plain_text(&item["id"]), item)).collect()
@@ -170,6 +217,12 @@ pub(crate) async fn load_files(core: &Core, id: &str) -> Result<PlaybookFiles, P
 
 /// Returns the index of an item's file, and the item.
 pub fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usize, Json)> {
+    if section == OFFERS
+        && let Some((rows, row)) = Rows::find(files, id)
+    {
+        return Some((rows.file, rows.item(row)));
+    }
+
     let mut fragments = find_fragments(files, section, id);
     let (index, mut item) = fragments.next()?;
     if MULTI_FILE_SECTIONS.contains(&section) {
@@ -184,13 +237,15 @@ fn find_fragments(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterat
     let may_contain_item = move |text: &str| {
         may_have_key(text, section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
     };
-    files.iter().enumerate().filter(move |(_, (_, text))| may_contain_item(text)).filter_map(
-        move |(index, (_, text))| {
+    files
+        .iter()
+        .enumerate()
+        .filter(move |(_, (name, text))| !is_table_file(name) && may_contain_item(text))
+        .filter_map(move |(index, (_, text))| {
             let mut document = YamlFile::parse(text)?.to_json();
             let items = section_to_items(section, document.get_mut(section)?.take());
             Some((index, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
-        },
-    )
+        })
 }
 
 /// Converts a section's value in a file to a list of items with ids.
@@ -281,6 +336,15 @@ fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
         let detail = format!("{section} already has an item with the id {id}; choose another id");
         return Err(Problem::conflict("item_exists", detail));
     }
+    if section == OFFERS
+        && let Some((rows, row)) = Rows::find(files, id)
+    {
+        let index = rows.file;
+        files[index].1 =
+            rows.edit(row, desired.as_ref()).map_err(|detail| Problem::bad_request("bad_request", detail))?;
+        return Ok(());
+    }
+
     let Some(index) = existing.map(|(index, _)| index).or_else(|| file_for_new_item(files, section)) else {
         files.push((
             format!("{section}.yaml"),
@@ -326,8 +390,10 @@ fn file_for_new_item(files: &PlaybookFiles, section: &str) -> Option<usize> {
             .strip_prefix(section)
             .is_some_and(|rest| rest.starts_with([':', '"']))
     };
-    let candidates =
-        Vec::from_iter((0..files.len()).filter(|index| files[*index].1.lines().any(starts_section)));
+    let candidates = Vec::from_iter(
+        (0..files.len())
+            .filter(|index| !is_table_file(&files[*index].0) && files[*index].1.lines().any(starts_section)),
+    );
     let section_file = files.iter().position(|(name, _)| name.strip_suffix(".yaml") == Some(section));
     section_file.or(if let [only] = candidates[..] { Some(only) } else { None })
 }
@@ -345,9 +411,11 @@ fn with_item(mut document: Json, edit: &ItemEdit, desired: Option<Json>) -> Opti
 
 /// The items that differ between two versions.
 pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec<ItemChange> {
-    let [old, new] = [(before, after), (after, before)].map(|(files, others)| {
-        let mut items = BTreeMap::new();
-        for (_, text) in files.iter().filter(|file| !others.contains(file)) {
+    let [old_rows, new_rows] = rows::changed(before, after, ROW_CHANGES_MAX);
+    let [old, new] = [(before, after, old_rows), (after, before, new_rows)].map(|(files, others, rows)| {
+        let mut items =
+            BTreeMap::from_iter(rows.into_iter().map(|(id, item)| ((OFFERS.to_owned(), id), item)));
+        for (_, text) in files.iter().filter(|file| !is_table_file(&file.0) && !others.contains(file)) {
             let Some(Json::Object(sections)) = YamlFile::parse(text).map(|file| file.to_json()) else {
                 continue;
             };
@@ -409,7 +477,7 @@ pub(crate) fn locate_diagnostics(
     edits: &[ItemEdit],
 ) {
     let is_edited = |text: &str| edits.iter().any(|edit| text.contains(&edit.id));
-    for (name, text) in files.iter().filter(|(_, text)| is_edited(text)) {
+    for (name, text) in files.iter().filter(|(name, text)| !is_table_file(name) && is_edited(text)) {
         let mut in_file = diagnostics
             .iter_mut()
             .filter(|diagnostic| diagnostic.file == *name)

@@ -5,7 +5,7 @@
 //! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), rows (`stored`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
 //! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`], [`undo`]), ready-made programmes ([`recipes`], [`traffic`]),
-//! and catalogue offers ([`catalogue_versions`]).
+//! offers from [`product_tables`] and from a connected catalogue ([`catalogue_versions`]), and a first playbook ([`setup`]).
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
@@ -44,6 +44,7 @@ pub mod undo;
 pub mod traffic;
 pub mod recipes;
 pub mod price_check;
+pub mod product_tables;
 pub mod catalogue_versions;
 pub mod catalogue;
 pub mod http;

@@ -7,6 +7,7 @@ use crate::edits::{find_item, is_editable, item_changes};
 use crate::merge::{Versions, is_same_item, merge};
 use crate::recipes::RECIPES;
 use crate::yaml_edit::YamlFile;
+use compiler::table::is_table_file;
 use node_api::playbook_edit::{EDITS_MAX, ItemEdit};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeSet;
@@ -177,7 +178,7 @@ impl Change {
 fn other_sections(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec<String> {
     let [old, new] = [(before, after), (after, before)].map(|(files, others)| {
         let mut sections = Map::new();
-        for (_, text) in files.iter().filter(|file| !others.contains(file)) {
+        for (_, text) in files.iter().filter(|file| !is_table_file(&file.0) && !others.contains(file)) {
             if let Some(Json::Object(document)) = YamlFile::parse(text).map(|file| file.to_json()) {
                 sections.extend(document.into_iter().filter(|(section, _)| !is_editable(section)));
             }

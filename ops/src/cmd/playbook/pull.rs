@@ -5,8 +5,9 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, print, print_json};
 use compiler::compile::id_of;
+use compiler::table::is_table_file;
 use node_api::playbook::{PlaybookFilesAnswer, PlaybooksAnswer};
-use node_playbooks::directory::{is_playbook_file, list_directory};
+use node_playbooks::directory::{is_playbook_file, is_visible_path, list_directory};
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
@@ -58,14 +59,19 @@ pub fn run(PullArgs { dir, prune, call }: &PullArgs) -> Result<(), Failure> {
 fn with_local_names(files: Files) -> Files {
     let mut sorted = files.clone();
     sorted.sort();
-    if files.iter().all(|(name, _)| is_playbook_file(name))
+    // A catalogue refers to its table by name.
+    let is_table = |name: &str| is_table_file(name) && is_visible_path(name);
+    if files.iter().all(|(name, _)| is_playbook_file(name) || is_table(name))
         && (sorted == files || id_of(&sorted) == id_of(&files))
     {
         return sorted;
     }
     let numbered = |(number, (name, text)): (usize, (String, String))| {
+        if is_table(&name) {
+            return (name, text);
+        }
         let name = format!("{number:04}-{}", name.replace(['/', '\0'], "-"));
-        (if is_playbook_file(&name) { name } else { name + ".yaml" }, text)
+        (if is_playbook_file(&name) || is_table_file(&name) { name } else { name + ".yaml" }, text)
     };
     files.into_iter().enumerate().map(numbered).collect()
 }
