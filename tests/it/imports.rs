@@ -2,6 +2,7 @@
 
 mod checks;
 mod purchases;
+mod catalogues;
 
 use crate::harness::{Client, Gateway, Home, Node, rapport, until};
 use crate::outbound::{customer_ids, deliver, grant_all, home_with_long_timeouts};

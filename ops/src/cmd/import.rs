@@ -14,6 +14,7 @@ mod consents;
 mod blocklist;
 mod audience;
 mod offers;
+pub mod catalogue;
 pub mod opened_file;
 pub mod input_file;
 mod workbook;
@@ -70,7 +71,7 @@ pub enum ImportCommand {
     Blocklist(blocklist::BlocklistArgs),
     /// Load the members of a list audience
     Audience(audience::AudienceArgs),
-    /// Convert a table of another tool's campaigns into a playbook file of draft offers
+    /// Write or refresh a catalogue from a table of products, or convert another tool's campaigns into draft offers
     #[command(after_help = OFFERS_HELP)]
     Offers(OffersArgs),
     /// List the recent imports with their counts

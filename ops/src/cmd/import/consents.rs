@@ -10,6 +10,7 @@ use super::json_row::read_adjusted;
 use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
+use super::tags::numbered;
 use crate::client::{CallError, Client};
 use crate::clock;
 use crate::cmd::flags::parse_time;
@@ -22,6 +23,7 @@ use node_api::url::encode;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{UTC_ASSUMED, normalize};
 use node_tables::fields::RowKind;
+use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use node_tables::table::{NO_STATE, Table, UTC_NOTE};
 use serde::Deserialize;
@@ -39,7 +41,8 @@ rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous
 A table may have the columns customer, purpose, channel, state, basis, source, text_version, at and \
 expires_at. A file that has only customers is a list of opt-outs: purpose marketing, channel any, state \
 withdrawn. A state may be granted, denied, withdrawn or unknown, opt-in or opt-out, yes or no. Times \
-without an offset are in the `zone` of the mapping, else in the tenant's `import_zone`.
+without an offset are in the `zone` of the mapping, else in the tenant's `import_zone`. For a table with a column \
+per purpose, write a mapping for each into one file, separated by `---`.
 
 During the import, messages that need consent are held for everybody in the file, and sent afterwards if \
 still permitted. Service messages continue. An interrupted import leaves the hold in place: run it again, \
@@ -55,7 +58,7 @@ const HOLD_BATCH_SIZE: usize = 10_000;
 const HOLD_PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
 /// `rapport import consents`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct ConsentsArgs {
     /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
     pub file: PathBuf,
@@ -69,9 +72,26 @@ pub struct ConsentsArgs {
     pub transfer: TransferArgs,
 }
 
-/// Imports the file while messages that need consent are held.
+/// Imports the file once for each mapping.
 pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
-    let mut mapping = args.transfer.read_mapping()?;
+    let mappings = args.transfer.table.read_mappings()?;
+    let has_several = mappings.len() > 1;
+    if has_several && !args.file.is_file() {
+        return Err(Failure::Usage(format!("{}: several mappings need a regular file", args.file.display())));
+    }
+
+    for (mapping, number) in mappings.into_iter().zip(1..) {
+        let mut args = args.clone();
+        if has_several {
+            args.transfer.rejects = args.transfer.rejects.map(|path| numbered(&path, number));
+        }
+        import(&args, mapping)?;
+    }
+    Ok(())
+}
+
+/// Imports the file while messages that need consent are held.
+fn import(args: &ConsentsArgs, mut mapping: Mapping) -> Result<(), Failure> {
     let server = &args.transfer.call.server;
     let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
     let record = is_regular_file

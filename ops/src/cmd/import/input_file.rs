@@ -1,13 +1,19 @@
 //! Opens the input of an import, making it re-readable where necessary.
 
+use super::opened_file::table_failure;
 use super::workbook::{Sheet, read_sheets};
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
+use node_tables::column_plan::TableSchema;
+use node_tables::export::Export;
+use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
+use node_tables::{TableError, products};
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use tempfile::NamedTempFile;
 
 /// Identifies an .xlsx workbook.
@@ -68,17 +74,51 @@ impl Input {
             }
         }
         let is_json = head.trim_ascii_start().starts_with(b"{");
-        let mut stream = Cursor::new(head).chain(file);
+        let stream = Cursor::new(head).chain(file);
         if is_json {
             return Ok(Input::Stream(Box::new(stream)));
         }
-        let mut copy = NamedTempFile::new().map_err(failure)?;
-        let bytes = io::copy(&mut stream, &mut copy).map_err(failure)?;
-        Ok(Input::File(InputFile::new(FileLocation::Copy(copy), bytes)))
+        InputFile::copy_of(stream).map(Input::File).map_err(failure)
     }
 }
 
+/// Opens a file whose columns are still to be interpreted. Of a workbook's products it reads the largest sheet, and else the first.
+pub fn open_export(path: &Path, mapping: &Mapping, schema: &TableSchema) -> Result<Export, Failure> {
+    let file = match Input::open(path, mapping)? {
+        Input::File(file) => Some(file),
+        Input::Sheets(sheets) if schema.kind == RowKind::Products => {
+            sheets.into_iter().max_by_key(|sheet| sheet.bytes)
+        }
+        Input::Sheets(sheets) => sheets.into_iter().next(),
+        Input::Stream(stream) => {
+            Some(InputFile::copy_of(stream).map_err(|error| open_failure(path, &error))?)
+        }
+    };
+    let file = file.ok_or_else(|| Failure::Usage(format!("{}: it has no sheet", path.display())))?;
+    file.into_export(mapping, schema).map_err(|error| table_failure(path, error))
+}
+
 impl InputFile {
+    pub fn into_export(self, mapping: &Mapping, schema: &TableSchema) -> Result<Export, TableError> {
+        let mut mapping = Mapping { sheet: self.sheet.clone(), ..mapping.clone() };
+        if self.is_converted {
+            (mapping.separator, mapping.encoding) = (Some(','), None);
+        }
+
+        let open = Arc::new(move || self.read());
+        if schema.kind == RowKind::Products {
+            products::open(open, &mapping)
+        } else {
+            Export::open(open, &mapping, schema)
+        }
+    }
+
+    fn copy_of(mut stream: impl Read) -> io::Result<InputFile> {
+        let mut copy = NamedTempFile::new()?;
+        let bytes = io::copy(&mut stream, &mut copy)?;
+        Ok(InputFile::new(FileLocation::Copy(copy), bytes))
+    }
+
     fn new(location: FileLocation, bytes: u64) -> InputFile {
         InputFile { location, bytes, sheet: None, warnings: Vec::new(), is_converted: false }
     }

@@ -8,10 +8,13 @@ use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
-use compiler::text::{DiagnosticSink, read_all};
 use node_playbooks::directory::read_directory;
+use node_playbooks::product_tables::conventions;
 use node_tables::column_plan::TableSchema;
-use node_tables::fields::{FieldList, RowKind};
+use node_tables::currency::without_currency;
+use node_tables::fields::RowKind;
+use node_tables::mapping::Mapping;
+use node_tables::products::Conventions;
 use node_tables::row::{Reject, Row, validated_row};
 use playbook::rules::parse::parse;
 use serde_json::{Value, json};
@@ -21,7 +24,13 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 pub const OFFERS_HELP: &str = "\
-Columns are id, title, text, channel, purpose, segment, from, to, price, value, family and group; only id \
+With --catalogue, the file has all current products. Its columns are recognised by their names, such as SKU, Name, Category, \
+Price, Margin and Image, or named in a mapping: `id: Article` and `columns: {Net: {field: price}}`. Without --mapping, \
+DIR/ID.mapping.yaml applies if it exists. A product that the file lacks ends, and a column that it lacks is kept. Unless forced, \
+the command writes nothing and exits with 1 if a row is rejected, a price vanishes or halves, or over a fifth of the products \
+would end. Publish the result with `rapport playbook apply`.
+
+Without it, the file has another tool's campaigns. Columns are id, title, text, channel, purpose, segment, from, to, price, value, family and group; only id \
 is needed. A date in `to` is inclusive. A mapping can name them: `columns: {Aktion: {field: title}}`. A \
 segment that is a rule, such as `t.age < 30`, stays one; any other is kept as a comment, and nobody is \
 eligible for its offer until you write the rule. Values are for the active KPI of the playbook in --out.
@@ -31,7 +40,7 @@ Check the result with `rapport playbook validate`, then set the use case's stage
 const OUTPUT_FILE: &str = "offers-imported.yaml";
 
 /// `rapport import offers`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct OffersArgs {
     /// A table (.csv, .tsv, .txt, .xlsx) or JSON lines (.ndjson), optionally compressed (.gz)
     pub file: PathBuf,
@@ -40,6 +49,15 @@ pub struct OffersArgs {
     pub out: PathBuf,
     #[command(flatten)]
     pub table: TableArgs,
+    /// Write or refresh the table of this entry of `catalogues`, which is added if it is missing
+    #[arg(long, value_name = "ID", conflicts_with = "use_case")]
+    pub catalogue: Option<String>,
+    /// Only say what would change
+    #[arg(long, requires = "catalogue")]
+    pub dry_run: bool,
+    /// Write the table despite rejected rows, suspicious prices or many ended products
+    #[arg(long, requires = "catalogue")]
+    pub force: bool,
     /// The use case that the offers are drafts of
     #[arg(long, value_name = "ID", default_value = "imported")]
     pub use_case: String,
@@ -49,28 +67,19 @@ pub struct OffersArgs {
 }
 
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
-    let mapping = args.table.read_mapping()?;
-    let subject = || {
-        Ok(TableSchema {
-            kind: RowKind::Offers,
-            declared_fields: FieldList::default(),
-            defaults: Vec::new(),
-            zone: None,
-        })
-    };
-    let read_line = Box::new(|line, text: &str| {
-        let offer: Value = serde_json::from_str(text).unwrap_or_default();
-        validated_row(line, offer["id"].as_str(), text.as_bytes().to_vec())
-    });
+    if let Some(catalogue) = &args.catalogue {
+        return super::catalogue::run(catalogue, args);
+    }
+
+    // The playbook need not be valid yet: it may have no offers.
+    let files = read_directory(&args.out).map(|directory| directory.files).unwrap_or_default();
+    let Conventions { kpi, currency, .. } = conventions(&files);
+    let mapping = Mapping { currency: Some(currency.clone()), ..args.table.read_mapping()? };
+    let subject = || Ok(TableSchema::plain(RowKind::Offers));
+    let read_line = Box::new(move |line, text: &str| read_json_offer(line, text, &currency));
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     print_status(&file);
-    let kpi = active_kpi(&args.out);
-    if kpi.is_none() {
-        print_status(&format_args!(
-            "found no `kpi` in {}, so the values are written for the default, clv",
-            args.out.display()
-        ));
-    }
+    print_status(&format_args!("the values are written for the KPI {kpi}"));
     let (rows, bar) = file.rows()?;
     let mut drafts = Vec::new();
     let mut seen = BTreeSet::new();
@@ -81,7 +90,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
                 if seen.insert(id.clone()) {
-                    drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")));
+                    drafts.push(draft_offer(&id, &offer, &args.use_case, &kpi));
                 } else {
                     rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
                 }
@@ -99,11 +108,22 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The playbook need not be valid yet: it may have no offers.
-fn active_kpi(dir: &Path) -> Option<String> {
-    let mut diagnostics = DiagnosticSink::default();
-    let nodes = read_all(&read_directory(dir).ok()?.files, &mut diagnostics);
-    Some(compiler::source::read(&nodes, &diagnostics.into()).kpi?.value)
+/// Amounts may be written as texts.
+fn read_json_offer(line: u64, text: &str, currency: &str) -> Row {
+    let mut offer: Value = serde_json::from_str(text).unwrap_or_default();
+    for key in ["price", "value"] {
+        let Some(cell) = offer[key].as_str().filter(|cell| !cell.trim().is_empty()) else { continue };
+        let Some(amount) = without_currency(cell, currency).and_then(|number| number.parse::<f64>().ok())
+        else {
+            return Row::Rejected(Reject::new(
+                line,
+                "bad_value",
+                format!("{key} can't be read as a number in {currency}"),
+            ));
+        };
+        offer[key] = amount.into();
+    }
+    validated_row(line, offer["id"].as_str(), offer.to_string().into_bytes())
 }
 
 /// An offer as lines of YAML, with the manual steps that remain.
@@ -204,15 +224,20 @@ fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     })
 }
 
+pub(super) fn rejects_json(rejected: &[Reject]) -> Value {
+    rejected
+        .iter()
+        .map(|reject| json!({"line": reject.line, "code": reject.code, "detail": reject.detail}))
+        .collect()
+}
+
 fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, format: OutputFormat) {
     let to_do = drafts.iter().filter(|draft| !draft.to_do.is_empty()).count();
     match format {
         OutputFormat::Json => {
-            let rejects: Vec<Value> = rejected
-                .iter()
-                .map(|reject| json!({"line": reject.line, "code": reject.code, "detail": reject.detail}))
-                .collect();
-            print_json(&json!({"file": path, "offers": drafts.len(), "to_do": to_do, "rejected": rejects}));
+            print_json(
+                &json!({"file": path, "offers": drafts.len(), "to_do": to_do, "rejected": rejects_json(rejected)}),
+            );
         }
         OutputFormat::Text => {
             rejected.iter().for_each(|reject| {
@@ -249,9 +274,9 @@ mod tests {
         let args = OffersArgs {
             file,
             out: out.clone(),
-            table: TableArgs::default(),
             use_case: "spring".into(),
             json: true,
+            ..OffersArgs::default()
         };
         let rest = "kpi: {active: cash}\ntags: [{id: age, type: int}]\nchannels: {sms: {kind: file, path: s}, email: {kind: file, path: e}}\n";
         write_new(&out.join("rest.yaml"), rest).expect("written");

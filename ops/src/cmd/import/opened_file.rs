@@ -8,11 +8,13 @@ use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
 use node_tables::TableError;
-use node_tables::column_plan::TableSchema;
+use node_tables::column_plan::{ColumnPlan, TableSchema};
+use node_tables::fields::RowKind;
 use node_tables::file_lines::FileLines;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
-use node_tables::row::Row;
+use node_tables::proposal::ProposedMapping;
+use node_tables::row::{Reject, Row};
 use node_tables::sample::sample;
 use node_tables::table::Table;
 use node_tables::table_layout::{REJECT_COLUMNS, TableLayout, TableRecord};
@@ -60,7 +62,7 @@ impl OpenedFile {
     ) -> Result<OpenedFile, Failure> {
         let failure = |error: TableError| table_failure(path, error);
         let path = path.to_owned();
-        let read_line = Arc::new(read_line);
+        let read_line = Arc::new(with_filter(read_line, mapping));
         let file = match Input::open(&path, mapping)? {
             Input::File(file) if !file.is_converted => file,
             Input::File(file) => {
@@ -95,9 +97,11 @@ impl OpenedFile {
                 TableLayout::detect(lines, Some(','), &|name| name == ROW_COLUMN).map_err(failure)?;
             Contents::LinesInCells(text, layout)
         } else {
-            Contents::Table(Box::new(
-                Table::detect_parallel(core_count(), &reopen, text, mapping, &subject()?).map_err(failure)?,
-            ))
+            let schema = subject()?;
+            match Table::detect_parallel(core_count(), &reopen, text, mapping, &schema) {
+                Ok(table) => Contents::Table(Box::new(table)),
+                Err(error) => return Err(failure(with_proposal(error, file, mapping, &schema))),
+            }
         };
         Ok(OpenedFile { path, source: Source::File(file), contents, read_line })
     }
@@ -118,13 +122,17 @@ impl OpenedFile {
         for file in files {
             let table =
                 Table::detect_parallel(core_count(), &|| file.read(), TextFormat::plain(), &mapping, subject);
-            match (table, &file.sheet) {
+            match (table, file.sheet.clone()) {
                 (Ok(table), Some(sheet)) if has_several_sheets && has_only_remarks(&file, &table) => {
                     skipped.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
                 }
                 (Ok(table), _) => matching.push((file, table)),
-                (Err(error), Some(sheet)) => skipped.push(format!("sheet {sheet} is not read: {error}")),
-                (Err(error), None) => return Err(table_failure(&path, error)),
+                (Err(error), Some(sheet)) if has_several_sheets => {
+                    skipped.push(format!("sheet {sheet} is not read: {error}"));
+                }
+                (Err(error), _) => {
+                    return Err(table_failure(&path, with_proposal(error, file, &mapping, subject)));
+                }
             }
         }
         if matching.len() > 1 {
@@ -186,7 +194,8 @@ impl OpenedFile {
                 }))
             }
         };
-        Ok((rows, bar))
+        let is_filtered = |row: &io::Result<Row>| matches!(row, Ok(Row::Rejected(reject)) if reject.code == Reject::FILTERED);
+        Ok((Box::new(rows.filter(move |row| !is_filtered(row))), bar))
     }
 
     /// A random sample of the rows.
@@ -246,6 +255,32 @@ impl fmt::Display for OpenedFile {
         }
         file.iter().flat_map(|file| &file.warnings).try_for_each(|warning| write!(f, "\nwarning: {warning}"))
     }
+}
+
+/// Adds a complete mapping to an error about the columns, so that they need not be settled one by one.
+fn with_proposal(error: TableError, file: InputFile, mapping: &Mapping, schema: &TableSchema) -> TableError {
+    let is_list = matches!(schema.kind, RowKind::Codes | RowKind::Customers | RowKind::Addresses);
+    match file.into_export(mapping, schema) {
+        Ok(export) if !is_list && ColumnPlan::new(export.columns(), mapping, schema).is_err() => {
+            let mut proposal = ProposedMapping::new(&export, schema);
+            proposal.id = export.columns().iter().position(|name| mapping.is_id_column(name)).or(proposal.id);
+            if schema.kind == RowKind::Consents && proposal.column_of("state").is_none() {
+                proposal.settings.push(("constants", serde_json::json!({"state": "STATE"})));
+                proposal.notes.push("write withdrawn for STATE if every row is an opt-out; else remove it, and map a column to state".to_owned());
+            }
+            TableError::Format(format!("{error}\nA mapping to start from, for --mapping:\n\n{proposal}"))
+        }
+        _ => error,
+    }
+}
+
+/// Applies a mapping's `when` to lines of JSON.
+fn with_filter(read_line: ReadLine, mapping: &Mapping) -> ReadLine {
+    let Some(filter) = mapping.filter.clone() else { return read_line };
+    Box::new(move |line, text| {
+        Reject::from_json_filter(line, text.as_bytes(), &filter)
+            .map_or_else(|| read_line(line, text), Row::Rejected)
+    })
 }
 
 /// Detects a sheet of prose, which would otherwise pass as a one-column list.

@@ -46,6 +46,17 @@ impl TableArgs {
         let mapping = self.mapping.as_ref().map(read).transpose()?.unwrap_or_default();
         Ok(Mapping { sheet: self.sheet.clone().or(mapping.sheet), ..mapping })
     }
+
+    /// Like [`Self::read_mapping`], for a file that may have several.
+    pub fn read_mappings(&self) -> Result<Vec<Mapping>, Failure> {
+        let Some(path) = &self.mapping else { return Ok(vec![self.read_mapping()?]) };
+        let mappings = Mapping::parse_all(&read_text(path)?)
+            .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+        Ok(mappings
+            .into_iter()
+            .map(|mapping| Mapping { sheet: self.sheet.clone().or(mapping.sheet), ..mapping })
+            .collect())
+    }
 }
 
 /// Flags shared by the streaming imports.

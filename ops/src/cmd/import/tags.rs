@@ -33,6 +33,7 @@ A mapping says how columns become tags, and how the table is written where the f
 lists columns, one that it does not list is an error:
     customer: customer_id            # the column with the id; list it under columns to set a tag too
     source: churn-table
+    when: data.status != 'closed'    # other rows are skipped
     columns:
       tenure: {tag: tenure_months}
       contract: {tag: contract_term, values: {Month-to-month: monthly}}
@@ -95,7 +96,7 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
 }
 
 /// `r.2.csv` for `r.csv`.
-fn numbered(path: &Path, number: usize) -> PathBuf {
+pub(super) fn numbered(path: &Path, number: usize) -> PathBuf {
     path.with_extension(number.to_string()).with_added_extension(path.extension().unwrap_or_default())
 }
 
