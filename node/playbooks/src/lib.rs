@@ -45,6 +45,7 @@ pub mod traffic;
 pub mod recipes;
 pub mod price_check;
 pub mod product_tables;
+pub mod setup;
 pub mod catalogue_versions;
 pub mod catalogue;
 pub mod http;

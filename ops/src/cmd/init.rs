@@ -1,22 +1,32 @@
-//! `rapport init`: writes a first playbook with a scenario, and prints the commands that lead to a first decision.
+//! `rapport init`: writes a first playbook with a scenario and mappings, and prints the commands that lead to a first decision.
 //!
-//! It connects to no node. The commands grant consent only to a made-up customer.
-
-mod attributes;
-mod customer_table;
+//! It connects to no node. Apart from what the customers' table records, the commands grant consent only to a made-up customer.
 
 use crate::clock;
+use crate::cmd::import::input_file::open_export;
+use crate::cmd::import::opened_file::table_failure;
 use crate::error::{Failure, file_failure};
 use crate::output::{Show, print, print_status, shell_quote};
-use attributes::Attributes;
 use clap::Args;
-use customer_table::CustomerTable;
 use node_playbooks::directory::list_directory;
+use node_playbooks::setup::{CATALOGUE, Inputs, Setup};
+use node_tables::column_plan::TableSchema;
+use node_tables::fields::RowKind;
+use node_tables::mapping::Mapping;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const MAPPING_FILE: &str = "customers.mapping.yaml";
 const TEST_CUSTOMER: &str = "test-customer";
+const ZONE: &str = "Europe/Berlin";
+/// Written if the customers' table records no consent.
+const CONSENTS_TEMPLATE: &str = "\
+# The customers' table records no consent. This reads a file of its own, with one row for each customer and purpose:
+# marketing allows offers, and profiling personal ones. A state is granted or withdrawn.
+customer: customer
+columns:
+  purpose: {field: purpose}
+  state: {field: state}
+";
 
 /// `rapport init`.
 #[derive(Debug, Args)]
@@ -29,73 +39,150 @@ pub struct InitArgs {
     /// The table's column with the customer's id [default: one with a name such as Customer ID or MSISDN, or else the first]
     #[arg(long, value_name = "COLUMN", requires = "from")]
     pub id: Option<String>,
+    /// Make a catalogue of offers from this table of products
+    #[arg(long, value_name = "FILE")]
+    pub products: Option<PathBuf>,
+    /// Derive an import mapping from this table of orders, and find out which products are bought only once
+    #[arg(long, value_name = "FILE")]
+    pub purchases: Option<PathBuf>,
 }
 
-/// Writes nothing unless the table can be read and no file would be replaced.
+/// Writes nothing unless the tables can be read and no file would be replaced.
 pub fn run(args: &InitArgs) -> Result<(), Failure> {
     let dir = &args.dir;
+    let occupied =
+        || Failure::Usage(format!("{} already has playbook files; name a new directory", dir.display()));
     if dir.exists() {
         let existing = list_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?;
-        if !existing.files.is_empty() || !existing.scenarios.is_empty() || dir.join(MAPPING_FILE).exists() {
-            let message = format!("{} already has playbook files; name a new directory", dir.display());
-            return Err(Failure::Usage(message));
+        if !existing.files.is_empty() || !existing.scenarios.is_empty() {
+            return Err(occupied());
         }
     }
-    let table = args.from.as_deref().map(|path| CustomerTable::read(path, args.id.clone())).transpose()?;
-    let attributes = Attributes::derive(table.as_ref());
-    let mut files = vec![
-        (
-            "playbook.yaml",
-            include_str!("init/playbook.yaml").replace("ATTRIBUTES", &attributes.declarations()),
-        ),
-        ("playbook.test.yaml", include_str!("init/playbook.test.yaml").to_owned()),
-    ];
-    let mut warnings = Vec::new();
-    if let Some(table) = &table {
-        let mapping = attributes.mapping(table);
-        attributes.choices(table).iter().for_each(|choice| print_status(&choice.show()));
-        warnings = attributes.check(table, &mapping);
-        files.push((MAPPING_FILE, mapping));
+
+    let setup = derive(args)?;
+    let files = files(args, &setup);
+    if files.iter().any(|(name, _)| dir.join(name).exists()) {
+        return Err(occupied());
     }
+
+    setup.notes.iter().for_each(|note| print_status(&note.show()));
     fs::create_dir_all(dir).map_err(|error| file_failure("create", dir, &error))?;
     for (name, text) in files {
         let path = dir.join(name);
         fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
         print_status(&format_args!("wrote {}", path.display()));
     }
-    warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
-    print(&next_steps(args));
+    setup.warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
+    print(&next_steps(args, &setup));
     Ok(())
 }
 
-fn next_steps(args: &InitArgs) -> String {
+fn derive(args: &InitArgs) -> Result<Setup, Failure> {
+    let path_of = |kind| match kind {
+        RowKind::Products => args.products.as_deref(),
+        RowKind::Purchases => args.purchases.as_deref(),
+        _ => args.from.as_deref(),
+    };
+    let open = |kind| {
+        let mapping =
+            Mapping { customer: args.id.clone().filter(|_| kind == RowKind::Tags), ..Mapping::default() };
+        path_of(kind).map(|path| open_export(path, &mapping, &TableSchema::plain(kind))).transpose()
+    };
+
+    let inputs = Inputs {
+        customers: open(RowKind::Tags)?,
+        customer_id: args.id.clone(),
+        products: open(RowKind::Products)?,
+        purchases: open(RowKind::Purchases)?,
+        table_file: super::import::catalogue::free_name(&args.dir, CATALOGUE, "csv"),
+        zone: ZONE.to_owned(),
+        currency: None,
+        now: clock::now(),
+    };
+    Setup::new(&inputs).map_err(|(kind, error)| table_failure(path_of(kind).unwrap_or(&args.dir), error))
+}
+
+fn files(args: &InitArgs, setup: &Setup) -> Vec<(String, String)> {
+    let consents = if setup.consent_mappings.is_empty() {
+        args.products.as_ref().map(|_| CONSENTS_TEMPLATE.to_owned())
+    } else {
+        Some(setup.consent_mappings.join("---\n"))
+    };
+    let mappings = [
+        ("customers", &setup.customers_mapping),
+        ("consents", &consents),
+        (CATALOGUE, &setup.products_mapping),
+        ("purchases", &setup.purchases_mapping),
+    ];
+
+    let mut files = setup.files.clone();
+    files.push(("playbook.test.yaml".to_owned(), setup.scenarios.clone()));
+    files.extend(
+        mappings.into_iter().filter_map(|(name, text)| Some((format!("{name}.mapping.yaml"), text.clone()?))),
+    );
+    files
+}
+
+fn next_steps(args: &InitArgs, setup: &Setup) -> String {
     let dir = shell_argument(&args.dir);
     // A node's files must not be read as part of the playbook, which skips hidden directories.
     let is_here = args.dir.canonicalize().ok() == Path::new(".").canonicalize().ok();
     let data_dir = if is_here { " --data-dir .data" } else { "" };
-    let import = args.from.as_deref().map_or_else(String::new, |file| {
-        let mapping = shell_argument(&args.dir.join(MAPPING_FILE));
-        format!(
-            "Import your customers. This grants no consent, so they get no marketing yet:\n\n    \
-             rapport import tags {} --mapping {mapping}\n\n",
-            shell_argument(file)
-        )
-    });
-    let consent = format!(
-        "customer,purpose,channel,state,at\\n{TEST_CUSTOMER},marketing,any,granted,{}\\n",
-        clock::now()
+    let import = |kind: &str, file: &Path, mapping: &str| {
+        let mapping = shell_argument(&args.dir.join(format!("{mapping}.mapping.yaml")));
+        format!("    rapport import {kind} {} --mapping {mapping}\n", shell_argument(file))
+    };
+
+    let mut text = format!(
+        "\nThe playbook uses the time zone {ZONE} and {}; set yours at the top of playbook.yaml.\n",
+        setup.currency
     );
-    format!(
-        "\nThe playbook uses the time zone Europe/Berlin and EUR; set yours at the top of playbook.yaml.\n\
-         Test it, then start a node and leave it running:\n\n    \
-         rapport playbook test {dir}\n    \
-         rapport node --playbook {dir}{data_dir}\n\n\
-         Continue in a second terminal. {import}\
-         Let a made-up customer consent, and ask what the app should offer:\n\n    \
-         printf '{consent}' | rapport import consents /dev/stdin\n    \
-         rapport customer decide {TEST_CUSTOMER} --channel app\n\n\
-         `rapport recipe list` shows the programmes that you can add."
-    )
+    text += &match args.products {
+        Some(_) => "Start a node and leave it running:\n\n".to_owned(),
+        None => {
+            format!("Test it, then start a node and leave it running:\n\n    rapport playbook test {dir}\n")
+        }
+    };
+    text += &format!("    rapport node --playbook {dir}{data_dir}\n\nContinue in a second terminal. ");
+
+    if let Some(file) = &args.from {
+        let tags = import("tags", file, "customers");
+        text += &if setup.consent_mappings.is_empty() {
+            format!(
+                "Import your customers. This grants no consent, so they get no marketing yet:\n\n{tags}\n"
+            )
+        } else {
+            let consents = import("consents", file, "consents");
+            format!(
+                "Check that the consents mean what is said above, and import your customers:\n\n{tags}{consents}\n"
+            )
+        };
+    }
+    if let Some(file) = &args.purchases {
+        text += &format!(
+            "Learn from their purchases:\n\n{}    rapport learning history\n\n",
+            import("purchases", file, "purchases")
+        );
+    }
+
+    text += &match setup.example_customer.as_ref().filter(|id| !id.starts_with('-')) {
+        Some(id) => format!(
+            "Ask what the app should offer:\n\n    rapport customer decide {} --channel app\n\n",
+            shell_quote(id)
+        ),
+        None => format!(
+            "Let a made-up customer consent, and ask what the app should offer:\n\n    \
+             printf 'customer,purpose,channel,state,at\\n{TEST_CUSTOMER},marketing,any,granted,{}\\n' | rapport import consents /dev/stdin\n    \
+             rapport customer decide {TEST_CUSTOMER} --channel app\n\n",
+            clock::now()
+        ),
+    };
+    if args.products.is_some() {
+        text += &format!(
+            "`rapport import offers FILE --out {dir} --catalogue {CATALOGUE}` refreshes the products.\n"
+        );
+    }
+    text + "`rapport recipe list` shows the programmes that you can add."
 }
 
 fn shell_argument(path: &Path) -> String {

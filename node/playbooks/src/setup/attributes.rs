@@ -3,14 +3,13 @@
 //! A column that matches an attribute of the recipes gets their declaration. Any other gets an id that no recipe uses.
 
 use super::customer_table::CustomerTable;
-use node_playbooks::recipes::SHARED;
+use crate::recipes::SHARED;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::column_types::ColumnType;
 use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_tables::ids::attribute_id;
 use node_tables::mapping::Mapping;
-use node_tables::table::Table;
 use playbook::TagKind;
 use serde_json::json;
 use std::collections::HashSet;
@@ -105,12 +104,15 @@ impl Attributes {
                 .to_owned(),
             format!("customer: {}", json!(table.id().0)),
         ];
-        lines.extend(table.file.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
+        lines.extend(table.export.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
         lines.push("columns:".to_owned());
         for Attribute { id, column, .. } in &self.0 {
             lines
                 .extend(column.as_ref().map(|column| format!("  {}: {{tag: {}}}", json!(column), json!(id))));
         }
+        lines.extend(
+            table.skipped.iter().map(|index| format!("  {}: skip", json!(table.export.columns()[*index]))),
+        );
         lines.join("\n") + "\n"
     }
 
@@ -121,7 +123,7 @@ impl Attributes {
         let schema = TableSchema { declared_fields: fields.collect(), ..TableSchema::plain(RowKind::Tags) };
         let detected = Mapping::parse(mapping)
             .map_err(TableError::Format)
-            .and_then(|mapping| Table::detect(&|| table.file.read(), table.text.clone(), &mapping, &schema));
+            .and_then(|mapping| table.export.table(&mapping, &schema));
         let mut warnings = table.warnings.clone();
         warnings.extend(detected.err().map(|error| format!("before you import: {error}")));
         if self.0.iter().any(|attribute| attribute.id == "phone" && attribute.column.is_none()) {

@@ -1,6 +1,6 @@
 edition: 3
 # Quiet hours, caps and reports follow this time zone.
-tenant: {zone: Europe/Berlin, currency: EUR}
+tenant: {zone: ZONE, currency: CURRENCY}
 # Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.
 kpi: {active: clv}
 
@@ -18,20 +18,7 @@ channels:
   email: {kind: file, path: email.ndjson, to: t.email}
   charging: {kind: file, path: charging.ndjson}
 
-offers:
-  # To target it, add a rule such as `rules: {eligible: "has(t.phone)"}`.
-  - id: weekend-pass
-    title: Weekend pass
-    price: 2.99
-    value: {clv: 3}
-    order: add-weekend-pass
-    channels: [app]
-    content:
-      app: {title: Unlimited weekend, text: "Unlimited data from Friday to Sunday, for {{ price | money }}."}
-
-orders:
-  - {id: add-weekend-pass, to: charging, done_when: taken, data: {price: c.price}}
-
+OFFERS
 # A customer who wants to leave gets a retention offer, whatever they were sent or have rejected before.
 caps:
   - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 2, window: {rolling: 7d}}
