@@ -28,6 +28,10 @@ pub struct PlaybookUpload {
     /// the author has not seen.
     #[schemars(length(min = 1, max = 256))]
     pub began_from: Option<String>,
+    /// A summary of the change, for the list of versions.
+    #[schemars(length(min = 1, max = 256))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
     /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_breaks: bool,

@@ -169,8 +169,13 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
             let preflight_args = (!no_preflight).then(|| quick_preflight(&dir, &call));
             // Accept a space between date and time.
             let at = at.map(|at| at.trim().replacen(' ', "T", 1));
-            let upload =
-                PlaybookUpload { files: Vec::new(), activate: true, at, began_from: base_id, accept_breaks };
+            let upload = PlaybookUpload {
+                activate: true,
+                at,
+                began_from: base_id,
+                accept_breaks,
+                ..PlaybookUpload::default()
+            };
             apply(&dir, upload, preflight_args.as_ref(), &call)
         }
         PlaybookCommand::Pull(args) => pull::run(&args),

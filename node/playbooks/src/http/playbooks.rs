@@ -11,13 +11,13 @@ use crate::uploaded_files::UploadedFiles;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use bytes::Bytes;
-use node_api::limits::check_name;
+use node_api::limits::{check_name, check_optional_name};
 use node_api::playbook::{
     ActivateQuery, ActivationEntry, ApprovalEntry, ChangesAnswer, ChangesQuery, MistakeAnswer,
     PlaybookAnswer, PlaybookEntry, PlaybookFile, PlaybookFilesAnswer, PlaybookSummary, PlaybookUpload,
     PlaybooksAnswer, ScheduledAnswer, ScheduledEntry, SentFileAnswer, UploadQuery,
 };
-use node_api::playbook_edit::Rejection;
+use node_api::playbook_edit::{Rejection, SUMMARY_BYTES_MAX};
 use node_api::proposal::RefusalBody;
 use node_api::time::Time;
 use node_api::uses::Breakage;
@@ -58,6 +58,7 @@ pub async fn post(
         require(&caller, Right::Publish)?;
         require_unfrozen(&core, &request)?;
     }
+    check_optional_name("summary", upload.summary.as_deref(), SUMMARY_BYTES_MAX)?;
     if let Some(base_id) = &upload.began_from {
         check_base(&core, base_id).await?;
     }
@@ -65,7 +66,7 @@ pub async fn post(
     let uploaded = UploadedFiles { files, base_id: upload.began_from };
     let upload = Upload {
         uploaded,
-        summary: None,
+        summary: upload.summary,
         activate: upload.activate,
         at: upload.at,
         accept_breaks: upload.accept_breaks,
@@ -521,7 +522,7 @@ fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize
     let file = PlaybookFile { name: "playbook.json".into(), text };
     let UploadQuery { activate, accept_breaks, .. } = query;
     Ok((
-        PlaybookUpload { files: vec![file], activate, accept_breaks, at: None, began_from: None },
+        PlaybookUpload { files: vec![file], activate, accept_breaks, ..PlaybookUpload::default() },
         body.len(),
     ))
 }

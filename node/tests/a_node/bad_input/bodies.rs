@@ -502,8 +502,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "postPlaybook",
             "POST",
             "/v1/playbooks".into(),
-            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": active, "accept_breaks": false}),
-            &["activate", "at", "began_from", "accept_breaks"],
+            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": active, "summary": "All", "accept_breaks": false}),
+            &["activate", "at", "began_from", "summary", "accept_breaks"],
         ),
         object(
             "beginPreflight",
