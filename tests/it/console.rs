@@ -6,6 +6,7 @@ mod adjustment;
 mod agent;
 mod audiences;
 mod campaigns;
+mod catalogues;
 mod campaign_jobs;
 mod composer;
 mod drafts;

@@ -142,7 +142,7 @@ async fn apply(
     let parsed = Mapping::parse(&mapping);
     let subject = subject(context, form, &created);
     let check = move || {
-        let table = file.table(&parsed.map_err(TableError::Format)?, &subject)?;
+        let table = file.export.table(&parsed.map_err(TableError::Format)?, &subject)?;
         if table.lacks_consent_state() { Err(TableError::Format(NO_STATE.to_owned())) } else { Ok(()) }
     };
     if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
@@ -192,7 +192,7 @@ async fn alias_table(
     let playbook = context.core.node.playbook()?.playbook;
     let rejected: HashSet<String> = imported.rejected.iter().filter_map(|row| row.customer.clone()).collect();
     run_blocking(form, "", move || {
-        let mut records = upload.records();
+        let mut records = upload.export.records()?;
         let mut table = "customer,alias\n".to_owned();
         while let Some(record) = records.next_record()? {
             let TableRecord::Cells { cells, .. } = record else { continue };
@@ -207,7 +207,7 @@ async fn alias_table(
     .await
 }
 
-fn result(name: &str, report: &ImportAnswer) -> Markup {
+pub fn result(name: &str, report: &ImportAnswer) -> Markup {
     let is_clean =
         report.rejected_count == 0 && report.older_than_stored == 0 && report.applied + report.unchanged > 0;
     let text = html! {

@@ -14,6 +14,8 @@ mod advice;
 mod impact;
 pub(crate) mod launch_check;
 mod offers;
+mod offer_selection;
+mod catalogues;
 mod offer_editor;
 mod offer_settings;
 mod journeys;
@@ -43,6 +45,10 @@ use playbook::Playbook;
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/offers", web::get().to(offers::list))
+        .route("/offers/pause", web::post().to(offer_selection::pause))
+        .route("/offers/end", web::post().to(offer_selection::end))
+        .route("/offers/catalogues", web::get().to(catalogues::show))
+        .route("/offers/catalogues", web::post().to(catalogues::upload))
         .route("/offers/new", web::get().to(offer_editor::show))
         .route("/offers/new", web::post().to(offer_editor::save))
         .route("/offers/id/{id}", web::get().to(offers::show))

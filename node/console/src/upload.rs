@@ -11,15 +11,16 @@ use flate2::read::{ZlibDecoder, ZlibEncoder};
 use maud::{Markup, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
+use node_tables::export::{Export, opener};
+use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
-use node_tables::table::Table;
-use node_tables::table_layout::{TableLayout, TableReader, TableRecord};
-use node_tables::text_format::{TextFormat, check_decompressed_size, truncate_for_display};
-use std::io::{self, Cursor, Read};
+use node_tables::products;
+use node_tables::text_format::{check_decompressed_size, truncate_for_display};
+use std::io::{self, Read};
 
 /// Columns that are shown, and can be mapped.
 pub const COLUMNS_MAX: usize = 100;
-const CONTENTS_FIELD: &str = "contents";
+const FILE_FIELD: &str = "file";
 const FILE_BYTES_MAX: u64 = 8 << 20;
 /// The limit of the compressed file. After Base64 encoding, it leaves room for the form's other fields.
 const PACKED_BYTES_MAX: usize = 5 << 20;
@@ -32,48 +33,41 @@ pub struct Upload {
     pub name: String,
     pub bytes: Bytes,
     pub first_rows: Vec<Vec<String>>,
+    pub export: Export,
+    /// The form's field with the file's name.
+    field: &'static str,
     packed: String,
-    text_format: TextFormat,
-    layout: TableLayout,
 }
 
 impl Upload {
     /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
     pub async fn read(form: &Form, subject: TableSchema) -> Option<Upload> {
-        let name = form.text("file").to_owned();
-        let packed = form.text(CONTENTS_FIELD).to_owned();
-        let uploaded = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
-        run_blocking(form, "file", move || match uploaded {
+        Upload::read_field(form, FILE_FIELD, subject).await
+    }
+
+    /// Like [`Upload::read`], for one of several files.
+    pub async fn read_field(form: &Form, field: &'static str, subject: TableSchema) -> Option<Upload> {
+        let name = form.text(field).to_owned();
+        let packed = form.text(&contents_field(field)).to_owned();
+        let uploaded = form.file(field).map(|(_, bytes)| Bytes::copy_from_slice(bytes));
+        let upload = run_blocking(form, field, move || match uploaded {
             Some(bytes) => Upload::open(name, pack(&bytes)?, bytes, &subject),
             None if packed.is_empty() => Err(TableError::Format("choose a file".to_owned())),
             None => Upload::open(name, packed.clone(), unpack(&packed)?, &subject),
-        })
-        .await
+        });
+        Some(Upload { field, ..upload.await? })
     }
 
     pub fn columns(&self) -> &[String] {
-        &self.layout.columns
-    }
-
-    /// Checks the whole file against a mapping.
-    pub fn table(&self, mapping: &Mapping, subject: &TableSchema) -> Result<Table, TableError> {
-        Table::detect(&|| Ok(self.reader()), self.text_format.clone(), mapping, subject)
-    }
-
-    pub fn reader(&self) -> Box<dyn Read + Send> {
-        Box::new(Cursor::new(self.bytes.clone()))
-    }
-
-    pub fn records(&self) -> TableReader {
-        self.layout.records(self.text_format.lines(self.reader()))
+        self.export.columns()
     }
 
     /// The first rows, and the hidden fields that carry the file.
     pub fn preview(&self) -> Markup {
         let rows = html! {
-            input type="hidden" name="file" value=(self.name);
-            input type="hidden" name=(CONTENTS_FIELD) value=(self.packed);
-            div.scroll tabindex="0" role="region" aria-label="First rows" {
+            input type="hidden" name=(self.field) value=(self.name);
+            input type="hidden" name=(contents_field(self.field)) value=(self.packed);
+            div.scroll tabindex="0" role="region" aria-label={ "First rows of " (self.name) } {
                 table {
                     thead { tr { @for name in self.columns().iter().take(COLUMNS_MAX) {
                         th { @if name.is_empty() { "No name" } @else { bdi { (name) } } }
@@ -86,30 +80,21 @@ impl Upload {
     }
 
     fn open(name: String, packed: String, bytes: Bytes, subject: &TableSchema) -> Result<Upload, TableError> {
-        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
-        check_decompressed_size(&reopen, UNPACKED_BYTES_MAX)?;
-        let text_format = TextFormat::detect(&reopen, None)?;
-        let is_known = |name: &str| subject.field(name).is_some();
-        let layout = TableLayout::detect_with_mapping(
-            text_format.lines(reopen()?),
-            &Mapping::default(),
-            subject.kind,
-            &is_known,
-        )?;
-        let mut upload = Upload { name, bytes, first_rows: Vec::new(), packed, text_format, layout };
-        let mut records = upload.records();
-        while upload.first_rows.len() < PREVIEW_ROWS
-            && let Some(record) = records.next_record()?
-        {
-            if let TableRecord::Cells { cells, .. } = record {
-                upload.first_rows.push(cells.iter().take(COLUMNS_MAX).map(truncate_for_display).collect());
-            }
+        let open = opener(bytes.clone());
+        check_decompressed_size(&*open, UNPACKED_BYTES_MAX)?;
+        let export = match subject.kind {
+            RowKind::Products => products::open(open, &Mapping::default())?,
+            _ => Export::open(open, &Mapping::default(), subject)?,
+        };
+
+        let rows = export.cells().take(PREVIEW_ROWS);
+        let first_rows = Vec::from_iter(
+            rows.map(|cells| cells.iter().take(COLUMNS_MAX).map(truncate_for_display).collect()),
+        );
+        if first_rows.is_empty() {
+            return Err(TableError::Format("the file has no readable row below its header".to_owned()));
         }
-        if upload.first_rows.is_empty() {
-            Err(TableError::Format("the file has no readable row below its header".to_owned()))
-        } else {
-            Ok(upload)
-        }
+        Ok(Upload { name, bytes, first_rows, export, field: FILE_FIELD, packed })
     }
 }
 
@@ -121,6 +106,11 @@ pub async fn run_blocking<T: Send + 'static>(
 ) -> Option<T> {
     let result = web::block(read).await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
     result.map_err(|error| form.fail(field, format!("{}.", capitalize(&error.to_string())))).ok()
+}
+
+/// The hidden field that carries a file.
+fn contents_field(field: &str) -> String {
+    if field == FILE_FIELD { "contents".to_owned() } else { format!("{field}-contents") }
 }
 
 fn pack(bytes: &[u8]) -> Result<String, TableError> {

@@ -72,7 +72,7 @@ pub(super) async fn submit(
     let file = upload.clone();
     let column = form.text("column").to_owned();
     if form.file("file").is_some() {
-        if let Ok(Ok(table)) = web::block(move || file.table(&Mapping::default(), &subject)).await {
+        if let Ok(Ok(table)) = web::block(move || file.export.table(&Mapping::default(), &subject)).await {
             form.set("column", table.id_column());
         }
     } else if let Some(file) = run_blocking(&form, "column", move || parse(&file, &column)).await {
@@ -102,11 +102,11 @@ fn preview(context: &PageContext, id: &str, form: &Form, upload: &Upload) -> Htt
 
 fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
     let mapping = Mapping { customer: (!column.is_empty()).then(|| column.to_owned()), ..Mapping::default() };
-    let table = upload.table(&mapping, &TableSchema::plain(RowKind::Customers))?;
+    let table = upload.export.table(&mapping, &TableSchema::plain(RowKind::Customers))?;
     let name = upload.name.clone();
     let column = table.id_column().to_owned();
     let mut file = IdFile { name, column, ids: Vec::new(), unreadable: Vec::new() };
-    for row in table.rows(upload.reader()) {
+    for row in table.rows(upload.export.reader()?) {
         match row? {
             Row::Ready(row) => file.ids.push((row.line, row.customer.as_str().to_owned())),
             Row::Rejected(reject) => file.unreadable.push((reject.line, reject.detail)),

@@ -17,7 +17,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftState};
 use node_api::playbook::{ChangesAnswer, ChangesQuery};
-use node_api::playbook_edit::ItemEdit;
+use node_api::playbook_edit::{EDITS_MAX, ItemEdit};
 use node_api::proposal::{ProposalState, ProposalsAnswer, RefusalBody};
 use node_api::time::Time;
 use node_api::url::{encode, with_query};
@@ -335,6 +335,9 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         @match &changes {
             Ok(changes) => {
                 @if changes.changed.is_empty() { (ui::card("", ui::empty("No differences", "", ""))) }
+                @if items.len() > EDITS_MAX {
+                    p.quiet { "A long change is shown in part, with a table's largest price changes. Its patch has all of it." }
+                }
                 (review::changes(context, items))
                 @let others = Vec::from_iter(changes.changed.iter().filter(|section| !items.iter()
                     .any(|item| section.starts_with(&format!("{}:", item.section)))));

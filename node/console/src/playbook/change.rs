@@ -16,7 +16,7 @@ use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState};
-use node_api::playbook::{MistakeAnswer, PlaybookFilesAnswer};
+use node_api::playbook::{MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookFilesAnswer, PlaybookUpload};
 use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
@@ -140,6 +140,26 @@ pub(super) async fn files_of(context: &PageContext, version: &str) -> Result<Pla
     let path = format!("/v1/playbooks/{}/files", encode(version));
     let response: PlaybookFilesAnswer = context.api.get(&path).await?;
     Ok(response.files.into_iter().map(|file| (file.name, file.text)).collect())
+}
+
+/// Stores files that differ from version `base` in more items than a named draft holds, and opens their review.
+pub(super) async fn save_version(
+    context: &PageContext,
+    base: String,
+    files: PlaybookFiles,
+    summary: &str,
+) -> Result<HttpResponse, ApiError> {
+    let upload = PlaybookUpload {
+        files: files.into_iter().map(|(name, text)| PlaybookFile { name, text }).collect(),
+        began_from: Some(base),
+        summary: Some(clean_summary(summary)),
+        ..PlaybookUpload::default()
+    };
+    let stored: PlaybookAnswer = context.api.post("/v1/playbooks", &upload).await?;
+    Ok(context.redirect_with_notice(
+        &format!("/console/approvals/id/{}", stored.id),
+        "Saved. Nothing changes until it is published.",
+    ))
 }
 
 /// Whether the form was sent for [`submit`], and not by one of the page's own buttons.

@@ -1,7 +1,9 @@
 //! The list of offers, and an offer's page. Both read the compiled playbook, so they are fast with any number of offers.
 
+use super::catalogues;
 use super::control_group::ControlGroup;
 use super::inputs::{language_name, placement_label};
+use super::offer_selection::{self, ARCHIVED, Selection, status};
 use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
 use crate::audience::discovery;
@@ -13,7 +15,7 @@ use crate::results::counted::Figures;
 use crate::results::goal::{ListResults, PERIOD_NOTE, PageResults};
 use crate::results::recent::{ListKind, PeriodFigures};
 use crate::table::{Cell, Table};
-use crate::ui::{self, Header, Tone};
+use crate::ui::{self, Header};
 use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -28,8 +30,6 @@ use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
 use std::collections::BTreeMap;
 
-const ARCHIVED: (&str, Tone) = ("Archived", Tone::Neutral);
-
 /// `GET /console/offers`
 pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     if context.caller.partner().is_some() {
@@ -38,24 +38,31 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     context.require(Right::SeePlaybooks)?;
     let period = PeriodFigures::load(&context, ListKind::Offers).await;
     let playbook = context.formatter.playbook();
-    let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &period.figures));
+    let query = context.query();
+    let selection = Selection::new(&query);
+    let mut rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &period.figures));
+    let offer_count = rows.len();
+    rows.retain(|(offer, _)| selection.passes_filters(offer));
     let active = rows.iter().take_while(|row| row.1.is_some());
     let goals = active.map(|(offer, _)| (&*offer.id, playbook.map(|playbook| playbook.offer_goal(offer))));
     let list_results = ListResults::load(&context, "offer", goals.collect()).await;
-    let now_ms = context.formatter.now().timestamp().as_millisecond();
+    let now = (context.core.clock)();
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "New offer", "primary")) } };
     let mut table = Table::new("offers", &rows)
         .search("Search offers")
-        .key(|(offer, _)| format!("{}\n{} {} {}", offer.title, offer.id, offer.group, offer.family))
+        .key(|(offer, _)| offer_selection::search_text(offer))
         .column("Offer", |(offer, _)| {
             Cell::link(&offer.title, offer_path(&offer.id) + &period.query).note(category(offer))
         })
-        .status("Status", |(offer, _)| status(offer, now_ms))
+        .status("Status", |(offer, _)| status(offer, playbook, now))
         .column("Price", |(offer, _)| {
             Cell::money(&context.formatter, offer.price.filter(|price| *price != 0.0))
         })
-        .empty(ui::empty("No offers yet", "An offer is something to sell, say or ask.", &new_button));
+        .empty(match offer_count {
+            0 => ui::empty("No offers yet", "An offer is something to sell, say or ask.", &new_button),
+            _ => ui::empty("No matches", "Try another filter.", ""),
+        });
     if context.may(Right::Report) {
         table = table.column("Impressions", |(_, totals)| {
             totals.map_or_else(Cell::none, |totals| Cell::count(totals.reached))
@@ -67,18 +74,21 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
             html! {
                 @if playbook.is_some_and(|playbook| playbook.declares_offer(&offer.id)) {
                     a href={ (offer_path(&offer.id)) "/edit" } { "Edit" }
-                    (edit::actions(&context, "offers", &offer.id, status(offer, now_ms) == ARCHIVED))
+                    (edit::actions(&context, "offers", &offer.id, status(offer, playbook, now) == ARCHIVED))
                 }
             }
         });
     }
     let offers = table.render(&context);
     let use_cases = Box::pin(results::use_case_table(&context)).await;
-    let description = format!("What customers can be offered: {}.", pluralize(rows.len() as u64, "offer"));
-    let header = Header::new("Offers").description(description).actions(&new_button);
+    let description = format!("What customers can be offered: {}.", pluralize(offer_count as u64, "offer"));
+    let actions =
+        html! { @if may_edit { (ui::link_button(catalogues::PATH, "Product tables", "")) } (new_button) };
+    let header = Header::new("Offers").description(description).actions(actions);
     let body = html! {
         (header)
         @if !rows.is_empty() { (period.picker) }
+        @if let Some(playbook) = playbook { (selection.render(&context, playbook)) }
         (offers)
         (use_cases)
         @if !period.figures.is_empty() { p.quiet.small { (PERIOD_NOTE) } }
@@ -110,14 +120,6 @@ fn category(offer: &Offer) -> String {
     capitalize(&Vec::from_iter(parts.map(|part| part.replace(['-', '_'], " "))).join(" · "))
 }
 
-fn status(offer: &Offer, now_ms: i64) -> (&'static str, Tone) {
-    match (offer.valid.from(), offer.valid.to()) {
-        (_, Some(end)) if end.ms() <= now_ms => ARCHIVED,
-        (Some(start), _) if start.ms() > now_ms => ("Scheduled", Tone::Info),
-        _ => ("Active", Tone::Good),
-    }
-}
-
 /// `GET /console/offers/id/{id}`
 pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     if context.caller.partner().is_some() {
@@ -141,7 +143,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     let offer = playbook
         .offer(id)
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
-    let state = status(offer, context.formatter.now().timestamp().as_millisecond());
+    let state = status(offer, Some(playbook), (context.core.clock)());
     let period = PeriodFigures::load(context, ListKind::Offers).await;
     let page_results = Box::pin(PageResults::load(context, "offer", id)).await;
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;

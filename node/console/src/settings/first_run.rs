@@ -1,6 +1,7 @@
 //! From an empty node to the first decision: a checklist, and a page for each of its steps.
 
 mod starter;
+mod exports;
 mod customers;
 mod decision;
 
@@ -67,6 +68,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
             "/setup/channel",
             web::get().to(async || layout::redirect_to("/console/settings/new/channels?setup=true")),
         )
+        .route("/setup/files", web::get().to(exports::show))
+        .route("/setup/files", web::post().to(exports::submit))
         .route("/setup/customers", web::get().to(customers::show))
         .route("/setup/customers", web::post().to(customers::add))
         .route("/setup/decision", web::get().to(decision::show))
@@ -154,6 +157,9 @@ pub async fn checklist(context: &PageContext) -> Markup {
         section.card.narrow {
             div.card-head { h2 { "Get started" } span.quiet { (count) " of " (STEPS.len()) " steps done" } }
             (ui::progress("Steps done", count as f64, STEPS.len() as f64))
+            @if !done[0] && context.may(Right::Publish) {
+                p { "With exports of your customers, products and purchases, you can " a href={ (PATH) "/files" } { "use your own files" } " instead." }
+            }
             ol.plain.checklist {
                 @for (index, step) in STEPS.iter().enumerate() {
                     @let is_permitted = step.rights.iter().any(|right| context.may(*right));
