@@ -63,8 +63,6 @@ pub fn publish_first(world: &mut World, parameters: &Parameters) {
             "excludes",
             json!(["pass"]),
         ),
-        lasting(holdings::COVER, "forever"),
-        lasting(holdings::WEEK_PASS, "7d"),
         offer("router", 2),
         offer("sample", 1),
         with(without(offer("gift", 2), "answer_within"), "journey_only", json!(true)),
@@ -95,8 +93,22 @@ pub fn publish_first(world: &mut World, parameters: &Parameters) {
     let tags = Json::from_iter(
         (0..parameters.unused_tags).map(|index| json!({"id": format!("unused_{index}"), "type": "number"})),
     );
+
+    let defaults =
+        with(with(offer("A product", 1), "order", json!("sale")), "channels", json!(holdings::CHANNELS));
+    let mut table = "id,lasts\n".to_owned();
+    for (id, lasts) in [(holdings::COVER, "forever"), (holdings::WEEK_PASS, "7d")] {
+        table += &format!("{id},{lasts}\n");
+        world.catalogue.set("offers", with(defaults.clone(), "id", json!(id)));
+    }
+    yaml += &format!(
+        "catalogues: [{}]\n",
+        json!({"id": "shop", "file": "shop.csv", "defaults": without(defaults, "id")})
+    );
+
     let files = [
         ("all.yaml", yaml),
+        ("shop.csv", table),
         ("programmes.yaml", read_file("programmes.yaml")),
         ("tags.yaml", format!("tags: {tags}")),
     ];
@@ -276,11 +288,6 @@ fn offer(id: &str, parts: u64) -> Json {
     let value = if matches!(id, "pass" | "gift") { 1 } else { 10_000 };
     json!({"id": id, "title": id, "value": {"clv": value}, "cost": ACCEPTANCE_CENTS as f64 / 100.0, "price": 2.99,
            "answer_within": "7d", "channels": ["brand", "promo", "email"], "content": offer_content(id, parts)})
-}
-
-fn lasting(id: &str, lasts: &str) -> Json {
-    let ordered = with(offer(id, 1), "order", json!("sale"));
-    with(with(ordered, "lasts", json!(lasts)), "channels", json!(holdings::CHANNELS))
 }
 
 fn audience(cohort: u64) -> Json {
