@@ -129,7 +129,7 @@ impl Playbooks {
         let changes = run_blocking(move || price_changes(&version)).await?;
         match changes.range(..=(self.clock)()).next_back() {
             Some(at) if at.ms() > 0 && self.by_id(playbook).await?.has_connected_catalogue => {
-                Ok(format!("{id}-{}", at.ms()))
+                Ok(id_with_prices_from(&id, *at))
             }
             _ => Ok(id),
         }
@@ -152,4 +152,9 @@ impl Playbooks {
         };
         Ok(self.overrides.apply(*run_blocking(compile).await?.map_err(PlaybookError::Unreadable)?))
     }
+}
+
+/// Since `ClusterVersion::V4`: the id of a version whose prices have changed by time.
+fn id_with_prices_from(id: &str, at: Timestamp) -> String {
+    format!("{id}-{}", at.ms())
 }

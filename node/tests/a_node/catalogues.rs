@@ -38,7 +38,8 @@ impl Shop {
     fn publish(&self, table: &str) -> String {
         let playbook = format!("{PLAYBOOK}catalogues: [{{id: shop, file: shop.csv, defaults: {DEFAULTS}}}]");
         let files = json!([{"name": "all.yaml", "text": playbook}, {"name": "shop.csv", "text": table}]);
-        self.call("POST", "/v1/playbooks", &json!({"files": files, "activate": true}))["id"]
+        self.call("POST", "/v1/playbooks", &json!({"files": files, "activate": true, "accept_breaks": true}))
+            ["id"]
             .as_str()
             .unwrap()
             .to_owned()

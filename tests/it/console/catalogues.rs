@@ -39,7 +39,7 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
     });
     let items = offers(client, "K-4");
     assert_eq!((items.len(), &items[0]["reasons"][0]["text"]), (13, &json!("Because you bought Phone 4")));
-    browser.open("/customers/K-4");
+    browser.open("/console/customers/K-4");
     browser.see("Cover 4");
     browser.press("Accept");
     until("the order", || client.get("/v1/customers/K-4/orders").json()["orders"].get(0).cloned());
@@ -50,7 +50,7 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
     let table = browser.download("Download table");
     let upload = |text: &str| {
         fs::write(home.path().join("edited.csv"), text).unwrap();
-        browser.open("/offers/catalogues");
+        browser.open("/console/offers/catalogues");
         browser.upload("CSV file", &home.path().join("edited.csv"));
         browser.press("Upload");
     };
@@ -66,7 +66,7 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
     browser.see("Published");
     assert_eq!(client.get("/v1/playbooks/active/items/offers/Cover-3").ok()["item"]["price"], 11.5);
 
-    browser.open("/offers/id/Cover-2/edit");
+    browser.open("/console/offers/id/Cover-2/edit");
     browser.fill("Price", "21");
     browser.press("Review");
     browser.press("Publish");

@@ -6,10 +6,12 @@ use playbook::{Dictionary, Formula};
 
 const PLAYBOOK: &str = "tags: [{id: age, type: int}]
 texts: [{id: roaming, default: Roam}]
+channels: {crm: {kind: file, path: orders.ndjson}}
+orders: [{id: book, to: crm, done_when: taken}]
 catalogues:
   - id: shop
     file: shop.csv
-    defaults: {lasts: forever, value: {clv: c.price * 0.5}, content: {default: {title: '{{ title }}'}}}
+    defaults: {order: book, lasts: forever, value: {clv: c.price * 0.5}, content: {default: {title: '{{ title }}'}}}
 ";
 
 fn compile_table(playbook: &str, table: &str) -> Result<CompiledPlaybook, Vec<String>> {
@@ -67,7 +69,7 @@ fn long_table() -> String {
 #[test]
 fn a_mistake_in_the_defaults_is_not_repeated_for_every_row() {
     let errors = compile_table(&PLAYBOOK.replace("forever", "long"), &long_table()).unwrap_err();
-    assert!(errors.len() == 3 && errors[0].starts_with("all.yaml:6:"), "{errors:?}");
+    assert!(errors.len() == 3 && errors[0].starts_with("all.yaml:8:"), "{errors:?}");
 }
 
 #[test]
@@ -80,5 +82,5 @@ fn a_decision_checks_the_placeholders_of_the_defaults_once() {
 fn the_defaults_of_a_connected_catalogue_are_checked_without_an_offering() {
     let connected = format!("{PLAYBOOK}  - {{id: bss, from: tmf620, defaults: {{order: missing}}}}");
     let errors = compile_table(&connected, "id\n").unwrap_err();
-    assert!(errors[0].starts_with("all.yaml:7: offer of catalogue bss"), "{errors:?}");
+    assert!(errors[0].starts_with("all.yaml:9: offer of catalogue bss"), "{errors:?}");
 }

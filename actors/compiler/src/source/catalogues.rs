@@ -18,7 +18,7 @@ const DEFAULTS_ONLY: [&str; 8] =
     ["rules", "purpose", "order", "price_plan", "trigger", "accepted_by", "on_done", "on_failed"];
 
 sections! {
-    /// One of `catalogues`
+    /// Since `ClusterVersion::V4`: one of `catalogues`
     Catalogue {
         id: Text, file: Option<Text>, from: Option<Text>, families: Vec<Text>, groups: Vec<Text>,
         defaults: Option<Located<Value>>,
@@ -27,7 +27,7 @@ sections! {
         /// An offer that has only the defaults, so that they are checked even without a row.
         #[serde(skip)] example: Option<Offer>,
     }
-    /// The catalogue of an offer
+    /// Since `ClusterVersion::V4`: the catalogue of an offer
     Membership { id: String, is_table: bool, }
 }
 

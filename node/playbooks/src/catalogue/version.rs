@@ -43,7 +43,8 @@ pub struct CatalogueEntry {
     pub retirement: Option<Retirement>,
 }
 
-/// An offering as it was when it left the sale. Later changes keep it, even a deletion, since customers still own the product.
+/// Since `ClusterVersion::V4`: an offering as it was when it left the sale. Later changes keep it, even a deletion, since customers still
+/// own the product.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Retirement {
     pub at: Timestamp,
