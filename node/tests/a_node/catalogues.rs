@@ -116,7 +116,8 @@ fn open_messages_get_the_lower_price_and_cannot_buy_what_is_gone() {
 
     shop.0.cluster.catch_up().unwrap();
     let report = shop.0.client().get("/v1/reports/offer/raised").json();
-    assert_eq!(report, json!("TODO"));
+    let values = report["groups"].as_array().unwrap().iter().filter_map(|group| group["value"].as_f64());
+    assert_eq!(json!(values.sum::<f64>()), 21.0);
 }
 
 #[test]

@@ -42,7 +42,8 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
     browser.open("/console/customers/K-4");
     browser.see("Cover 4");
     browser.press("Accept");
-    until("the order", || client.get("/v1/customers/K-4/orders").json()["orders"].get(0).cloned());
+    browser.press("Place order");
+    until("the order", || client.view("K-4")["orders"].get(0).cloned());
 
     browser.go("Offers");
     browser.press("Product tables");
