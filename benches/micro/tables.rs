@@ -10,16 +10,13 @@ mod sample;
 use actors::serving::tables::DeltaChain;
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
-use learning::forest::Forest;
 use learning::impressions::Impression;
-use learning::schedule::table_is_due;
 use learning::supplement::TableSupplement;
-use learning::{
-    InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
-};
+use learning::{OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample};
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use storage::{LearnedTableStore, Memory};
+use training::schedule::table_is_due;
 
 const IMPRESSIONS_PER_MINUTE: u64 = 700;
 const WEEK_MINUTES: u64 = 7 * 24 * 60;
@@ -95,10 +92,10 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
     let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let supplement = TableSupplement {
-        forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
+        forest: Some(training::forest::train(&training_examples, &[], &Drift::default())),
         ..TableSupplement::default()
     };
-    InteractionTable::train(&training_examples, outcomes, now, ChallengerResult::default(), supplement)
+    training::interactions::train(&training_examples, outcomes, now, ChallengerResult::default(), supplement)
         .bytes()
         .len()
 }

@@ -13,12 +13,8 @@ use benches as _;
 use engine::decision::{Decision, DecisionEnv, Revision, decide};
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
-use learning::history::{HistorySample, LatestPurchase};
-use learning::interactions::accumulate;
-use learning::regression::OnlineRegression;
-use learning::sampling::oversampling;
+use learning::history::LatestPurchase;
 use learning::supplement::TableSupplement;
-use learning::training::{ChallengerChecks, Training};
 use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -26,6 +22,11 @@ use playbook::base::splitmix::SplitMix64;
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use training::history::HistorySample;
+use training::interactions::accumulate;
+use training::regression::OnlineRegression;
+use training::round::{ChallengerChecks, Training};
+use training::sampling::oversampling;
 use world::{PRIOR, TODAY, Visitor, World, today};
 
 /// One rejection in two to this power is kept.
@@ -51,7 +52,8 @@ fn main() {
     );
 
     let untrained = PlaybookState::new(Arc::clone(&playbook), today());
-    let mut active = untrained.clone().with_models(Arc::new(InteractionTable::with_history(None, history)));
+    let mut active =
+        untrained.clone().with_models(Arc::new(training::interactions::with_history(None, history)));
     let judged: Vec<Visitor> =
         (0..customers / 20).map(|n| world.visitor(2 * customers + n, &active)).collect();
     let visitors: Vec<Visitor> = (0..customers / 2).map(|n| world.visitor(n, &active)).collect();

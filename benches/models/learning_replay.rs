@@ -15,10 +15,7 @@ use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
 use learning::active::PlaybookState;
-use learning::sampling::TAGS_MAX;
-use learning::schedule::{self, TRAINING_INTERVAL_MIN};
 use learning::supplement::TableSupplement;
-use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::{
     InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
 };
@@ -30,6 +27,9 @@ use playbook::{Dictionary, Timestamp, Value};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
+use training::round::{ChallengerChecks, Training, challenger_models};
+use training::sampling::TAGS_MAX;
+use training::schedule::{self, TRAINING_INTERVAL_MIN};
 
 /// The offers' `answer_within`.
 const RESPONSE_WINDOW_MS: i64 = 1_000;

@@ -12,10 +12,7 @@ mod operator;
 use benches::cpu_seconds;
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
-use learning::interactions::accumulate;
-use learning::regression::OnlineRegression;
-use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
-use learning::uplift::{OnlineUplift, TrialExample};
+use learning::uplift::TrialExample;
 use operator::{Profile, profile_index};
 use playbook::base::msgpack;
 use playbook::base::splitmix::SplitMix64;
@@ -23,6 +20,10 @@ use playbook::base::timestamp::HOUR_MS;
 use playbook::{Name, TagNumber, TagValue, Timestamp};
 use std::fs::File;
 use std::io::Write;
+use training::interactions::accumulate;
+use training::regression::OnlineRegression;
+use training::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
+use training::uplift::OnlineUplift;
 
 const TAGS: usize = 600;
 /// The design load: 350 million impressions a week.

@@ -15,8 +15,7 @@ use engine::turn::Command;
 use learning::TrainingExample;
 use learning::active::PlaybookState;
 use learning::supplement::TableSupplement;
-use learning::training::{ChallengerChecks, Training, challenger_models};
-use learning::uplift::{EffectModel, TrialExample, with_effects};
+use learning::uplift::TrialExample;
 use playbook::Dictionary;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -26,6 +25,8 @@ use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use training::round::{ChallengerChecks, Training, challenger_models};
+use training::uplift::with_effects;
 
 /// Customers per training round. Responses and outcomes mature after one round.
 const CUSTOMERS_PER_ROUND: usize = 500;
@@ -83,7 +84,7 @@ fn main() {
             }
             .run(&mut challenger_checks);
             let effects = previous_table.and_then(|table| table.supplement.effects.as_ref());
-            let effects = (!trials.is_empty()).then(|| EffectModel::train(&trials, effects, now));
+            let effects = (!trials.is_empty()).then(|| training::uplift::train(&trials, effects, now));
             let table = with_effects(Some(table), previous_table, effects).expect("a table");
             active = active.with_models(Arc::new(table));
         }

@@ -1,7 +1,7 @@
 //! Binary features, derived from the tags' declarations and observed values.
 //!
 //! A categorical tag yields a feature per common value, a numeric tag one per quantile. The derivation is automatic and
-//! deterministic. [`crate::regression`] selects the features that are relevant to an outcome.
+//! deterministic. A regression selects the features that are relevant to an outcome.
 
 use playbook::affinity::tag_as_f64;
 use playbook::base::sort::SharedSort;
@@ -22,7 +22,7 @@ const SUPPORT_MIN: usize = 3;
 /// A feature also has to separate at least one in this many customers.
 const SUPPORT_DIVISOR: usize = 500;
 /// The number of quantile bins of a numeric tag.
-pub(crate) const QUANTILE_BINS: usize = 8;
+pub const QUANTILE_BINS: usize = 8;
 
 /// A condition on a customer or request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ impl BinaryFeature {
 }
 
 impl TagTest {
-    pub(crate) fn matches(&self, value: &TagValue) -> bool {
+    pub fn matches(&self, value: &TagValue) -> bool {
         match self {
             TagTest::Known => true,
             TagTest::Is(expected) => value == expected,
@@ -102,7 +102,7 @@ pub fn active_features_of(
 ///
 /// Two tags are at most as many places apart as their numbers differ. Numbers are mostly consecutive, so that usually finds a tag in three
 /// reads, where each step of a binary search would miss the cache.
-pub(crate) fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option<&TagValue> {
+pub fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option<&TagValue> {
     let last_place = (tag.0.checked_sub(tags.first()?.0.0)? as usize).min(tags.len() - 1);
     let first_place = last_place.saturating_sub(tags[last_place].0.0.checked_sub(tag.0)? as usize);
     if tags[first_place].0 == tag {
@@ -117,14 +117,14 @@ pub(crate) fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option
 pub type FeatureInputs<'a> = (Option<&'a Name>, &'a [(TagNumber, TagValue)]);
 
 /// The channels and the tags' values of a sample of customers.
-pub(crate) struct ObservedValues<'a> {
+pub struct ObservedValues<'a> {
     pub customers: usize,
     pub channels: Vec<(usize, BinaryFeature)>,
     /// Sorted by tag.
     pub values: Vec<(TagNumber, Vec<&'a TagValue>)>,
 }
 
-pub(crate) fn observed_values<'a>(customers: &[FeatureInputs<'a>]) -> ObservedValues<'a> {
+pub fn observed_values<'a>(customers: &[FeatureInputs<'a>]) -> ObservedValues<'a> {
     let sample = customers.iter().step_by(customers.len().div_ceil(SAMPLE_SIZE_MAX).max(1));
     let mut channels: BTreeMap<&Name, usize> = BTreeMap::new();
     let mut values: Vec<(TagNumber, Vec<&TagValue>)> = Vec::new();
@@ -148,7 +148,7 @@ pub(crate) fn observed_values<'a>(customers: &[FeatureInputs<'a>]) -> ObservedVa
 }
 
 /// The minimum number of customers that a feature has to separate in a sample of this size.
-pub(crate) fn min_support(customers: usize) -> usize {
+pub fn min_support(customers: usize) -> usize {
     SUPPORT_MIN.max(customers / SUPPORT_DIVISOR)
 }
 
@@ -158,7 +158,7 @@ pub fn derive_features(customers: &[FeatureInputs<'_>], features_max: usize) -> 
 }
 
 /// Like [`derive_features`], with this many quantile bins for a numeric tag.
-pub(crate) fn derive_binned_features(
+pub fn derive_binned_features(
     customers: &[FeatureInputs<'_>],
     features_max: usize,
     bins: usize,
@@ -186,7 +186,7 @@ pub(crate) fn derive_binned_features(
 }
 
 /// The categorical values, each with its number of customers.
-pub(crate) fn common_values(values: &[&TagValue]) -> Vec<(usize, TagValue)> {
+pub fn common_values(values: &[&TagValue]) -> Vec<(usize, TagValue)> {
     let mut counts: BTreeMap<(u64, &str), (usize, &TagValue)> = BTreeMap::new();
     for value in values {
         let key = match value {
@@ -201,7 +201,7 @@ pub(crate) fn common_values(values: &[&TagValue]) -> Vec<(usize, TagValue)> {
 }
 
 /// Thresholds, each with the number of values at or above it: between all distinct values if there are few, otherwise at quantiles.
-pub(crate) fn quantile_thresholds(numbers: Vec<f64>) -> Vec<(usize, f64)> {
+pub fn quantile_thresholds(numbers: Vec<f64>) -> Vec<(usize, f64)> {
     bin_thresholds(numbers, QUANTILE_BINS)
 }
 

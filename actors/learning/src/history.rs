@@ -1,20 +1,10 @@
 //! Weights from a customer base's history: its purchases, and its responses to another tool's offers.
 //!
-//! A bounded `sample` of customers gives each offer its popularity, a few products that precede it (`neighbours`) and a few `attributes`
-//! of its buyers. The latest purchases are held out to weigh these (`blend`). Imported `responses` add a regression on tags. The result
-//! is an immutable table, which `model` lays out for a playbook.
+//! They are an immutable table, which `model` lays out for a playbook.
 
-mod sample;
-mod neighbours;
-mod attributes;
-mod components;
-mod blend;
-mod responses;
-mod training;
 mod model;
 
 pub use model::{HistoryFeatures, HistoryModel, LatestPurchase};
-pub use sample::{CustomerHistory, HistorySample};
 
 use crate::binary_features::TagTest;
 use crate::{InteractionTable, content_id};
@@ -43,17 +33,17 @@ pub struct HistoryTable {
 
 /// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct HistoryBody {
-    learned_at: Timestamp,
-    report: HistoryReport,
-    strengths: PurchaseStrengths,
-    features: Vec<HistoryFeature>,
+pub struct HistoryBody {
+    pub learned_at: Timestamp,
+    pub report: HistoryReport,
+    pub strengths: PurchaseStrengths,
+    pub features: Vec<HistoryFeature>,
     /// The offers that somebody bought.
-    offers: BTreeMap<Name, OfferHistory>,
+    pub offers: BTreeMap<Name, OfferHistory>,
     /// The other offers of that time, which tells them from those that were added since.
-    unbought: BTreeSet<Name>,
+    pub unbought: BTreeSet<Name>,
     /// The encoded table of the regression on responses, or nothing.
-    responses: Vec<u8>,
+    pub responses: Vec<u8>,
 }
 
 /// Since `ClusterVersion::V3`.
@@ -65,21 +55,21 @@ pub enum HistoryFeature {
 
 /// Since `ClusterVersion::V3`: an offer's log-odds, in thousandths.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct OfferHistory {
+pub struct OfferHistory {
     /// For customers without consent to profiling, and for the others, whose tags' weights make up the difference on average.
-    popularity: [i16; 2],
+    pub popularity: [i16; 2],
     /// By feature index, the most important first.
-    weights: Vec<(u32, i16)>,
+    pub weights: Vec<(u32, i16)>,
 }
 
 /// Since `ClusterVersion::V3`: how much a purchase counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct PurchaseStrengths {
-    half_life_days: f32,
+pub struct PurchaseStrengths {
+    pub half_life_days: f32,
     /// The part of a purchase's strength that fades.
-    fading_share: f32,
+    pub fading_share: f32,
     /// The log-odds of buying a product again: at all, by the logarithm of its count, and by its recency.
-    repeats: [f32; 3],
+    pub repeats: [f32; 3],
 }
 
 /// Since `ClusterVersion::V3`: what a table was learned from, and how well it predicts.
@@ -126,7 +116,7 @@ pub struct HitRates {
 }
 
 impl HistoryTable {
-    fn freeze(body: &HistoryBody) -> HistoryTable {
+    pub fn freeze(body: &HistoryBody) -> HistoryTable {
         let bytes = msgpack::to_vec(body);
         HistoryTable::read(&content_id(&bytes), &bytes).expect("a new table is valid")
     }
@@ -198,22 +188,22 @@ impl fmt::Debug for HistoryTable {
 }
 
 /// 1 for today, and half of that for each half-life ago.
-fn recency(age_days: i32, half_life_days: f32) -> f32 {
+pub fn recency(age_days: i32, half_life_days: f32) -> f32 {
     (-age_days.max(0) as f32 / half_life_days).exp2()
 }
 
 /// The strength of each of a customer's purchases. One of many says less than one of few.
-fn dilution(purchase_count: usize) -> f32 {
+pub fn dilution(purchase_count: usize) -> f32 {
     (purchase_count as f32).sqrt().sqrt().recip()
 }
 
 /// The inputs that [`PurchaseStrengths::repeats`] weighs.
-fn repeat_inputs(count: usize, recency: f32) -> [f32; 3] {
+pub fn repeat_inputs(count: usize, recency: f32) -> [f32; 3] {
     [1.0, (count as f32).ln(), recency]
 }
 
 /// Whether an offer can be shown to a customer who has bought it.
-fn is_repeatable(playbook: &Playbook, offer_ix: usize) -> bool {
+pub fn is_repeatable(playbook: &Playbook, offer_ix: usize) -> bool {
     let lasts_ms = playbook.offers[offer_ix].lasts_ms();
     if lasts_ms > 0 {
         return lasts_ms != playbook::extras::FOREVER_MS;

@@ -1,4 +1,4 @@
-//! Learning from outcomes, as a fallback chain of model tiers.
+//! Learned models and their scoring, as a fallback chain of tiers. The crate `training` fits them.
 //!
 //! In the base tier, outcomes are counted by offer and channel (`counts`, [`impressions`]) and frozen into tables (`table`), which
 //! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
@@ -6,27 +6,24 @@
 //!
 //! [`history`] adds weights from imported purchases and responses to it.
 //!
-//! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
+//! Higher tiers train on individual examples (`example`). Regression ([`drift`], [`interactions`]) and boosted
 //! trees ([`boosting`], [`forest`]) predict acceptance ([`offer_model`]) from customer features ([`binary_features`]), and [`platt`]
 //! calibrates given scores. [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough.
 //! One policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
-//! [`calibration`] and [`lookalike`] serve reports. For storage and
-//! publication, see `actors::serving::outcome_counts`.
+//! [`calibration`] serves reports. For storage and publication, see `actors::serving::outcome_counts`.
 
 pub mod impressions;
 mod counts;
 mod table;
 pub mod delta;
-pub mod schedule;
-pub mod sampling;
 mod example;
 pub mod binary_features;
-pub mod regression;
 pub mod drift;
 pub mod challenger;
 pub mod interactions;
 pub mod offer_model;
-mod offer_weights;
+pub mod offer_weights;
+pub mod linear;
 mod sparse_weights;
 pub mod platt;
 pub mod history;
@@ -36,10 +33,8 @@ pub mod fitted_q;
 pub mod central;
 pub mod calibration;
 pub mod prediction_counts;
-pub mod lookalike;
 pub mod uplift;
 pub mod supplement;
-pub mod training;
 pub mod tiers;
 pub mod scoring_time;
 mod smoothing;

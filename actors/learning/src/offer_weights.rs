@@ -25,7 +25,7 @@ struct WeightRow {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct OfferWeights {
+pub struct OfferWeights {
     table: Arc<InteractionTable>,
     rows: Vec<WeightRow>,
     /// By offer index: its own row and its family's.
@@ -40,7 +40,7 @@ pub(crate) struct OfferWeights {
 
 /// A customer's active features.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ActiveWeights {
+pub struct ActiveWeights {
     active: ActiveFeatures,
     /// The channel's row.
     touchpoint: Option<u32>,

@@ -44,7 +44,7 @@ impl InteractionTable {
 }
 
 /// The pinned priors of the table after `previous`, given the outcomes of each of its offers.
-pub(crate) fn pin_priors<'a>(
+pub fn pin_priors<'a>(
     outcomes: impl Iterator<Item = (&'a Name, &'a u32)>,
     previous: Option<&InteractionTable>,
     playbook: &Playbook,

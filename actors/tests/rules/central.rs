@@ -3,9 +3,8 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use crate::tiers::draw;
-use learning::InteractionTable;
 use learning::active::PlaybookState;
-use learning::central::{CentralPolicy, OutboundDecision};
+use learning::central::OutboundDecision;
 use learning::challenger::ChallengerResult;
 use learning::supplement::TableSupplement;
 use learning::tiers::TierFault;
@@ -64,10 +63,10 @@ fn trained(probabilities: [f64; 2]) -> PlaybookState {
     let histories = play(&world("central", "marketing", 0.6), 200, probabilities);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
     let supplement = TableSupplement {
-        central: CentralPolicy::train(pairs.collect(), BEGINNING),
+        central: training::central::train(pairs.collect(), BEGINNING),
         ..TableSupplement::default()
     };
-    let table = InteractionTable::train(&[], 0, BEGINNING, ChallengerResult::default(), supplement);
+    let table = training::interactions::train(&[], 0, BEGINNING, ChallengerResult::default(), supplement);
     world("central", "marketing", 0.0).with_models(Arc::new(table))
 }
 

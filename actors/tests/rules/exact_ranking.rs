@@ -4,7 +4,6 @@ use crate::fixture::{ExplainExactly, Subject, playbook_of};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::supplement::TableSupplement;
-use learning::training::{ChallengerChecks, Training};
 use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::decision_request::Direction;
@@ -15,13 +14,14 @@ use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
+use training::round::{ChallengerChecks, Training};
 
 const NO_EXPLORATION: &str = "explore: {start: 0, steady: 0, ramp: 1d}\n";
 
 fn fit(examples: &[TrainingExample]) -> InteractionTable {
     let examples: Vec<_> = examples.iter().collect();
     let (check, supplement) = (ChallengerResult::default(), TableSupplement::default());
-    InteractionTable::train(&examples, examples.len() as u64, Timestamp::from_ms(0), check, supplement)
+    training::interactions::train(&examples, examples.len() as u64, Timestamp::from_ms(0), check, supplement)
 }
 
 #[test]

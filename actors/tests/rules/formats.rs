@@ -13,7 +13,7 @@ use engine::state::section::{SectionBytes, SectionFormat};
 use engine::state::sending::trace::{Trace, TraceEvent, row_with_steps};
 use engine::turn::Command;
 use learning::delta::encode_delta;
-use learning::{InteractionTable, OutcomeChange, OutcomeCounts, Outcomes};
+use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::msgpack;
@@ -186,7 +186,7 @@ fn models(now: Timestamp) -> Vec<(&'static str, Vec<u8>)> {
         impression: Default::default(),
         is_repeat: false,
     });
-    let model = InteractionTable::train(&[], 7, now, Default::default(), Default::default());
+    let model = training::interactions::train(&[], 7, now, Default::default(), Default::default());
     vec![
         ("outcome counts", counts.encode()),
         ("model", model.bytes().to_vec()),

@@ -5,7 +5,7 @@ use engine::decision::Decision;
 use engine::profile::products::ImportedPurchase;
 use engine::turn::Command;
 use learning::InteractionTable;
-use learning::history::{CustomerHistory, HistoryReport, HistorySample, HistoryTable};
+use learning::history::{HistoryReport, HistoryTable};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::splitmix::SplitMix64;
@@ -14,6 +14,7 @@ use playbook::base::value::Value;
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::fmt::Write;
 use std::sync::Arc;
+use training::history::{CustomerHistory, HistorySample};
 
 /// The day of every `Subject`.
 pub const TODAY: i32 = 20_767;
@@ -73,7 +74,7 @@ fn sequence(rng: &mut SplitMix64) -> CustomerHistory {
 fn published(history: Option<HistoryTable>) -> Arc<InteractionTable> {
     let history = history.expect("something to learn from");
     let history = Arc::new(HistoryTable::read(history.id(), history.bytes()).expect("readable"));
-    let written = InteractionTable::with_history(None, Arc::clone(&history));
+    let written = training::interactions::with_history(None, Arc::clone(&history));
     let mut table = InteractionTable::read(written.id(), written.bytes()).expect("readable");
     table.attach_history(history);
     Arc::new(table)

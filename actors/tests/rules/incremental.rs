@@ -5,13 +5,14 @@ use engine::decision::Decision;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::turn::Command;
 use learning::active::PlaybookState;
-use learning::uplift::{EffectModel, TrialExample, with_effects};
+use learning::uplift::{EffectModel, TrialExample};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter, RunParams};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 use playbook::{TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
+use training::uplift::with_effects;
 
 const PLAYBOOK: &str = "
 tags: [{id: dormant, type: bool}]
@@ -53,7 +54,7 @@ pub fn trained(
         })
     };
     let trials: Vec<TrialExample> = (0..240).map(trial).enumerate().flat_map(example).collect();
-    let model = EffectModel { passes_check: true, ..EffectModel::train(&trials, None, Timestamp::MIN) };
+    let model = EffectModel { passes_check: true, ..training::uplift::train(&trials, None, Timestamp::MIN) };
     active.with_models(Arc::new(with_effects(None, None, Some(model)).expect("a table")))
 }
 

@@ -13,11 +13,10 @@ use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
-use learning::history::{CustomerHistory, HistorySample, HistoryTable};
+use learning::history::HistoryTable;
 use learning::interactions::InteractionBody;
 use learning::platt::Line;
 use learning::supplement::{TableExtension, TableSupplement, TierCheckResults, Touchpoint};
-use learning::uplift::with_effects;
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
@@ -28,6 +27,8 @@ use playbook::{Affinity, Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use training::history::{CustomerHistory, HistorySample};
+use training::uplift::with_effects;
 
 fn inputs(subject: &Subject) -> (Customer, DecisionEnv) {
     let mut customer = subject.customer();
@@ -116,7 +117,11 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
     };
     let supplement = TableSupplement {
         touchpoints: [("app".into(), touchpoint)].into(),
-        forest: Some(Forest::train(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
+        forest: Some(training::forest::train(
+            &training_examples.iter().collect::<Vec<_>>(),
+            &[],
+            &Drift::default(),
+        )),
         check_results: standings,
         ..TableSupplement::default()
     };
@@ -157,7 +162,7 @@ fn add_history(rng: &mut SeededRng, subject: &mut Subject) {
         };
         InteractionTable::freeze(body, TableSupplement { extension: Some(extension), ..supplement })
     });
-    let table = InteractionTable::with_history(live.as_ref(), Arc::new(history(rng, &playbook)));
+    let table = training::interactions::with_history(live.as_ref(), Arc::new(history(rng, &playbook)));
     subject.active = subject.active.clone().with_models(Arc::new(table));
 }
 

@@ -233,7 +233,7 @@ fn trained() -> Arc<InteractionTable> {
     };
     let training_examples: Vec<TrainingExample> = (0..1_200).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    Arc::new(InteractionTable::train(
+    Arc::new(training::interactions::train(
         &training_examples,
         1_200,
         Timestamp::from_ms(0),

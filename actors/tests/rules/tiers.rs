@@ -9,7 +9,6 @@ use engine::turn::Command;
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
-use learning::forest::Forest;
 use learning::supplement::{Report, TableSupplement, TierCheckResults};
 use learning::tiers::{Scorer, TierFault};
 use learning::{InteractionTable, TrainingExample};
@@ -101,14 +100,15 @@ fn learned(
 ) -> Arc<InteractionTable> {
     let training_examples = training_examples(playbook, count);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    let table = InteractionTable::train(
+    let table = training::interactions::train(
         &training_examples,
         count as u64,
         Timestamp::from_ms(0),
         standing,
         supplement,
     );
-    let forest = Some(Forest::train(&training_examples, &table.body.features, &table.supplement.drift));
+    let forest =
+        Some(training::forest::train(&training_examples, &table.body.features, &table.supplement.drift));
     Arc::new(InteractionTable::freeze(table.body, TableSupplement { forest, ..table.supplement }))
 }
 

@@ -3,15 +3,15 @@
 use crate::catalogue::Catalogue;
 use engine::decision::DecisionEnv;
 use engine::turn::examples::training_tags;
-use learning::central::{CentralPolicy, OutboundDecision, PolicyOption, TRANSITIONS_MIN};
+use learning::central::{OutboundDecision, PolicyOption};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
-use learning::forest::Forest;
 use learning::priors::LearnedTiers;
 use learning::supplement::TableSupplement;
 use learning::tiers::Scorer;
-use learning::{InteractionTable, PriorTable, TrainingExample};
+use learning::{PriorTable, TrainingExample};
 use std::sync::Arc;
+use training::central::TRANSITIONS_MIN;
 
 /// Returns a copy of the catalogue's `DecisionEnv` for each scorer, with the central policy as the top tier.
 pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [DecisionEnv; N] {
@@ -54,15 +54,15 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     };
     let occasions: Vec<OutboundDecision> = training_examples.iter().map(occasion).collect();
     let mut central =
-        CentralPolicy::train(occasions.windows(2).map(|pair| (&pair[0], Some(&pair[1]))).collect(), now);
+        training::central::train(occasions.windows(2).map(|pair| (&pair[0], Some(&pair[1]))).collect(), now);
     central.iter_mut().for_each(|policy| policy.passes_check = true);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let supplement = TableSupplement {
         central,
-        forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
+        forest: Some(training::forest::train(&training_examples, &[], &Drift::default())),
         ..TableSupplement::default()
     };
-    let table = Arc::new(InteractionTable::train(
+    let table = Arc::new(training::interactions::train(
         &training_examples,
         training_examples.len() as u64,
         now,

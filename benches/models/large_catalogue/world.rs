@@ -11,7 +11,6 @@ use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
 use learning::active::PlaybookState;
-use learning::history::CustomerHistory;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::splitmix::SplitMix64;
@@ -20,6 +19,7 @@ use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Playbook, TagValue, Timestamp, Value};
 use std::fmt::Write;
 use std::sync::Arc;
+use training::history::CustomerHistory;
 
 pub const TAGS: u64 = 600;
 pub const PRIOR: f64 = 0.05;

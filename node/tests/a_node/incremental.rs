@@ -3,8 +3,6 @@
 use crate::{Json, RawClient, json};
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
-use learning::interactions::accumulate;
-use learning::regression::OnlineRegression;
 use node::NodeOptions;
 use node::harness::{Site, TestCluster, test_options};
 use playbook::affinity::logit;
@@ -12,6 +10,8 @@ use playbook::{TagNumber, TagValue, Timestamp};
 use std::time::Duration;
 use storage::{RowRange, RowStore};
 use tests::harness::wait_until;
+use training::interactions::accumulate;
+use training::regression::OnlineRegression;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}

@@ -67,11 +67,7 @@ impl<'a> LatestPurchase<'a> {
 
 impl HistoryModel {
     /// Leaves out the products that the playbook has since excluded from learning.
-    pub(super) fn new(
-        playbook: &Playbook,
-        body: &HistoryBody,
-        responses: Option<&Arc<InteractionTable>>,
-    ) -> Self {
+    pub fn new(playbook: &Playbook, body: &HistoryBody, responses: Option<&Arc<InteractionTable>>) -> Self {
         let mut imported = Bits::empty(playbook.offers.len());
         playbook.offers_with_imported_model().for_each(|ix| imported.insert(ix as u32));
 
@@ -237,7 +233,7 @@ impl HistoryModel {
         self.unknown.binary_search(&(offer_ix as u32)).is_err()
     }
 
-    pub(super) fn applies_to(&self, offer_ix: usize) -> bool {
+    pub fn applies_to(&self, offer_ix: usize) -> bool {
         !self.imported.contains(offer_ix as u32)
     }
 

@@ -1,38 +1,38 @@
 //! A sum of rules as decisions use it: each rule adds its weight where all of its conditions hold.
 
 use super::TrialExample;
-use crate::binary_features::{BinaryFeature, TagTest, value_of};
-use crate::regression::{Linear, Regression};
+use crate::binary_features::{BinaryFeature, value_of};
+use crate::linear::Linear;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Maximum rules per sum, so that a customer's matches fit into a `u128`.
-pub(super) const RULES_MAX: usize = u128::BITS as usize;
+pub const RULES_MAX: usize = u128::BITS as usize;
 /// Caps the expected value, so that effects stay finite.
-pub(super) const EXPECTED_MAX: f64 = 1e9;
+pub const EXPECTED_MAX: f64 = 1e9;
 
 /// An offer's group, family and id.
 pub type Pools<'a> = [&'a Name; 3];
 
 /// Conditions on a customer, each with whether it has to hold or to fail.
-pub(super) type Conjunction = Vec<(BinaryFeature, bool)>;
+pub type Conjunction = Vec<(BinaryFeature, bool)>;
 
 /// An effect in the tenant's currency.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Rules {
-    pub(super) rules: Vec<Rule>,
+    pub rules: Vec<Rule>,
     /// The effect per unit of propensity times value. It transfers the acceptance model's knowledge to every offer.
-    pub(super) per_expected: f64,
+    pub per_expected: f64,
     /// The additional terms of each group, family and offer, with weights by rule. Only accumulated models have them.
     #[serde(default)]
-    pub(super) pools: [BTreeMap<Name, Linear>; 3],
+    pub pools: [BTreeMap<Name, Linear>; 3],
 }
 
 /// A weighted conjunction. Each condition is paired with its required truth value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Rule {
+pub struct Rule {
     pub customer: Conjunction,
     /// Conditions on the offer: an index into [`Pools`], a name, and whether they have to match.
     pub offer: Vec<(usize, Name, bool)>,
@@ -42,33 +42,7 @@ pub(super) struct Rule {
 }
 
 impl Rules {
-    /// A rule for each feature of a regression, whose tags may stand for conjunctions, and one for its intercept.
-    pub(super) fn from_regression(
-        fit: &Regression,
-        conjunctions: &BTreeMap<TagNumber, Conjunction>,
-        per_expected: f64,
-    ) -> Rules {
-        let mut shares: BTreeMap<TagNumber, f64> = fit.importance.iter().copied().collect();
-        let rule = |(feature, weight): (&BinaryFeature, &f64)| {
-            let customer = match (feature, feature.tag().and_then(|tag| conjunctions.get(&tag))) {
-                (BinaryFeature::Tag(_, TagTest::Known), Some(_)) => Vec::new(),
-                (_, Some(conditions)) => conditions.clone(),
-                (_, None) => vec![(feature.clone(), true)],
-            };
-            let share = feature.tag().filter(|_| !customer.is_empty()).and_then(|tag| shares.remove(&tag));
-            Rule { customer, offer: Vec::new(), weight: *weight, variance: share.unwrap_or(0.0) }
-        };
-        let intercept = Rule { weight: fit.shared.intercept, ..Rule::default() };
-        let rules = fit.features.iter().zip(&fit.shared.weights).map(rule).chain([intercept]).collect();
-        let mut pools = fit.pools.clone();
-        for Linear { weights, .. } in pools.iter_mut().flat_map(BTreeMap::values_mut) {
-            let last = weights.iter().take(fit.features.len()).rposition(|weight| *weight != 0.0);
-            weights.truncate(last.map_or(0, |ix| ix + 1));
-        }
-        Rules { rules, per_expected, pools }
-    }
-
-    pub(super) fn predict_trial(&self, trial: &TrialExample) -> f64 {
+    pub fn predict_trial(&self, trial: &TrialExample) -> f64 {
         let tag = |tag| value_of(&trial.tags, tag);
         self.effect(self.matching(&trial.channel, &tag), trial.pools.each_ref(), trial.expected)
     }
@@ -123,7 +97,7 @@ impl Rules {
         shares
     }
 
-    pub(super) fn is_valid(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         let is_valid =
             |rule: &Rule| rule.weight.is_finite() && rule.offer.iter().all(|condition| condition.0 < 3);
         let mut pooled = self

@@ -6,7 +6,6 @@ use crate::learner::run_blocking;
 use actors::serving::outcome_counts::{CURRENT_TABLE, load_outcome_counts, load_outcome_counts_with_base};
 use actors::serving::tables::DeltaChain;
 use learning::OutcomeCountsTable;
-use learning::schedule::table_is_due;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::{Document, Format, Revision};
 use node_web::Core;
@@ -14,6 +13,7 @@ use playbook::Timestamp;
 use std::sync::Arc;
 use storage::{Store, StoreError};
 use tokio::time::Instant;
+use training::schedule::table_is_due;
 
 /// Starts the job that loads the latest table on this node.
 pub(super) fn start_job(core: &Arc<Core>) {

@@ -9,8 +9,6 @@ use super::sources::{LOOKUP_CONCURRENCY, SampledDecision, sources_of};
 use engine::turn::examples::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
-use learning::sampling::{TAGS_MAX, oversampling};
-use learning::training::ChallengerChecks;
 use learning::{OfferModel, TrainingExample};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
@@ -19,6 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::{FactOffset, Store, StoreError};
 use tracing::warn;
+use training::round::ChallengerChecks;
+use training::sampling::{TAGS_MAX, oversampling};
 
 pub const CACHE_TTL: Duration = Duration::from_secs(3_600);
 

@@ -9,8 +9,7 @@ use super::sample::{Entry, Stratum};
 use super::sources::LOOKUP_CONCURRENCY;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
-use learning::central::{CentralPolicy, OutboundDecision, TRANSITIONS_MIN};
-use learning::sampling::TAGS_MAX;
+use learning::central::{CentralPolicy, OutboundDecision};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
@@ -18,6 +17,8 @@ use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use storage::{FactOffset, Store, StoreError};
+use training::central::TRANSITIONS_MIN;
+use training::sampling::TAGS_MAX;
 
 /// Maximum steps in total, and per customer.
 const STEPS_MAX: usize = 50_000;
@@ -170,7 +171,7 @@ impl Histories {
             let transitions = pairs.filter(|(step, next)| {
                 step.at < until && (next.is_some() || now.since_ms(step.at) > CHURNED_AFTER_MS)
             });
-            CentralPolicy::train(transitions.collect(), now)
+            training::central::train(transitions.collect(), now)
         })
         .await
     }

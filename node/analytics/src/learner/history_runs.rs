@@ -1,5 +1,5 @@
 //! Learns from the purchases and imported responses of stored customers, on request and then weekly. For the algorithm, see
-//! [`learning::history`].
+//! [`training::history`].
 //!
 //! A run is a stored request that a singleton job carries out, so another node starts it again if this one stops. The job only stores
 //! the history table; the learner publishes it with the other models.
@@ -11,7 +11,7 @@ use actors::serving::tables::DeltaChain;
 use engine::state::Customer;
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
-use learning::history::{CustomerHistory, HistoryReport, HistorySample, HistoryTable};
+use learning::history::{HistoryReport, HistoryTable};
 use learning::interactions::InteractionTable;
 use node_api::scan::ScanPage;
 use node_runtime::jobs::Job;
@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{ScanCursor, Store, StoreError};
 use tracing::{info, warn};
+use training::history::{CustomerHistory, HistorySample};
 
 /// The name of the job and of its record. Since `ClusterVersion::V3`.
 const LEARNING_HISTORY: &str = "learning_history";
@@ -166,7 +167,7 @@ pub(super) async fn unpublished_table(
     }
 
     match find_history(store, &id).await? {
-        Ok(history) => Ok(Some(InteractionTable::with_history(published, history))),
+        Ok(history) => Ok(Some(training::interactions::with_history(published, history))),
         Err((_, error)) => {
             warn!(%error, "the history model can't be read and will be learned again");
             HistoryRuns::document(store).update(|runs| runs.replace_lost_table(&id)).await?;

@@ -1,6 +1,6 @@
 //! The learner's sample of decisions, stratified by hour.
 //!
-//! Every decision has a pseudo-random *level* ([`learning::sampling`]): half of them have level 1 or more, a quarter level 2 or more, and so
+//! Every decision has a pseudo-random *level* ([`training::sampling`]): half of them have level 1 or more, a quarter level 2 or more, and so
 //! on. Keeping those at or above a minimum level thus gives a uniform sample, on which all nodes agree. The busier an hour, the higher its
 //! minimum. A node only knows the hour's count so far, so it may store rows that readers later skip, but never too few.
 //!
@@ -18,7 +18,6 @@
 use super::lateness::LateArrivals;
 use crate::counting::progress::{corrupt_row, decode, for_each_row};
 use crate::results::rows::Additive;
-use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 use playbook::Timestamp;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
@@ -26,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use storage::{FactOffset, Row, RowRange, Store, StoreError};
+use training::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 
 /// The partition with the counts of each hour.
 pub const HOURS_PARTITION: &str = "sample/hours";
@@ -93,7 +93,7 @@ pub struct Pointer {
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate {
     pub pointer: Pointer,
-    /// See [`learning::sampling::level_of`].
+    /// See [`training::sampling::level_of`].
     pub level: u32,
     /// When the decision was taken.
     pub at: Timestamp,
@@ -501,8 +501,8 @@ async fn read_entries(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use learning::sampling::level_of;
     use storage::{Memory, RowStore};
+    use training::sampling::level_of;
 
     /// Stores the sample of a steady stream of impressions, of which one in fifty is accepted, as the merger and one log would.
     async fn simulate(per_second: i64, hours: i64) -> Memory {

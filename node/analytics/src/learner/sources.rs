@@ -12,10 +12,10 @@ use engine::state::fact::{DecodedFact, decode, outcome_changes};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
 use learning::prediction_counts::LoggedPrediction;
-use learning::sampling::level_of;
 use playbook::base::decision_request::Direction;
 use playbook::{ModelChoice, Name, Playbook, Timestamp};
 use storage::{Page, Store, StoreError, StoredFacts};
+use training::sampling::level_of;
 
 /// Turns whose decisions are looked up concurrently.
 pub const LOOKUP_CONCURRENCY: usize = 16;

@@ -10,7 +10,6 @@ use super::sources::{LOOKUP_CONCURRENCY, trials_of};
 use engine::state::measurement::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
-use learning::sampling::TAGS_MAX;
 use learning::uplift::{EffectModel, TrialExample};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
@@ -18,6 +17,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use storage::{FactOffset, Store, StoreError};
 use tracing::{debug, warn};
+use training::sampling::TAGS_MAX;
 
 /// A customer with more than `PAGES_MAX` pages of turns in a window is skipped.
 const TURNS_PER_PAGE: usize = 128;
@@ -55,7 +55,7 @@ impl Trials {
         let levels = self.levels(store, &entries).await?;
         let examples = self.read(store, &levels, &active.playbook, window_ms).await?;
         debug!(trials = examples.len(), "read the matured trials");
-        run_blocking(move || Some(EffectModel::train(&examples, before.as_ref(), now))).await
+        run_blocking(move || Some(training::uplift::train(&examples, before.as_ref(), now))).await
     }
 
     /// Each trial among the entries with its sampling level, in a pseudo-random order.

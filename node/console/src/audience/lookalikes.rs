@@ -8,11 +8,11 @@ use crate::rules;
 use crate::sample::{SampleCoverage, requested_search, search_note};
 use crate::ui::{self, Header};
 use actix_web::HttpResponse;
-use learning::lookalike::SEEDS_MIN;
 use maud::html;
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
 use node_api::url::{encode, with_query};
 use node_web::page_session::CONSOLE_PREFIX;
+use training::lookalike::SEEDS_MIN;
 
 pub(super) fn path(rule: &str) -> String {
     format!("{CONSOLE_PREFIX}/audiences/lookalikes?rule={}", encode(rule))

@@ -6,13 +6,13 @@ use crate::cmd::segment_scan::search_sample;
 use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
-use learning::lookalike::SEEDS_MIN;
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion, SEED_IDS_MAX};
 use node_api::sample::SampleQuery;
 use node_api::url::with_query;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};
+use training::lookalike::SEEDS_MIN;
 
 /// `rapport learning alike`.
 #[derive(Debug, Args)]

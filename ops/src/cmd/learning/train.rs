@@ -1,13 +1,12 @@
 //! `rapport learning train`: runs the central policy's training algorithm on an external log.
 //!
-//! The algorithm itself is [`learning::fitted_q`].
+//! The algorithm itself is [`training::fitted_q`].
 
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, print_status};
 use clap::Args;
 use learning::binary_features::{active_features_of, derive_features};
 use learning::boosting::{FEATURE_SET_MAX, FeatureSet};
-use learning::fitted_q::{ACTIONS_MAX, Transition, TransitionBatch, best_action};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -15,6 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
+use training::fitted_q::{ACTIONS_MAX, Transition, TransitionBatch, best_action};
 
 pub const TRAIN_HELP: &str = "Each line of the log is JSON: {\"episode\": 7, \"step\": 0, \"state\": \
  {\"tired\": 2}, \"action\": \"wait\", \"reward\": 1.5}. An episode ends with its last step; the longest \

@@ -1,7 +1,7 @@
 //! Applies the central policy, which picks one of the best offers or sends nothing.
 //!
 //! It is opt-in and covers only outbound marketing: not service, journeys, pins or a marketer's own list. Half of the exploration
-//! share inverts the policy's choice, so that the value of silence can be learned. For training, see [`learning::central`].
+//! share inverts the policy's choice, so that the value of silence can be learned. For training, see `training::central`.
 
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;

@@ -3,7 +3,7 @@
 //! Service, journeys, pins, context weights with `first` and an arm's own list are exempt. Time is divided into periods of one outcome window, staggered by
 //! customer. For a whole period a few customers get the opposite of the model's choice, sampled for each offer independently. No other
 //! marketing takes the place of a withheld offer, so its [trials](super::trial) measure its own effect. For training, see
-//! [`learning::uplift`].
+//! `training::uplift`.
 
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::central::{self, SendPolicyChoice};

@@ -1,4 +1,4 @@
-//! Audience discovery on a sample of all customers. For the method, see [`learning::lookalike::discovery`].
+//! Audience discovery on a sample of all customers. For the method, see [`training::lookalike::discovery`].
 
 use super::lookalikes::{describe_group, tag_profile};
 use actix_web::web;
@@ -7,8 +7,6 @@ use engine::decision::Revision;
 use engine::forecast::best_propensity::BestPropensity;
 use engine::state::Customer;
 use learning::active::PlaybookState;
-use learning::lookalike::condition::{Feature, to_rule};
-use learning::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restatements};
 use node_api::discovery::{DiscoveredGroupAnswer, DiscoveryAnswer, DiscoveryRequest};
 use node_runtime::call_error::CallError;
 use node_web::error::Problem;
@@ -21,6 +19,8 @@ use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+use training::lookalike::condition::{Feature, to_rule};
+use training::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restatements};
 
 /// Leaves time for the search within the 30 seconds that clients wait.
 const SAMPLE_TIME: Duration = Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::lookalike`].
+//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`training::lookalike`].
 
 use actix_web::web;
 use engine::decision::script::external_value;
@@ -8,8 +8,6 @@ use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
 use engine::turn::examples::training_tags;
 use learning::binary_features::TagTest;
-use learning::lookalike::condition::{Condition, Feature};
-use learning::lookalike::{LookalikeExample, LookalikeModel, Profile, SEEDS_MIN};
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
 use node_api::sample::{SampleQuery, SampleStatus};
 use node_web::Core;
@@ -27,6 +25,8 @@ use playbook::{Playbook, Rule, TagValue, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::CustomerKey;
+use training::lookalike::condition::{Condition, Feature};
+use training::lookalike::{LookalikeExample, LookalikeModel, Profile, SEEDS_MIN};
 
 /// The state of a lookalike search.
 struct LookalikeSearch {

@@ -3,12 +3,12 @@
 //! Tags are as they are today, not as they were at the response. One that was set by the acceptance would predict it perfectly, and be useless.
 
 use super::sample::HistorySample;
-use super::{HistoryModel, HistoryReport, LatestPurchase};
-use crate::binary_features::{CUSTOMERS_MIN, value_of};
-use crate::challenger::ChallengerResult;
-use crate::offer_weights::OfferWeights;
-use crate::supplement::TableSupplement;
-use crate::{InteractionTable, TrainingExample};
+use learning::binary_features::{CUSTOMERS_MIN, value_of};
+use learning::challenger::ChallengerResult;
+use learning::history::{HistoryModel, HistoryReport, LatestPurchase};
+use learning::offer_weights::OfferWeights;
+use learning::supplement::TableSupplement;
+use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::{logit, tag_as_f64};
 use playbook::base::sort::SharedSort;
 use playbook::base::splitmix::SplitMix64;
@@ -50,7 +50,7 @@ pub(super) fn train(
 
 fn fit(examples: &[&TrainingExample]) -> InteractionTable {
     let outcomes = examples.len() as u64;
-    InteractionTable::train(
+    crate::interactions::train(
         examples,
         outcomes,
         Timestamp::from_ms(0),

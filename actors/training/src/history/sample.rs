@@ -1,7 +1,7 @@
 //! The customers that history is learned from, in bounded memory.
 
-use crate::binary_features::{BinaryFeature, TagTest, active_features_of, derive_features};
 use crate::sampling::TAGS_MAX;
+use learning::binary_features::{BinaryFeature, TagTest, active_features_of, derive_features};
 use playbook::index::bits::Bits;
 use playbook::{Name, Playbook, TagNumber, TagValue};
 use smallvec::SmallVec;

@@ -5,8 +5,8 @@
 //! a rule without evidence adds nothing: an offer inherits the effect of its family, and a family that of its group.
 
 use super::TrialExample;
-use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
-use crate::binary_features::{BinaryFeature, TagTest, value_of};
+use learning::binary_features::{BinaryFeature, TagTest, value_of};
+use learning::uplift::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
 use playbook::affinity::tag_as_f64;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;

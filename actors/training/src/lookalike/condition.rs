@@ -1,6 +1,6 @@
 //! The conditions that define a group of customers, and their text in the rule language.
 
-use crate::binary_features::TagTest;
+use learning::binary_features::TagTest;
 use playbook::{Dictionary, Name, TagNumber, TagValue};
 
 /// A feature of a customer.

@@ -10,9 +10,9 @@ pub mod discovery;
 
 pub use columns::Profile;
 
-use crate::binary_features::{BinaryFeature, FeatureInputs, QUANTILE_BINS, derive_binned_features};
 use columns::{Columns, CustomerSet, SeedCount};
 use condition::{Condition, Feature};
+use learning::binary_features::{BinaryFeature, FeatureInputs, QUANTILE_BINS, derive_binned_features};
 use playbook::Dictionary;
 use search::{Criteria, Search};
 

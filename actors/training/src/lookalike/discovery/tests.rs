@@ -1,5 +1,5 @@
 use super::*;
-use crate::binary_features::TagTest;
+use learning::binary_features::TagTest;
 use playbook::base::splitmix::SplitMix64;
 use playbook::{TagNumber, TagValue};
 

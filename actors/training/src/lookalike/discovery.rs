@@ -7,7 +7,7 @@ use super::columns::{Columns, CustomerSet, Profile, SeedCount};
 use super::condition::{Condition, Feature};
 use super::search::{Criteria, Group, Search};
 use super::tag_features;
-use crate::binary_features::CUSTOMERS_MIN;
+use learning::binary_features::CUSTOMERS_MIN;
 use playbook::Name;
 use playbook::statistics::shares::Share;
 use std::cmp::Reverse;

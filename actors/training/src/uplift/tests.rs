@@ -1,4 +1,6 @@
 use super::*;
+use learning::tiers::TierFault;
+use playbook::TagValue;
 use playbook::arms::tie_break;
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
@@ -58,7 +60,7 @@ fn assert_near(found: f64, expected: f64, tolerance: f64) {
 fn an_effect_that_needs_two_of_many_tags_is_found() {
     let world =
         |tags: &[f64], _| [0.7, 20.0 * tags[0], if tags[0] > 0.5 && tags[1] > 0.5 { -12.0 } else { 4.0 }];
-    let model = EffectModel::train(&trials("two", 1_500, 20, world), None, NOW);
+    let model = train(&trials("two", 1_500, 20, world), None, NOW);
     assert!(model.passes_check && model.is_valid() && model.qini.interval()[0] > 0.0, "{model:?}");
     for (tags, expected) in [([0.8, 0.8], -12.0), ([0.8, 0.2], 4.0), ([0.2, 0.8], 4.0), ([0.2, 0.2], 4.0)] {
         assert_near(effect(&model.rules, tags, "f0"), expected, 2.5);
@@ -78,7 +80,7 @@ fn a_model_that_ranks_customers_well_leads_before_its_gain_is_significant() {
         ..0.5 => [0.5, 0.0, -1.0],
         _ => [0.01, 0.0, -2.0],
     };
-    let model = EffectModel::train(&trials("ranks", 1_500, 1, world), None, NOW);
+    let model = train(&trials("ranks", 1_500, 1, world), None, NOW);
     assert!(
         model.passes_check && model.gain.interval()[0] < 0.0 && model.average.interval()[0] < 0.0,
         "{model:?}"
@@ -88,7 +90,7 @@ fn a_model_that_ranks_customers_well_leads_before_its_gain_is_significant() {
 #[test]
 fn treating_the_best_customers_more_often_is_no_effect() {
     let world = |tags: &[f64], _| [0.1 + 0.8 * tags[0], 40.0 * tags[0], 0.0];
-    let models = ["a", "b", "c"].map(|seed| EffectModel::train(&trials(seed, 1_200, 3, world), None, NOW));
+    let models = ["a", "b", "c"].map(|seed| train(&trials(seed, 1_200, 3, world), None, NOW));
     for model in &models {
         assert!(!model.passes_check, "{model:?}");
         assert_near(model.average.mean, 0.0, 1.0);
@@ -99,7 +101,7 @@ fn treating_the_best_customers_more_often_is_no_effect() {
 #[test]
 fn an_offer_without_trials_has_the_effect_of_its_family() {
     let world = |_: &[f64], family: usize| [0.5, 0.0, [-6.0, 2.0, 2.0, 10.0][family]];
-    let model = EffectModel::train(&trials("pools", 1_600, 2, world), None, NOW);
+    let model = train(&trials("pools", 1_600, 2, world), None, NOW);
     for (family, expected) in [("f0", -6.0), ("f1", 2.0), ("f3", 10.0), ("new", 2.0)] {
         assert_near(effect(&model.rules, [0.5, 0.5], family), expected, 2.0);
     }
@@ -110,7 +112,7 @@ fn recent_trials_outweigh_old_ones() {
     let mut all = trials("old", 800, 1, |_, _| [0.5, 0.0, -8.0]);
     let recent = trials("new", 500, 1, |_, _| [0.5, 0.0, 8.0]);
     all.extend(recent.into_iter().map(|trial| TrialExample { at: NOW.plus_ms(120 * DAY_MS), ..trial }));
-    assert_near(effect(&EffectModel::train(&all, None, NOW).rules, [0.5, 0.5], "f0"), 6.5, 1.5);
+    assert_near(effect(&train(&all, None, NOW).rules, [0.5, 0.5], "f0"), 6.5, 1.5);
 }
 
 #[test]
@@ -123,7 +125,7 @@ fn few_trials_or_no_outcomes_give_no_model() {
         ..trial
     });
     for trials in [Vec::new(), few, empty.collect()] {
-        let model = EffectModel::train(&trials, None, NOW);
+        let model = train(&trials, None, NOW);
         assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");
     }
 }
@@ -154,7 +156,8 @@ fn accumulated_trials_give_a_conjunction_and_each_family_its_effect() {
 
 #[test]
 fn rules_stored_without_pools_still_load() {
-    let stored = msgpack::to_vec(&(vec![rules::Rule { weight: 2.0, ..Default::default() }], 0.5));
+    let stored =
+        msgpack::to_vec(&(vec![learning::uplift::rules::Rule { weight: 2.0, ..Default::default() }], 0.5));
     assert_eq!(effect(&msgpack::from_slice(&stored).unwrap(), [0.0; 2], "f0"), 2.5);
 }
 

@@ -1,8 +1,9 @@
 //! The scores that the purchases before some day give each offer: popularity, neighbours, attributes and repeats.
 
 use super::attributes::{AttributeWeights, Attributes};
+use super::neighbours;
 use super::sample::HistorySample;
-use super::{dilution, is_repeatable, neighbours, recency, repeat_inputs};
+use learning::history::{dilution, is_repeatable, recency, repeat_inputs};
 
 /// The positions in [`Scores`].
 pub(super) const POPULARITY: usize = 0;

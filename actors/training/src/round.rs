@@ -2,16 +2,17 @@
 //!
 //! For when a round is due, see [`crate::schedule`].
 
-use crate::binary_features::FEATURES_MAX;
-use crate::calibration::Calibration;
 use crate::challenger::ChallengerCheck;
-use crate::forest::Forest;
-use crate::pinned_priors::pin_priors;
-use crate::platt::ImportedCalibration;
+use crate::interactions;
+use crate::platt::calibrate_imported;
 use crate::regression::OnlineRegression;
-use crate::supplement::{TableSupplement, TierCheckResults};
-use crate::tiers::Scorer;
-use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
+use learning::binary_features::FEATURES_MAX;
+use learning::calibration::Calibration;
+use learning::forest::Forest;
+use learning::pinned_priors::pin_priors;
+use learning::supplement::{TableSupplement, TierCheckResults};
+use learning::tiers::Scorer;
+use learning::{InteractionTable, OfferModel, TrainingExample};
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -71,7 +72,7 @@ impl Training<'_> {
         if let Some(extension) = &mut supplement.extension {
             extension.history_id = previous.and_then(InteractionTable::history_id).cloned();
             extension.history = previous.and_then(InteractionTable::history).cloned();
-            extension.imported = ImportedCalibration::fit(playbook, &examples);
+            extension.imported = calibrate_imported(playbook, &examples);
         }
 
         let has_changed = supplement.drift.has_changed_since(&previous_drift);
@@ -99,9 +100,8 @@ impl Training<'_> {
         }
         supplement.forest = match previous.and_then(|table| table.supplement.forest.as_ref()) {
             Some(forest) if is_fresh(forest) || size < FOREST_EXAMPLES_MIN => Some(forest.clone()),
-            _ => {
-                (size >= FOREST_EXAMPLES_MIN).then(|| Forest::train(&examples, &relevant, &supplement.drift))
-            }
+            _ => (size >= FOREST_EXAMPLES_MIN)
+                .then(|| crate::forest::train(&examples, &relevant, &supplement.drift)),
         };
 
         let changed_at = supplement.drift.changed_at();

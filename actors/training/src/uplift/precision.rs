@@ -2,9 +2,9 @@
 //!
 //! Where a few customers have most of the purchases or churn, chance differences among them look like effects, and hide real ones elsewhere.
 
-use super::rules::{RULES_MAX, Rules};
 use super::{Prediction, TrialExample};
 use crate::regression::{Loss, OnlineRegression, Row};
+use learning::uplift::rules::RULES_MAX;
 use playbook::affinity::logit;
 use playbook::{TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ pub(super) struct NoiseModel {
 impl NoiseModel {
     /// Each trial's precision, which is 1 at the mean variance. It must not depend on the trial's outcome, so call this before `add`.
     pub fn precisions(&self, trials: &[TrialExample]) -> Vec<f64> {
-        let log_odds = Rules::from_regression(&self.regression.model(), &BTreeMap::new(), 0.0);
+        let log_odds = super::rules_from_regression(&self.regression.model(), &BTreeMap::new(), 0.0);
         let variances =
             Vec::from_iter(trials.iter().map(|trial| log_odds.predict_trial(trial).clamp(-3.0, 3.0).exp()));
         let mean = weighted_mean(trials, variances.iter().copied());

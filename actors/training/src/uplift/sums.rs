@@ -5,14 +5,14 @@
 //! is learned from.
 
 use super::precision::NoiseModel;
-use super::rules::{Conjunction, EXPECTED_MAX, RULES_MAX, Rules};
 use super::search::TrialColumns;
 use super::{
     DoublyRobustLearner, EffectCheck, EffectModel, Estimate, Prediction, TAGS_MAX, TrialExample,
     cross_validate, qini_coefficient, relevant_tags,
 };
-use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::regression::{Loss, OnlineRegression, Row, is_anonymous};
+use learning::binary_features::{BinaryFeature, active_features_of};
+use learning::uplift::rules::{Conjunction, EXPECTED_MAX, RULES_MAX, Rules};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
@@ -121,11 +121,11 @@ impl OnlineUplift {
         let mut fit = self.effect.model();
         let [untreated, treated, with_outcome] = self.counts;
         fit.shared.intercept -= self.slope() * self.expected_mean;
-        let rules = Rules::from_regression(&fit, &self.conjunctions, self.slope());
+        let rules = super::rules_from_regression(&fit, &self.conjunctions, self.slope());
         fit.features.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
         let model = EffectModel {
             rules,
-            without_tags: Rules::from_regression(&fit, &self.conjunctions, self.slope()),
+            without_tags: super::rules_from_regression(&fit, &self.conjunctions, self.slope()),
             examined: fit.examined.into_iter().filter(|tag| !CONJUNCTIONS.contains(&tag.0)).collect(),
             learned_at: now,
             treated,
@@ -180,7 +180,7 @@ impl OnlineUplift {
     }
 
     fn predict(&self, trials: &[TrialExample]) -> Vec<Prediction> {
-        let worth = Rules::from_regression(&self.worth.model(), &self.conjunctions, 0.0);
+        let worth = super::rules_from_regression(&self.worth.model(), &self.conjunctions, 0.0);
         let model = self.model(None, Timestamp::MIN);
         let predict = |trial: &TrialExample| {
             let effect =

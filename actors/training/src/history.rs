@@ -1,14 +1,22 @@
 //! Trains a table of history: tests the model on the latest purchases, and then fits it to all.
 
-use super::components::{ATTRIBUTES, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot};
-use super::sample::HistorySample;
-use super::{
-    HeldOutReport, HistoryBody, HistoryFeature, HistoryModel, HistoryReport, HistoryTable, OfferHistory,
-    PurchaseStrengths, WEIGHTS_MAX, blend, responses,
-};
-use crate::InteractionTable;
-use crate::binary_features::{BinaryFeature, CUSTOMERS_MIN};
+mod sample;
+mod neighbours;
+mod attributes;
+mod components;
+mod blend;
+mod responses;
+
+pub use sample::{CustomerHistory, HistorySample};
+
 use crate::interactions::thousandths;
+use components::{ATTRIBUTES, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot};
+use learning::InteractionTable;
+use learning::binary_features::{BinaryFeature, CUSTOMERS_MIN};
+use learning::history::{
+    HeldOutReport, HistoryBody, HistoryFeature, HistoryModel, HistoryReport, HistoryTable, OfferHistory,
+    PurchaseStrengths, WEIGHTS_MAX,
+};
 use playbook::affinity::logit;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, TagNumber, Timestamp};

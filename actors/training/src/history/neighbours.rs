@@ -2,9 +2,9 @@
 //!
 //! Purchases are dated by day, so those of the same day count as earlier. Later ones never do.
 
-use super::WEIGHTS_MAX;
 use super::components::Bought;
-use crate::binary_features::CUSTOMERS_MIN;
+use learning::binary_features::CUSTOMERS_MIN;
+use learning::history::WEIGHTS_MAX;
 use playbook::base::sort::SharedSort;
 
 /// The products that an offer is regressed on.

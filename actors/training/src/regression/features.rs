@@ -1,7 +1,7 @@
 //! The candidates for feature selection: every tag, and the channel, with its values sorted into bins.
 
 use super::{Linear, Row};
-use crate::binary_features::{
+use learning::binary_features::{
     BinaryFeature, CUSTOMERS_MIN, FeatureInputs, TagTest, active_features_of, common_values, min_support,
     observed_values, quantile_thresholds,
 };

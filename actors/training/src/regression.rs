@@ -15,10 +15,10 @@ pub(crate) use features::is_anonymous;
 pub use solver::sums::OnlineRegression;
 pub(crate) use solver::sums::{HALF_LIFE_MS, RETAINED_AFTER_CHANGE};
 
-use crate::binary_features::{BinaryFeature, FeatureInputs};
+use learning::binary_features::{BinaryFeature, FeatureInputs};
+use learning::linear::Linear;
 use playbook::TagNumber;
 use playbook::base::value::Name;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The maximum number of tags for which an offer has weights of its own, which bounds the cost of scoring it.
@@ -55,15 +55,6 @@ pub struct Row<'a> {
     pub weight: f64,
 }
 
-/// A linear function of features.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Linear {
-    #[serde(rename = "start")]
-    pub intercept: f64,
-    /// By feature; empty where there is only an intercept.
-    pub weights: Vec<f64>,
-}
-
 /// A fitted model.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Regression {
@@ -98,19 +89,6 @@ impl Regression {
             .filter_map(|(level, name)| level.get(name?))
             .for_each(|pool| sum.add(pool));
         sum
-    }
-}
-
-impl Linear {
-    /// Evaluates the function for the given active features.
-    pub fn value(&self, active: &[u16]) -> f64 {
-        self.intercept
-            + active.iter().filter_map(|feature| self.weights.get(usize::from(*feature))).sum::<f64>()
-    }
-
-    pub(crate) fn add(&mut self, other: &Linear) {
-        self.intercept += other.intercept;
-        self.weights.iter_mut().zip(&other.weights).for_each(|(sum, weight)| *sum += weight);
     }
 }
 

@@ -1,9 +1,9 @@
 //! Weighs the components by how well they predict which offers customers bought in a held-out period: a multinomial logit.
 
-use super::HitRates;
 use super::components::{
     ATTRIBUTES, COMPONENTS, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot,
 };
+use learning::history::HitRates;
 use playbook::base::limits::ITEMS_MAX;
 
 /// The coefficients where nothing can be held out, which are also the prior's mean.

@@ -1,7 +1,7 @@
 //! The tags in which an offer's buyers differ from other customers, chosen one by one for what the earlier ones leave unexplained.
 
 use super::sample::HistorySample;
-use crate::binary_features::CUSTOMERS_MIN;
+use learning::binary_features::CUSTOMERS_MIN;
 use playbook::affinity::logit;
 use playbook::base::sort::SharedSort;
 use playbook::index::bits::Bits;

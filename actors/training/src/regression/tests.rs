@@ -1,8 +1,8 @@
 //! Seeded worlds with a known answer, and without any effect.
 
 use super::*;
-use crate::binary_features::{FEATURES_MAX, active_features_of};
-use crate::drift::Drift;
+use learning::binary_features::{FEATURES_MAX, active_features_of};
+use learning::drift::Drift;
 use playbook::TagValue;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -174,11 +174,11 @@ fn drift_is_detected_once_without_false_alarms() {
         let truth =
             |n: usize| if (uniform(n, 2) < 0.5) ^ n.is_multiple_of(2) ^ is_swapped(n) { 0.5 } else { 0.1 };
         let rows = world.responses(truth);
-        let (model, drift) = Drift::default().fit(&rows, &times, Loss::Logistic);
+        let (model, drift) = crate::drift::fit(&Drift::default(), &rows, &times, Loss::Logistic);
         let found = drift.changed_at().map(|at| (at.ms() as usize + 50) / 100 * 100);
         let error = error(&model, &rows, 3_000, truth);
         assert!(found == change && error < 0.06, "{drift:?}: {error}");
-        assert!(!drift.fit(&rows, &times, Loss::Logistic).1.has_changed_since(&drift));
+        assert!(!crate::drift::fit(&drift, &rows, &times, Loss::Logistic).1.has_changed_since(&drift));
     }
 }
 
