@@ -38,7 +38,10 @@ pub(crate) fn calibrate_imported(
 ) -> BTreeMap<Name, ImportedCalibration> {
     let calibrate = |model: &ImportedModel| {
         let offer = model.offer.as_ref()?;
-        let own = examples.iter().copied().filter(|example| example.offer == *offer);
+        // Earlier outcomes may be the model's own training rows, which it predicts too well.
+        let is_later =
+            |example: &&TrainingExample| example.offer == *offer && Some(example.at) >= model.since;
+        let own = examples.iter().copied().filter(is_later);
         let with_level = |line: Line, level| Line { intercept: line.intercept + level, ..line };
         let by_channel =
             fit_by_channel(own, IMPORTED_SLOPES, |example| (0.0, example.prior_logit), with_level);
