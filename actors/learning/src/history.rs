@@ -2,9 +2,12 @@
 //!
 //! They are an immutable table, which `model` lays out for a playbook.
 
+mod pools;
+mod weights;
 mod model;
 
 pub use model::{HistoryFeatures, HistoryModel, LatestPurchase};
+pub use pools::Pool;
 
 use crate::binary_features::TagTest;
 use crate::{InteractionTable, content_id};
@@ -44,6 +47,10 @@ pub struct HistoryBody {
     pub unbought: BTreeSet<Name>,
     /// The encoded table of the regression on responses, or nothing.
     pub responses: Vec<u8>,
+    /// Since `ClusterVersion::V4`: each feature's strength for the average customer. In a table that has them, an offer without history
+    /// follows only its own [`Pool`], and the log-odds of a repeat replace those of a first purchase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub feature_means: Option<Vec<f32>>,
 }
 
 /// Since `ClusterVersion::V3`.
@@ -51,6 +58,14 @@ pub struct HistoryBody {
 pub enum HistoryFeature {
     Bought(Name),
     Tag(TagNumber, TagTest),
+    /// Since `ClusterVersion::V4`: a number, in standard deviations from its mean.
+    Number {
+        tag: TagNumber,
+        center: f64,
+        scale: f64,
+    },
+    /// Since `ClusterVersion::V4`: a purchase within this many days. It neither fades nor is diluted by others.
+    BoughtWithin(Name, u16),
 }
 
 /// Since `ClusterVersion::V3`: an offer's log-odds, in thousandths.
@@ -60,6 +75,19 @@ pub struct OfferHistory {
     pub popularity: [i16; 2],
     /// By feature index, the most important first.
     pub weights: Vec<(u32, i16)>,
+    /// Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<OfferDetails>,
+}
+
+/// Since `ClusterVersion::V4`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct OfferDetails {
+    /// A bit for each weight whose evidence suffices for a reason.
+    pub causes: u32,
+    /// The popularity for a customer who has bought the offer before.
+    pub repeat_popularity: i16,
+    pub is_best_seller: bool,
 }
 
 /// Since `ClusterVersion::V3`: how much a purchase counts.
@@ -92,6 +120,18 @@ pub struct HistoryReport {
     pub response_auc: Option<f64>,
     /// The tags that predict responses too well to have been known before them, with their AUC.
     pub left_out: Vec<(TagNumber, f64)>,
+    /// Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub findings: Option<HistoryFindings>,
+}
+
+/// Since `ClusterVersion::V4`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HistoryFindings {
+    /// The tags that follow from owning a product, each with one such product.
+    pub ownership_tags: Vec<(TagNumber, Name)>,
+    /// Of a dry run: the offers whose share of first places changes most, with the shares before and after.
+    pub first_places: Vec<(Name, [f64; 2])>,
 }
 
 /// Since `ClusterVersion::V3`: the test on the latest purchases.
@@ -134,7 +174,8 @@ impl HistoryTable {
         let mut body: HistoryBody =
             msgpack::from_slice(bytes).map_err(|error| Unreadable::new(FORMAT_NAME, error))?;
         let mut weights = body.offers.values().flat_map(|offer| &offer.weights);
-        if weights.any(|(feature, _)| *feature as usize >= body.features.len()) {
+        let lacks_means = body.feature_means.as_ref().is_some_and(|means| means.len() != body.features.len());
+        if lacks_means || weights.any(|(feature, _)| *feature as usize >= body.features.len()) {
             return Err(Unreadable::new(FORMAT_NAME, "it lacks features"));
         }
 

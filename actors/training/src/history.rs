@@ -46,6 +46,7 @@ impl HistorySample {
             offers: BTreeMap::new(),
             unbought: BTreeSet::new(),
             responses: Vec::new(),
+            feature_means: None,
         };
 
         if self.buyers.len() >= CUSTOMERS_MIN {
@@ -139,7 +140,10 @@ impl HistorySample {
             let profiled = dot(&offer.scores, coefficients);
             let anonymous = profiled - offer.scores[ATTRIBUTES] * coefficients[ATTRIBUTES];
             let popularity = [anonymous, profiled].map(|score| thousandths(f64::from(score) - centre));
-            body.offers.insert(Name::clone(id), OfferHistory { popularity, weights: weights.collect() });
+            body.offers.insert(
+                Name::clone(id),
+                OfferHistory { popularity, weights: weights.collect(), details: None },
+            );
         }
     }
 
