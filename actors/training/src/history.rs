@@ -1,5 +1,6 @@
 //! Trains a table of history: tests the model on the latest purchases, and then fits it to all.
 
+mod newton;
 mod sample;
 mod neighbours;
 mod attributes;

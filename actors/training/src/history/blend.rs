@@ -3,6 +3,7 @@
 use super::components::{
     ATTRIBUTES, COMPONENTS, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot,
 };
+use super::newton::{self, Derivatives, Prior};
 use learning::history::HitRates;
 use playbook::base::limits::ITEMS_MAX;
 
@@ -16,8 +17,6 @@ const PRIOR_ERRORS: Scores = [1.0, 1.0, 100.0, 100.0, 1.0, 3.0, 1.0, 1.0];
 const NON_NEGATIVE: [usize; 3] = [NEIGHBOURS, RECENT_NEIGHBOURS, ATTRIBUTES];
 /// A customer's alternatives: this many of the best offers, and as many that stand for the rest.
 const ALTERNATIVES: usize = 100;
-const NEWTON_STEPS: usize = 10;
-const HALVINGS_MAX: usize = 8;
 
 type Vector = [f64; COMPONENTS];
 
@@ -138,61 +137,18 @@ impl Choice {
     }
 }
 
-/// The log-posterior at some coefficients.
-#[derive(Default)]
-struct Derivatives {
-    value: f64,
-    gradient: Vector,
-    curvature: [Vector; COMPONENTS],
-}
-
-impl Derivatives {
-    fn at(coefficients: &Scores, choices: &[Choice]) -> Derivatives {
-        let mut sums = Derivatives::default();
-        for ix in 0..COMPONENTS {
-            let precision = f64::from(PRIOR_ERRORS[ix]).powi(-2);
-            let distance = f64::from(coefficients[ix] - DEFAULT[ix]);
-            sums.value -= precision * distance * distance / 2.0;
-            sums.gradient[ix] = -precision * distance;
-            sums.curvature[ix][ix] = precision;
-        }
-        choices.iter().for_each(|choice| choice.add_to(coefficients, &mut sums));
-        sums
-    }
-
-    /// Solves for the free coefficients by Gauss-Jordan elimination. The prior keeps the pivots positive.
-    fn newton_step(&self, is_free: [bool; COMPONENTS]) -> Vector {
-        let (mut matrix, mut step) = (self.curvature, self.gradient);
-        for pivot in (0..COMPONENTS).filter(|pivot| is_free[*pivot]) {
-            let pivot_row = matrix[pivot];
-            for row in (0..COMPONENTS).filter(|row| *row != pivot) {
-                let factor = matrix[row][pivot] / pivot_row[pivot];
-                matrix[row].iter_mut().zip(pivot_row).for_each(|(entry, other)| *entry -= factor * other);
-                step[row] -= factor * step[pivot];
-            }
-        }
-        std::array::from_fn(|ix| if is_free[ix] { step[ix] / matrix[ix][ix] } else { 0.0 })
-    }
-}
-
-/// Newton's method, halving a step until it improves. Coefficients that are not free are zero.
+/// Coefficients that are not free are zero.
 fn maximise(choices: &[Choice], is_free: [bool; COMPONENTS]) -> Scores {
-    let mut coefficients: Scores = std::array::from_fn(|ix| if is_free[ix] { DEFAULT[ix] } else { 0.0 });
-    let mut current = Derivatives::at(&coefficients, choices);
-    for _ in 0..NEWTON_STEPS {
-        let step = current.newton_step(is_free);
-        let gain: f64 = step.iter().zip(current.gradient).map(|(step, gradient)| step * gradient).sum();
-        if gain < 0.1 {
-            break;
-        }
+    let prior =
+        |ix: usize| if is_free[ix] { (DEFAULT[ix].into(), PRIOR_ERRORS[ix].into()) } else { (0.0, 1e-9) };
+    let priors: [Prior; COMPONENTS] = std::array::from_fn(prior);
+    let as_scores = |coefficients: &[f64]| -> Scores {
+        std::array::from_fn(|ix| if is_free[ix] { coefficients[ix] as f32 } else { 0.0 })
+    };
 
-        let mut tries = (0..HALVINGS_MAX).map(|halvings| {
-            let next: Scores =
-                std::array::from_fn(|ix| coefficients[ix] + (step[ix] / f64::from(1 << halvings)) as f32);
-            (next, Derivatives::at(&next, choices))
-        });
-        let Some(better) = tries.find(|(_, next)| next.value > current.value) else { break };
-        (coefficients, current) = better;
-    }
-    coefficients
+    let (best, _) = newton::maximise(priors.map(|(mean, _)| mean).into(), &priors, &|coefficients, sums| {
+        let coefficients = as_scores(coefficients);
+        choices.iter().for_each(|choice| choice.add_to(&coefficients, sums));
+    });
+    as_scores(&best)
 }
