@@ -12,13 +12,14 @@ mod world;
 use benches as _;
 use engine::decision::{Decision, DecisionEnv, Revision, decide};
 use engine::turn::examples::training_tags;
+use learning::TrainingExample;
 use learning::active::PlaybookState;
 use learning::history::LatestPurchase;
 use learning::supplement::TableSupplement;
-use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::splitmix::SplitMix64;
+use playbook::base::version::ClusterVersion;
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,7 +42,7 @@ fn main() {
     let [earlier, playbook] = [offers - 1, offers].map(|count| World::playbook(count, |_| String::new()));
 
     let started_at = now();
-    let mut sample = HistorySample::new(Arc::clone(&earlier));
+    let mut sample = HistorySample::new(Arc::clone(&earlier), ClusterVersion::LATEST);
     (0..customers).for_each(|n| sample.add(world.history(n, &earlier)));
     let (history, report) = sample.train(today(), &[]);
     let history = Arc::new(history.expect("purchases"));
@@ -97,7 +98,7 @@ fn decision(visitor: &Visitor, active: &PlaybookState, serial: u64) -> Decision 
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
-        revision: Revision::R3,
+        revision: Revision::R4,
         assumes_full_rollout: false,
     };
     decide(&visitor.customer, &active.playbook, &DecisionRequest::new("app", Direction::Inbound), &env)

@@ -10,6 +10,9 @@ use crate::rules::{Formula, Rule};
 use crate::use_cases::UseCase;
 use std::sync::{Arc, LazyLock};
 
+/// The prior of an offer that declares none.
+pub const PRIOR_DEFAULT: f64 = 0.01;
+
 /// Send-time optimisation: defers matching messages to the customer's best hour.
 #[derive(Debug)]
 pub struct BestHour {

@@ -12,7 +12,6 @@ use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
-use learning::forest::Forest;
 use learning::history::HistoryTable;
 use learning::interactions::InteractionBody;
 use learning::platt::Line;
@@ -129,8 +128,9 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
 }
 
 /// History from customers who each buy within one third of the first offers, and some of whom have responded.
-fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> HistoryTable {
-    let mut sample = HistorySample::new(Arc::clone(playbook));
+fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> Option<HistoryTable> {
+    let version = if rng.happens_percent(30) { ClusterVersion::V3 } else { ClusterVersion::LATEST };
+    let mut sample = HistorySample::new(Arc::clone(playbook), version);
     for hash in 0..120 {
         let TrainingExample { offer, tags, accepted, .. } = example(rng, playbook);
         let mut purchases = Vec::new();
@@ -138,9 +138,15 @@ fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> HistoryTable {
             let day = TODAY - rng.below(50) as i32;
             purchases.extend(rng.happens_percent(70).then(|| (offer.id.clone(), vec![day - 9, day])));
         }
-        sample.add(CustomerHistory { hash, tags, purchases, responses: vec![(offer, TODAY, accepted)] });
+        sample.add(CustomerHistory {
+            hash,
+            tags,
+            purchases,
+            responses: vec![(offer, TODAY, accepted)],
+            eligible: None,
+        });
     }
-    sample.train(Timestamp::from_ms(0), &[]).0.expect("purchases")
+    sample.train(Timestamp::from_ms(0), &[]).0
 }
 
 /// Gives the customer purchases, and a table of today's format: with history, and mostly with weights of offers and families.
@@ -162,7 +168,9 @@ fn add_history(rng: &mut SeededRng, subject: &mut Subject) {
         };
         InteractionTable::freeze(body, TableSupplement { extension: Some(extension), ..supplement })
     });
-    let table = training::interactions::with_history(live.as_ref(), Arc::new(history(rng, &playbook)));
+    // Service offers alone have no history.
+    let Some(history) = history(rng, &playbook) else { return };
+    let table = training::interactions::with_history(live.as_ref(), Arc::new(history));
     subject.active = subject.active.clone().with_models(Arc::new(table));
 }
 

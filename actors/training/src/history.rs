@@ -1,42 +1,56 @@
 //! Trains a table of history: tests the model on the latest purchases, and then fits it to all.
+//!
+//! A bounded `sample` of customers gives each offer its popularity, a few products that precede it (`neighbours`) and, with enough buyers,
+//! a regression (`first_purchases`). The latest purchases are held out to weigh these (`blend`), and priors set the `levels`. Imported
+//! `responses` add a regression on tags.
 
 mod newton;
+mod columns;
 mod sample;
 mod neighbours;
 mod attributes;
+mod first_purchases;
 mod components;
 mod blend;
+mod levels;
+mod weights;
 mod responses;
 
 pub use sample::{CustomerHistory, HistorySample};
 
-use crate::interactions::thousandths;
-use components::{ATTRIBUTES, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot};
+use attributes::ScreenedTags;
+use components::Components;
 use learning::InteractionTable;
-use learning::binary_features::{BinaryFeature, CUSTOMERS_MIN};
+use learning::binary_features::CUSTOMERS_MIN;
 use learning::history::{
-    HeldOutReport, HistoryBody, HistoryFeature, HistoryModel, HistoryReport, HistoryTable, OfferHistory,
+    HeldOutReport, HistoryBody, HistoryFindings, HistoryModel, HistoryReport, HistoryTable,
     PurchaseStrengths, WEIGHTS_MAX,
 };
-use playbook::affinity::logit;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, TagNumber, Timestamp};
+use sample::JUDGED_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The latest one in this many purchases is held out.
 const HELD_OUT_DIVISOR: usize = 5;
-/// The customers whose lists are computed, to weigh the components and to centre them.
-const JUDGED_MAX: usize = 2_000;
-const BISECTION_STEPS: usize = 30;
 
 impl HistorySample {
-    /// Returns no table if there is too little to learn from. `kept_tags` are used even if they predict responses suspiciously well.
+    /// Returns no table if there is too little to learn from. `kept_tags` are used even if they predict suspiciously well.
     pub fn train(mut self, now: Timestamp, kept_tags: &[TagNumber]) -> (Option<HistoryTable>, HistoryReport) {
-        self.derive_features();
+        self.derive_columns();
+        let tags = attributes::screen(&self, kept_tags);
+        let mut ownership_tags = BTreeMap::new();
+        for (screened, product) in tags.iter().zip(&self.products) {
+            ownership_tags.extend(screened.ownership_tags.iter().map(|tag| (*tag, Name::clone(product))));
+        }
+        let findings =
+            HistoryFindings { ownership_tags: Vec::from_iter(ownership_tags), first_places: Vec::new() };
+
         let report = HistoryReport {
             customers: self.customer_count as u64,
             purchases: self.purchase_count as u64,
             responses: self.response_count as u64,
+            findings: self.has_all_terms.then_some(findings),
             ..HistoryReport::default()
         };
         let mut body = HistoryBody {
@@ -47,11 +61,11 @@ impl HistorySample {
             offers: BTreeMap::new(),
             unbought: BTreeSet::new(),
             responses: Vec::new(),
-            feature_means: None,
+            feature_means: self.has_all_terms.then(Vec::new),
         };
 
-        if self.buyers.len() >= CUSTOMERS_MIN {
-            self.learn_purchases(&mut body);
+        if self.customers.iter().filter(|customer| !customer.purchases.is_empty()).count() >= CUSTOMERS_MIN {
+            self.learn_purchases(&tags, &mut body);
         }
         let ids = self.playbook.offers.iter().map(|offer| &offer.id);
         body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
@@ -66,8 +80,8 @@ impl HistorySample {
         (Some(HistoryTable::freeze(&body)), body.report)
     }
 
-    fn learn_purchases(&self, body: &mut HistoryBody) {
-        let purchases = self.buyers.iter().flat_map(|buyer| &buyer.purchases);
+    fn learn_purchases(&self, tags: &[ScreenedTags], body: &mut HistoryBody) {
+        let purchases = self.customers.iter().flat_map(|buyer| &buyer.purchases);
         let mut days: Vec<i32> = purchases.flat_map(|(_, days)| days).copied().collect();
         days.sort_unstable();
         let end = days[days.len() - 1] + 1;
@@ -77,14 +91,17 @@ impl HistorySample {
 
         let mut coefficients = blend::DEFAULT;
         if held_out_from > days[0] {
-            let earlier = Components::fit(self, held_out_from, half_life_days);
+            let earlier = Components::fit(self, tags, held_out_from, half_life_days);
             let customers =
-                (0..self.buyers.len()).filter(|customer| !earlier.later_purchases(*customer).is_empty());
+                (0..self.customers.len()).filter(|customer| !earlier.later_purchases(*customer).is_empty());
             let customers: Vec<usize> = customers.take(JUDGED_MAX).collect();
             if customers.len() >= CUSTOMERS_MIN {
                 let fitted = blend::fit(&earlier, &customers);
                 let [model, popularity] = blend::hit_rates(&earlier, &customers, [&fitted, &blend::FALLBACK]);
-                body.report.is_fallback = model.first + model.listed < popularity.first + popularity.listed;
+                // An effect on a few customers is not given up for a difference within the noise.
+                let error = (popularity.first * (1.0 - popularity.first) / customers.len() as f64).sqrt();
+                body.report.is_fallback =
+                    model.first + model.listed + error < popularity.first + popularity.listed;
                 body.report.held_out = Some(HeldOutReport {
                     from: Timestamp::from_ms(i64::from(held_out_from) * DAY_MS),
                     days: (end - held_out_from) as u32,
@@ -96,82 +113,11 @@ impl HistorySample {
             }
         }
 
-        self.write_weights(&Components::fit(self, end, half_life_days), &coefficients, body);
-    }
-
-    fn write_weights(&self, components: &Components<'_>, coefficients: &Scores, body: &mut HistoryBody) {
-        let of_neighbours = coefficients[NEIGHBOURS] + coefficients[RECENT_NEIGHBOURS];
-        body.strengths = PurchaseStrengths {
-            half_life_days: components.half_life_days,
-            fading_share: coefficients[RECENT_NEIGHBOURS] / of_neighbours.max(f32::MIN_POSITIVE),
-            repeats: std::array::from_fn(|ix| coefficients[REPEATS + ix]),
-        };
-
-        // Features are numbered on first use, so that the table names no rare product or value.
-        let mut numbers = BTreeMap::new();
-        let mut number_of = |source: usize| {
-            *numbers.entry(source).or_insert_with(|| {
-                body.features.push(match self.features.get(source) {
-                    Some(BinaryFeature::Tag(tag, test)) => HistoryFeature::Tag(*tag, test.clone()),
-                    _ => HistoryFeature::Bought(Name::clone(&self.products[source - self.features.len()])),
-                });
-                body.features.len() as u32 - 1
-            })
-        };
-
-        let centre = self.centre(components, coefficients);
-        for (offer, id) in
-            components.offers.iter().zip(&self.products).filter(|(offer, _)| offer.buyer_count > 0)
-        {
-            let attributes = offer
-                .attributes
-                .weights
-                .iter()
-                .map(|(feature, weight)| (*feature as usize, weight * coefficients[ATTRIBUTES]));
-            let neighbours = offer
-                .neighbours
-                .iter()
-                .map(|(product, weight)| (self.features.len() + *product as usize, weight * of_neighbours));
-            let weights =
-                attributes.chain(neighbours).map(|(source, weight)| (source, thousandths(weight.into())));
-            let weights = weights
-                .filter(|(_, weight)| *weight != 0)
-                .map(|(source, weight)| (number_of(source), weight));
-
-            let profiled = dot(&offer.scores, coefficients);
-            let anonymous = profiled - offer.scores[ATTRIBUTES] * coefficients[ATTRIBUTES];
-            let popularity = [anonymous, profiled].map(|score| thousandths(f64::from(score) - centre));
-            body.offers.insert(
-                Name::clone(id),
-                OfferHistory { popularity, weights: weights.collect(), details: None },
-            );
+        let mut components = Components::fit(self, tags, end, half_life_days);
+        if body.report.held_out.is_none() && self.has_all_terms {
+            components.prefer_regressions();
         }
-    }
-
-    /// Purchases give only relative odds. Returns the score to subtract, so that first places average their priors.
-    fn centre(&self, components: &Components<'_>, coefficients: &Scores) -> f64 {
-        let mut scores = Vec::new();
-        let first_place = |customer: usize| {
-            components.score(customer, &mut scores);
-            let ix = *blend::best(&scores, coefficients, 1).first()?;
-            Some((self.playbook.offers[ix].prior_default, f64::from(dot(&scores[ix]?, coefficients))))
-        };
-        let firsts: Vec<(f64, f64)> =
-            (0..self.buyers.len().min(JUDGED_MAX)).filter_map(first_place).collect();
-
-        let excess = |centre: f64| -> f64 {
-            firsts
-                .iter()
-                .map(|(prior, score)| 1.0 / (1.0 + (centre - score - logit(*prior)).exp()) - prior)
-                .sum()
-        };
-        let scores = || firsts.iter().map(|(_, score)| *score);
-        let (mut low, mut high) = (scores().fold(0.0, f64::min), scores().fold(0.0, f64::max));
-        for _ in 0..BISECTION_STEPS {
-            let middle = f64::midpoint(low, high);
-            if excess(middle) > 0.0 { low = middle } else { high = middle }
-        }
-        low
+        weights::write(self, &components, &coefficients, body);
     }
 }
 
@@ -195,3 +141,6 @@ fn add_responses(body: &mut HistoryBody, responses: Option<&InteractionTable>) {
     body.report.offers = tag_counts.len() as u64;
     body.report.offers_with_weights = tag_counts.values().filter(|count| **count > 0).count() as u64;
 }
+
+#[cfg(test)]
+mod tests;

@@ -93,7 +93,7 @@ impl World {
         tags.sort_by_key(|(tag, _)| *tag);
         let purchases =
             life.purchases.iter().map(|(offer, day)| (playbook.offers[*offer].id.clone(), vec![*day]));
-        CustomerHistory { hash: n, tags, purchases: purchases.collect(), responses: Vec::new() }
+        CustomerHistory { hash: n, tags, purchases: purchases.collect(), ..CustomerHistory::default() }
     }
 
     pub fn visitor(&self, n: u64, active: &PlaybookState) -> Visitor {

@@ -18,7 +18,7 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::fields::PLAN_FIELDS;
-use playbook::offer::{Offer, OfferKind, Validity};
+use playbook::offer::{Offer, OfferKind, PRIOR_DEFAULT, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
 use playbook::{Affinity, Contents, EventType, Formula, Partner, Tag, TagKind, TagNumber, TagValue, UseCase};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -27,8 +27,6 @@ use std::sync::Arc;
 
 /// Minimum distance of a probability from 0 and 1, where log-odds are infinite.
 const PROBABILITY_MIN: f64 = 1e-6;
-/// The prior of an offer that declares none.
-const PRIOR_DEFAULT: f64 = 0.01;
 
 /// How many offers have a value in each KPI.
 pub fn kpis(source: &Source) -> BTreeMap<&str, usize> {

@@ -8,6 +8,7 @@ pub mod preflight;
 pub mod calendar;
 pub mod coverage;
 pub mod best_propensity;
+pub mod first_places;
 pub mod impact;
 pub mod comparison;
 pub mod backtest;

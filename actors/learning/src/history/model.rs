@@ -294,7 +294,7 @@ impl HistoryModel {
         if let Some(weights) = &self.responses {
             let active = Self::active_responses(weights, customer);
             add_except(self.without_responses.iter(), sums, |sums| {
-                slack += weights.add_to(&active, slope, sums)
+                slack += weights.add_to(&active, slope, sums);
             });
         }
         slack

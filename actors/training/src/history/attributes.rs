@@ -1,124 +1,99 @@
-//! The tags in which an offer's buyers differ from other customers, chosen one by one for what the earlier ones leave unexplained.
+//! Screens all tags for each offer: those in which its owners differ from other customers, and those that follow from owning it.
 
-use super::sample::HistorySample;
+use super::columns::Column;
+use super::sample::{HistorySample, SampledCustomer};
 use learning::binary_features::CUSTOMERS_MIN;
-use playbook::affinity::logit;
+use playbook::TagNumber;
 use playbook::base::sort::SharedSort;
-use playbook::index::bits::Bits;
+use std::collections::BTreeSet;
 
-/// Per offer: the features that are tried, and those that are kept.
 const CANDIDATES_MAX: usize = 48;
-const WEIGHTS_MAX: usize = 8;
-/// The significance threshold, in standard errors, allowing for two thousand features.
-const Z_SCORE_MIN: f64 = 4.0;
-/// Shrinks a share among the buyers towards that of all customers, as a number of buyers.
-const PRIOR_BUYERS: f64 = 10.0;
-/// A feature that this share of the buyers has, and hardly anybody else, only restates the purchase.
-const RESTATED_SHARE: f64 = 0.9;
+/// The log-likelihood that a candidate must promise on its own.
+const GAIN_MIN: f64 = 3.0;
+/// A group of customers reveals ownership if the first share of it are owners, and it holds the second share of all owners.
+const REVEALING_SHARES: [(f64, f64); 2] = [(0.9, 0.9), (0.98, 0.25)];
 
-/// An offer's log-odds by tags.
-#[derive(Clone, Debug, Default)]
-pub(super) struct AttributeWeights {
-    /// Makes the odds average 1 over all customers.
-    pub intercept: f32,
-    /// By feature, the most significant first.
-    pub weights: Vec<(u32, f32)>,
+#[derive(Default)]
+pub(super) struct ScreenedTags {
+    /// The columns that the offer's regression tries.
+    pub candidates: Vec<usize>,
+    /// Tags have today's values, so the spend on a product would seem to predict its purchase, and hide it from all who lack it.
+    pub ownership_tags: Vec<TagNumber>,
 }
 
-/// The customers who have each feature.
-pub(super) struct Attributes<'a> {
-    sample: &'a HistorySample,
-    columns: Vec<Bits>,
-    /// Their share of all customers.
-    shares: Vec<f64>,
+/// By offer. `kept_tags` never count as following from ownership.
+pub(super) fn screen(sample: &HistorySample, kept_tags: &[TagNumber]) -> Vec<ScreenedTags> {
+    let mut owners = vec![Vec::new(); sample.products.len()];
+    for customer in &sample.customers {
+        customer.purchases.iter().for_each(|(product, _)| owners[*product as usize].push(customer));
+    }
+    let mut offers: Vec<ScreenedTags> = owners[..sample.playbook.offers.len()]
+        .iter()
+        .map(|owners| screen_offer(sample, owners, kept_tags))
+        .collect();
+
+    // Other offers would read later purchases from such a tag, so no offer uses it.
+    let left_out = BTreeSet::from_iter(offers.iter().flat_map(|offer| &offer.ownership_tags).copied());
+    for offer in &mut offers {
+        offer.candidates.retain(|column| !left_out.contains(&sample.columns[*column].tag));
+    }
+    offers
 }
 
-impl<'a> Attributes<'a> {
-    pub fn new(sample: &'a HistorySample) -> Self {
-        let mut columns = vec![Bits::empty(sample.buyers.len()); sample.features.len()];
-        for (buyer, ix) in sample.buyers.iter().zip(0..) {
-            buyer.features.iter().for_each(|feature| columns[feature as usize].insert(ix));
-        }
-        let shares = columns.iter().map(|column| column.len() as f64 / sample.buyers.len() as f64).collect();
-        Attributes { sample, columns, shares }
+fn screen_offer(
+    sample: &HistorySample,
+    owners: &[&SampledCustomer],
+    kept_tags: &[TagNumber],
+) -> ScreenedTags {
+    if owners.len() < CUSTOMERS_MIN {
+        return ScreenedTags::default();
     }
 
-    /// `buyers` are indices of customers.
-    pub fn fit(&self, buyers: impl ExactSizeIterator<Item = u32>) -> AttributeWeights {
-        let buyer_count = buyers.len() as f64;
-        let mut candidates = self.candidates(buyers);
-        let mut fitted = AttributeWeights::default();
-
-        while fitted.weights.len() < WEIGHTS_MAX {
-            let significance = |candidate: &(usize, f64)| self.z_score(*candidate, buyer_count);
-            let best = candidates.iter().max_by(|a, b| significance(a).total_cmp(&significance(b)));
-            let Some(&(feature, excess)) = best.filter(|best| significance(best) >= Z_SCORE_MIN) else {
-                break;
-            };
-
-            let share = self.shares[feature];
-            let among_buyers = (share + excess).clamp(0.0, 1.0);
-            let smoothed = (among_buyers * buyer_count + share * PRIOR_BUYERS) / (buyer_count + PRIOR_BUYERS);
-            let weight = logit(smoothed) - logit(share);
-            fitted.weights.push((feature as u32, weight as f32));
-            fitted.intercept -= (share * weight.exp() + 1.0 - share).ln() as f32;
-
-            for (other, other_excess) in &mut candidates {
-                *other_excess -= excess * self.covariance(feature, *other) / (share * (1.0 - share));
-            }
-            candidates.retain(|(other, _)| *other != feature);
-        }
-        fitted
+    let mut counts = Vec::from_iter(sample.columns.iter().map(|column| vec![0.0; column.counts.len()]));
+    for owner in owners {
+        counts.iter_mut().zip(&owner.bins).for_each(|(counts, bin)| counts[usize::from(*bin)] += 1.0);
     }
 
-    /// The significant features, each with the excess of its share among the buyers.
-    fn candidates(&self, buyers: impl ExactSizeIterator<Item = u32>) -> Vec<(usize, f64)> {
-        let buyer_count = buyers.len() as f64;
-        if buyers.len() < CUSTOMERS_MIN {
-            return Vec::new();
-        }
-        let mut counts = vec![0_u32; self.columns.len()];
-        for buyer in buyers {
-            self.sample.buyers[buyer as usize]
-                .features
-                .iter()
-                .for_each(|feature| counts[feature as usize] += 1);
-        }
+    let share = owners.len() as f64 / sample.customers.len() as f64;
+    let mut gains = Vec::new();
+    let mut ownership_tags = Vec::new();
+    for (ix, (column, observed)) in sample.columns.iter().zip(&counts).enumerate() {
+        let gradient =
+            Vec::from_iter(observed.iter().zip(&column.counts).map(|(owners, all)| owners - share * all));
+        let curvature = Vec::from_iter(column.counts.iter().map(|all| all * share * (1.0 - share)));
+        let Some((gain, _)) = column.best_shape(&gradient, &curvature).filter(|(gain, _)| *gain >= GAIN_MIN)
+        else {
+            continue;
+        };
 
-        let customers = self.sample.buyers.len() as f64;
-        let mut candidates = Vec::new();
-        let mut restating = Vec::new();
-        for (feature, count) in counts.into_iter().map(f64::from).enumerate() {
-            let holders = self.shares[feature] * customers;
-            let sides = [(count, holders), (buyer_count - count, customers - holders)];
-            if sides.iter().any(|(bought, all)| *bought >= RESTATED_SHARE * all.max(buyer_count)) {
-                restating.push(self.sample.features[feature].tag());
-            }
-
-            let candidate = (feature, count / buyer_count - self.shares[feature]);
-            // With few buyers on the side that has more than expected, the normal approximation is too generous.
-            let is_supported = sides.iter().all(|(_, all)| all.round() as usize >= CUSTOMERS_MIN)
-                && sides[usize::from(candidate.1 < 0.0)].0 >= PRIOR_BUYERS;
-            if is_supported && self.z_score(candidate, buyer_count) >= Z_SCORE_MIN {
-                candidates.push(candidate);
-            }
+        if reveals_ownership(column, observed) && !kept_tags.contains(&column.tag) {
+            ownership_tags.push(column.tag);
+        } else {
+            gains.push((ix, gain));
         }
-
-        candidates.retain(|(feature, _)| !restating.contains(&self.sample.features[*feature].tag()));
-        candidates
-            .shared_sort_by(|a, b| self.z_score(*b, buyer_count).total_cmp(&self.z_score(*a, buyer_count)));
-        candidates.truncate(CANDIDATES_MAX);
-        candidates
     }
 
-    fn z_score(&self, (feature, excess): (usize, f64), buyer_count: f64) -> f64 {
-        let share = self.shares[feature];
-        excess.abs() / (share * (1.0 - share) / buyer_count).sqrt()
+    gains.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
+    ScreenedTags {
+        candidates: gains.iter().take(CANDIDATES_MAX).map(|(ix, _)| *ix).collect(),
+        ownership_tags,
     }
+}
 
-    fn covariance(&self, first: usize, second: usize) -> f64 {
-        let words = self.columns[first].words().iter().zip(self.columns[second].words());
-        let both: u32 = words.map(|(a, b)| (a & b).count_ones()).sum();
-        f64::from(both) / self.sample.buyers.len() as f64 - self.shares[first] * self.shares[second]
-    }
+fn reveals_ownership(column: &Column, owners_by_bin: &[f64]) -> bool {
+    let [all_owners, customers] = [owners_by_bin, &column.counts].map(|counts| counts.iter().sum::<f64>());
+    let is_revealing = |owners: f64, group: f64| {
+        let has_shares = |(of_group, of_owners): (f64, f64)| {
+            // Where nearly everybody is an owner, any group would pass.
+            owners >= of_group * group
+                && owners >= of_owners * all_owners
+                && all_owners < (of_group - 0.1) * customers
+        };
+        owners >= CUSTOMERS_MIN as f64 && REVEALING_SHARES.into_iter().any(has_shares)
+    };
+
+    let mut groups = column.sums_by_test(owners_by_bin).into_iter().zip(column.sums_by_test(&column.counts));
+    groups.any(|(owners, group)| {
+        is_revealing(owners, group) || is_revealing(all_owners - owners, customers - group)
+    })
 }

@@ -1,20 +1,20 @@
 //! Weighs the components by how well they predict which offers customers bought in a held-out period: a multinomial logit.
 
 use super::components::{
-    ATTRIBUTES, COMPONENTS, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot,
+    COMPONENTS, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REGRESSION, REPEATS, Scores, dot,
 };
 use super::newton::{self, Derivatives, Prior};
 use learning::history::HitRates;
 use playbook::base::limits::ITEMS_MAX;
 
 /// The coefficients where nothing can be held out, which are also the prior's mean.
-pub(super) const DEFAULT: Scores = [0.3, 0.5, 8.0, 0.0, 0.7, 0.0, 0.0, 0.0];
+pub(super) const DEFAULT: Scores = [0.5, 0.5, 8.0, 0.0, 1.0, 0.0, 1.0, 0.0, 0.5, 0.5];
 /// Recent popularity, with ties broken by all purchases.
-pub(super) const FALLBACK: Scores = [0.01, 1.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0];
+pub(super) const FALLBACK: Scores = [0.01, 1.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.01, 1.0];
 /// The prior's standard deviations.
-const PRIOR_ERRORS: Scores = [1.0, 1.0, 100.0, 100.0, 1.0, 3.0, 1.0, 1.0];
+const PRIOR_ERRORS: Scores = [1.0, 1.0, 100.0, 100.0, 0.3, 3.0, 1.0, 1.0, 1.0, 1.0];
 /// A negative coefficient of these would turn their reasons into the opposite.
-const NON_NEGATIVE: [usize; 3] = [NEIGHBOURS, RECENT_NEIGHBOURS, ATTRIBUTES];
+const NON_NEGATIVE: [usize; 3] = [NEIGHBOURS, RECENT_NEIGHBOURS, REGRESSION];
 /// A customer's alternatives: this many of the best offers, and as many that stand for the rest.
 const ALTERNATIVES: usize = 100;
 

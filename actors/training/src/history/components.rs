@@ -1,19 +1,28 @@
-//! The scores that the purchases before some day give each offer: popularity, neighbours, attributes and repeats.
+//! The scores that the purchases before some day give each offer: popularity, neighbours, its regression and repeats.
 
-use super::attributes::{AttributeWeights, Attributes};
-use super::neighbours;
+use super::attributes::ScreenedTags;
+use super::first_purchases::{FirstPurchaseModel, Input, Rows};
+use super::neighbours::{self, Neighbour};
 use super::sample::HistorySample;
-use learning::history::{dilution, is_repeatable, recency, repeat_inputs};
+use learning::binary_features::CUSTOMERS_MIN;
+use learning::history::{WEIGHTS_MAX, dilution, is_repeatable, recency, repeat_inputs};
 
 /// The positions in [`Scores`].
 pub(super) const POPULARITY: usize = 0;
 pub(super) const RECENT_POPULARITY: usize = 1;
 pub(super) const NEIGHBOURS: usize = 2;
 pub(super) const RECENT_NEIGHBOURS: usize = 3;
-pub(super) const ATTRIBUTES: usize = 4;
+pub(super) const REGRESSION: usize = 4;
 /// The first of three.
 pub(super) const REPEATS: usize = 5;
-pub(super) const COMPONENTS: usize = 8;
+/// The first of two. With the three before, they are the one regression that serves all repeats.
+pub(super) const REPEAT_POPULARITY: usize = 8;
+pub(super) const COMPONENTS: usize = 10;
+
+/// The neighbours that an offer's regression tries.
+const REGRESSED_NEIGHBOURS: usize = 8;
+/// Bounds the factor by which few remaining customers raise an offer's rate of sales.
+const OWNER_SHARE_MAX: f32 = 0.9;
 
 /// An offer's scores for one customer, or their coefficients.
 pub(super) type Scores = [f32; COMPONENTS];
@@ -30,75 +39,105 @@ pub(super) struct Bought {
 pub(super) struct Components<'a> {
     sample: &'a HistorySample,
     /// The first day that is not included.
-    end: i32,
+    pub end: i32,
     /// Of a customer's purchases. Popularity fades twice as fast.
     pub half_life_days: f32,
     /// By customer.
     baskets: Vec<Vec<Bought>>,
     pub offers: Vec<OfferComponents>,
-    /// By product, and by feature: the offers with a weight for it.
+    /// By product: the offers with a weight for it.
     by_product: Vec<Vec<(u32, f32)>>,
-    by_feature: Vec<Vec<(u32, f32)>>,
 }
 
 pub(super) struct OfferComponents {
     pub buyer_count: usize,
     /// The scores that are the same for all customers.
     pub scores: Scores,
-    pub neighbours: Vec<(u32, f32)>,
-    pub attributes: AttributeWeights,
+    /// The logarithms of its buyers, overall and recently.
+    pub sales: [f32; 2],
+    pub neighbours: Vec<Neighbour>,
+    pub regression: FirstPurchaseModel,
     is_repeatable: bool,
 }
 
 impl<'a> Components<'a> {
     /// Learns from the purchases before the day `end`.
-    pub fn fit(sample: &'a HistorySample, end: i32, half_life_days: f32) -> Self {
+    pub fn fit(sample: &'a HistorySample, tags: &[ScreenedTags], end: i32, half_life_days: f32) -> Self {
         let baskets: Vec<Vec<Bought>> =
-            sample.buyers.iter().map(|buyer| basket(&buyer.purchases, end)).collect();
+            sample.customers.iter().map(|buyer| basket(&buyer.purchases, end)).collect();
         let mut buyers = vec![Vec::new(); sample.products.len()];
         for (basket, customer) in baskets.iter().zip(0..) {
             basket.iter().for_each(|bought| buyers[bought.product as usize].push((customer, *bought)));
         }
 
-        let attributes = Attributes::new(sample);
-        let offer = |(ix, neighbours): (usize, Vec<(u32, f32)>)| {
+        let offer_count = buyers[..tags.len()].iter().filter(|buyers| buyers.len() >= CUSTOMERS_MIN).count();
+        let offer = |(ix, mut neighbours): (usize, Vec<Neighbour>)| {
             let buyers: &[(u32, Bought)] = &buyers[ix];
-            let attributes = attributes.fit(buyers.iter().map(|(customer, _)| *customer));
+            let causes = neighbours.iter().filter(|neighbour| neighbour.is_cause && sample.has_all_terms);
+            let products =
+                Vec::from_iter(causes.take(REGRESSED_NEIGHBOURS).map(|neighbour| neighbour.product));
+            let rows = Rows::draw(sample, ix as u32, buyers);
+            let regression = rows
+                .map(|rows| rows.regress(&tags[ix].candidates, &products, offer_count))
+                .unwrap_or_default();
+
+            neighbours.truncate(WEIGHTS_MAX - regression.terms.len());
+            // Two products may only appeal to the same tag. The regression tells that from a cause, and neighbours can't.
+            if regression.terms.iter().any(|term| term.is_cause && matches!(term.input, Input::Tag { .. })) {
+                neighbours.iter_mut().for_each(|neighbour| neighbour.is_cause = false);
+            }
+
             let recent =
                 buyers.iter().map(|(_, bought)| recency(end - bought.last_day, half_life_days / 2.0));
+            let sales = [(buyers.len() as f32).ln_1p(), (recent.sum::<f32>() + 0.5).ln()];
+
+            // Rates count among those who could still buy: on average, and in the end.
+            let is_repeatable = is_repeatable(&sample.playbook, ix);
+            let population = sample.representative().len();
+            let owners =
+                buyers.partition_point(|(customer, _)| !is_repeatable && (*customer as usize) < population);
+            let owner_share = (owners as f32 / population as f32).min(OWNER_SHARE_MAX);
 
             let mut scores = Scores::default();
-            scores[POPULARITY] = (buyers.len() as f32).ln_1p();
-            scores[RECENT_POPULARITY] = (recent.sum::<f32>() + 0.5).ln();
-            scores[ATTRIBUTES] = attributes.intercept;
-            let is_repeatable = is_repeatable(&sample.playbook, ix);
-            OfferComponents { buyer_count: buyers.len(), scores, neighbours, attributes, is_repeatable }
+            scores[POPULARITY] = sales[0] - (-owner_share / 2.0).ln_1p();
+            scores[RECENT_POPULARITY] = sales[1] - (-owner_share).ln_1p();
+            scores[REGRESSION] = regression.intercept;
+            OfferComponents {
+                buyer_count: buyers.len(),
+                scores,
+                sales,
+                neighbours,
+                regression,
+                is_repeatable,
+            }
         };
         let neighbours = neighbours::fit(&baskets, &buyers, sample.playbook.offers.len());
         let offers: Vec<OfferComponents> = neighbours.into_iter().enumerate().map(offer).collect();
 
-        let by_product = transpose(offers.iter().map(|offer| &offer.neighbours[..]), sample.products.len());
-        let by_feature =
-            transpose(offers.iter().map(|offer| &offer.attributes.weights[..]), sample.features.len());
-        Components { sample, end, half_life_days, baskets, offers, by_product, by_feature }
+        let by_product = transpose(&offers, sample.products.len());
+        Components { sample, end, half_life_days, baskets, offers, by_product }
+    }
+
+    /// Leaves neighbours to the offers without a regression. With nothing held out to weigh the two, they would count a link twice.
+    pub fn prefer_regressions(&mut self) {
+        let regressed = self.offers.iter_mut().filter(|offer| !offer.regression.terms.is_empty());
+        regressed.for_each(|offer| offer.neighbours.clear());
+        self.by_product = transpose(&self.offers, self.by_product.len());
     }
 
     /// Sets `scores` to those of a customer, by offer; `None` for an offer that the customer has and can't buy again.
     pub fn score(&self, customer: usize, scores: &mut Vec<Option<Scores>>) {
         scores.clear();
-        scores.extend(self.offers.iter().map(|offer| Some(offer.scores)));
+        scores.extend(self.offers.iter().map(|offer| {
+            let mut scores = offer.scores;
+            for term in &offer.regression.terms {
+                scores[REGRESSION] += term.weight
+                    * term.input.strength(self.sample, &self.sample.customers[customer], self.end) as f32;
+            }
+            Some(scores)
+        }));
         let basket = &self.baskets[customer];
         let recency = |bought: &Bought| recency(self.end - bought.last_day, self.half_life_days);
-
-        for bought in basket.iter().filter(|bought| (bought.product as usize) < self.offers.len()) {
-            let ix = bought.product as usize;
-            match &mut scores[ix] {
-                Some(scores) if self.offers[ix].is_repeatable => {
-                    scores[REPEATS..].copy_from_slice(&repeat_inputs(bought.count as usize, recency(bought)));
-                }
-                owned => *owned = None,
-            }
-        }
 
         let mut add = |postings: &[(u32, f32)], component: usize, strength: f32| {
             for (offer, weight) in postings {
@@ -113,8 +152,19 @@ impl<'a> Components<'a> {
             add(postings(bought), NEIGHBOURS, strength);
             add(postings(bought), RECENT_NEIGHBOURS, strength * recency(bought));
         }
-        for feature in self.sample.buyers[customer].features.iter() {
-            add(&self.by_feature[feature as usize], ATTRIBUTES, 1.0);
+
+        for bought in basket.iter().filter(|bought| (bought.product as usize) < self.offers.len()) {
+            let ix = bought.product as usize;
+            match &mut scores[ix] {
+                Some(scores) if self.offers[ix].is_repeatable => {
+                    if self.sample.has_all_terms {
+                        *scores = self.offers[ix].repeat_scores();
+                    }
+                    scores[REPEATS..REPEAT_POPULARITY]
+                        .copy_from_slice(&repeat_inputs(bought.count as usize, recency(bought)));
+                }
+                owned => *owned = None,
+            }
         }
     }
 
@@ -123,11 +173,20 @@ impl<'a> Components<'a> {
         let is_candidate = |ix: usize, first_day| {
             self.offers.get(ix).is_some_and(|offer| offer.is_repeatable || first_day >= self.end)
         };
-        let purchases = self.sample.buyers[customer].purchases.iter();
+        let purchases = self.sample.customers[customer].purchases.iter();
         let later = purchases.filter(|(product, days)| {
             days[days.len() - 1] >= self.end && is_candidate(*product as usize, days[0])
         });
         later.map(|(product, _)| *product as usize).collect()
+    }
+}
+
+impl OfferComponents {
+    /// The scores that are the same for all who have bought it before.
+    pub fn repeat_scores(&self) -> Scores {
+        let mut scores = Scores::default();
+        scores[REPEAT_POPULARITY..].copy_from_slice(&self.sales);
+        scores
     }
 }
 
@@ -149,10 +208,13 @@ fn basket(purchases: &[(u32, impl AsRef<[i32]>)], end: i32) -> Vec<Bought> {
     before_end.collect()
 }
 
-fn transpose<'a>(rows: impl Iterator<Item = &'a [(u32, f32)]>, column_count: usize) -> Vec<Vec<(u32, f32)>> {
-    let mut columns = vec![Vec::new(); column_count];
-    for (row, ix) in rows.zip(0..) {
-        row.iter().for_each(|(column, weight)| columns[*column as usize].push((ix, *weight)));
+fn transpose(offers: &[OfferComponents], product_count: usize) -> Vec<Vec<(u32, f32)>> {
+    let mut by_product = vec![Vec::new(); product_count];
+    for (offer, ix) in offers.iter().zip(0..) {
+        offer
+            .neighbours
+            .iter()
+            .for_each(|neighbour| by_product[neighbour.product as usize].push((ix, neighbour.weight)));
     }
-    columns
+    by_product
 }

@@ -16,6 +16,15 @@ const SWEEPS: usize = 4;
 /// How many standard errors more buyers a neighbour shares with the offer than chance would give it.
 const Z_SCORE_MIN: f32 = 2.0;
 
+/// A product that precedes an offer.
+#[derive(Clone, Copy)]
+pub(super) struct Neighbour {
+    pub product: u32,
+    pub weight: f32,
+    /// Whether neither chance among all pairs of products explains the link, nor that some customers buy more of everything.
+    pub is_cause: bool,
+}
+
 /// A customer in the regression of one offer.
 #[derive(Clone, Copy)]
 struct Row {
@@ -29,9 +38,13 @@ pub(super) fn fit(
     baskets: &[Vec<Bought>],
     buyers: &[Vec<(u32, Bought)>],
     offer_count: usize,
-) -> Vec<Vec<(u32, f32)>> {
+) -> Vec<Vec<Neighbour>> {
     let mut rows = vec![Row { residual: 0.0, until: 0 }; baskets.len()];
     let mut shared = vec![[0; 2]; buyers.len()];
+    let common_products = buyers.iter().filter(|buyers| buyers.len() >= CUSTOMERS_MIN).count();
+    let evidence_min = 2.0 * (common_products as f32).ln() + 2.0;
+    let purchase_count = baskets.iter().map(Vec::len).sum();
+
     let weights = |offer: usize| {
         let neighbours = find_neighbours(offer, baskets, buyers, &mut shared);
         if neighbours.is_empty() {
@@ -42,7 +55,27 @@ pub(super) fn fit(
         for (customer, bought) in &buyers[offer] {
             rows[*customer as usize] = Row { residual: 1.0, until: bought.last_day };
         }
-        regress(&neighbours, buyers, &mut rows)
+        let weights = regress(&neighbours, buyers, &mut rows);
+
+        let own = &buyers[offer];
+        let own_purchases = own.iter().map(|(customer, _)| baskets[*customer as usize].len()).sum();
+        let neighbour = |(product, weight): (u32, f32)| {
+            let holders = &buyers[product as usize];
+            let both =
+                holders.iter().filter(|(customer, _)| rows[*customer as usize].until < i32::MAX).count();
+            let group = |size: usize, holders: usize, purchases: usize| Group {
+                size: size as f32,
+                holders: holders as f32,
+                other_purchases: (purchases - own.len() - holders) as f32,
+            };
+            let evidence = group(own.len(), both, own_purchases).evidence_against(&group(
+                baskets.len(),
+                holders.len(),
+                purchase_count,
+            ));
+            Neighbour { product, weight, is_cause: evidence >= evidence_min }
+        };
+        weights.into_iter().map(neighbour).collect()
     };
     (0..offer_count).map(weights).collect()
 }
@@ -105,4 +138,28 @@ fn regress(neighbours: &[u32], buyers: &[Vec<(u32, Bought)>], rows: &mut [Row]) 
     weights.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
     weights.truncate(WEIGHTS_MAX);
     weights
+}
+
+/// An offer's buyers, or all customers.
+struct Group {
+    size: f32,
+    /// Those who have the neighbour.
+    holders: f32,
+    /// Of products other than the offer and the neighbour.
+    other_purchases: f32,
+}
+
+impl Group {
+    /// The log-likelihood ratio of having more holders than all customers would, if they bought as much as this group.
+    fn evidence_against(&self, all: &Group) -> f32 {
+        let activity = (self.other_purchases / self.size) / (all.other_purchases.max(1.0) / all.size);
+        let expected = 1.0 - (1.0 - all.holders / all.size).powf(activity.max(1.0));
+        let observed = self.holders / (self.size + 0.5);
+        if observed <= expected {
+            return 0.0;
+        }
+        self.size
+            * (observed * (observed / expected).ln()
+                + (1.0 - observed) * ((1.0 - observed) / (1.0 - expected)).ln())
+    }
 }

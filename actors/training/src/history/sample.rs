@@ -1,20 +1,25 @@
 //! The customers that history is learned from, in bounded memory.
 
+use super::columns::Column;
 use crate::sampling::TAGS_MAX;
-use learning::binary_features::{BinaryFeature, TagTest, active_features_of, derive_features};
+use learning::history::Pool;
+use playbook::base::version::ClusterVersion;
 use playbook::index::bits::Bits;
 use playbook::{Name, Playbook, TagNumber, TagValue};
 use smallvec::SmallVec;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 const CUSTOMERS_MAX: usize = 100_000;
 /// Pairs of customer and product.
 const PURCHASES_MAX: usize = 2_000_000;
 const RESPONSES_MAX: usize = 60_000;
-/// The tests of tags that an offer's buyers may differ in, and the customers that they are derived from.
-const FEATURES_MAX: usize = 2_048;
-const FEATURE_CUSTOMERS: usize = 2_048;
+/// The first customers are kept whether or not they have bought anything, so they stand for all.
+const REPRESENTATIVE_MAX: usize = 50_000;
+/// The customers whose lists are computed, to weigh the components and to set their levels.
+pub(super) const JUDGED_MAX: usize = 2_000;
+/// The customers that the bins of tags are derived from.
+const BINNED_CUSTOMERS: usize = 2_048;
 
 type Tags = Vec<(TagNumber, TagValue)>;
 
@@ -29,6 +34,8 @@ pub struct CustomerHistory {
     pub purchases: Vec<(Name, Vec<i32>)>,
     /// The offer, the day and whether it was accepted.
     pub responses: Vec<(Name, i32, bool)>,
+    /// The indices of the offers whose rules hold, while the sample [needs them](HistorySample::needs_eligibility). `None` stands for all.
+    pub eligible: Option<Bits>,
 }
 
 /// Collects customers until it is full, and then [trains](HistorySample::train) a table.
@@ -37,12 +44,15 @@ pub struct HistorySample {
     /// The playbook's offers in their order, and then other products.
     pub(super) products: Vec<Name>,
     product_numbers: HashMap<Name, u32>,
-    pub(super) buyers: Vec<Buyer>,
-    pub(super) features: Vec<BinaryFeature>,
-    /// The tags of the first buyers, by index, until the features have been derived from them.
-    pending_tags: Option<Vec<(usize, Tags)>>,
+    /// Whether all nodes can score the terms that `ClusterVersion::V4` adds.
+    pub(super) has_all_terms: bool,
+    pub(super) customers: Vec<SampledCustomer>,
+    pub(super) columns: Vec<Column>,
+    /// The tags of the first customers, by index, until the columns have been derived from them.
+    pending_tags: Option<BTreeMap<usize, Tags>>,
     /// The customers with responses.
     pub(super) responders: Vec<CustomerHistory>,
+    /// The customers with a purchase or a response.
     pub(super) customer_count: usize,
     pub(super) purchase_count: usize,
     pub(super) response_count: usize,
@@ -50,24 +60,32 @@ pub struct HistorySample {
     response_tags: usize,
 }
 
-/// A customer with purchases.
-pub(super) struct Buyer {
-    /// The product's number, and the days.
+pub(super) struct SampledCustomer {
+    /// The days of each product, sorted by its number.
     pub purchases: Vec<(u32, SmallVec<[i32; 4]>)>,
-    /// The active ones of [`HistorySample::features`].
-    pub features: Bits,
+    /// By column.
+    pub bins: Vec<u8>,
+    pub eligible: Option<Bits>,
+}
+
+impl SampledCustomer {
+    pub fn last_purchase_before(&self, product: u32, day: i32) -> Option<i32> {
+        let position = self.purchases.binary_search_by_key(&product, |(product, _)| *product).ok()?;
+        self.purchases[position].1.iter().copied().rfind(|bought| *bought < day)
+    }
 }
 
 impl HistorySample {
-    pub fn new(playbook: Arc<Playbook>) -> HistorySample {
+    pub fn new(playbook: Arc<Playbook>, version: ClusterVersion) -> HistorySample {
         let products: Vec<Name> = playbook.offers.iter().map(|offer| Name::clone(&offer.id)).collect();
         HistorySample {
             playbook,
             product_numbers: products.iter().cloned().zip(0..).collect(),
             products,
-            buyers: Vec::new(),
-            features: Vec::new(),
-            pending_tags: Some(Vec::new()),
+            has_all_terms: version >= ClusterVersion::V4,
+            customers: Vec::new(),
+            columns: Vec::new(),
+            pending_tags: Some(BTreeMap::new()),
             responders: Vec::new(),
             customer_count: 0,
             purchase_count: 0,
@@ -80,6 +98,23 @@ impl HistorySample {
         self.customer_count >= CUSTOMERS_MAX || self.purchase_count >= PURCHASES_MAX
     }
 
+    /// Whether it still takes customers without a history.
+    pub fn needs_everybody(&self) -> bool {
+        self.customers.len() < REPRESENTATIVE_MAX
+    }
+
+    pub fn needs_eligibility(&self) -> bool {
+        self.customers.len() < JUDGED_MAX
+    }
+
+    pub(super) fn representative(&self) -> &[SampledCustomer] {
+        &self.customers[..self.customers.len().min(REPRESENTATIVE_MAX)]
+    }
+
+    pub(super) fn judged(&self) -> &[SampledCustomer] {
+        &self.customers[..self.customers.len().min(JUDGED_MAX)]
+    }
+
     /// Keeps what may be learned from, as far as there is room.
     pub fn add(&mut self, mut customer: CustomerHistory) {
         let playbook = &self.playbook;
@@ -88,15 +123,17 @@ impl HistorySample {
             .retain(|(product, days)| playbook.is_learnable_product(product) && !days.is_empty());
         let has_room = self.response_count < RESPONSES_MAX && self.response_tags < TAGS_MAX;
         customer.responses.retain(|(offer, ..)| {
-            has_room && playbook.offer(offer).is_some() && playbook.is_learnable_product(offer)
+            has_room
+                && playbook.offer(offer).and_then(Pool::of).is_some()
+                && playbook.is_learnable_product(offer)
         });
-        if self.is_full() || customer.purchases.is_empty() && customer.responses.is_empty() {
+        if self.is_full() {
             return;
         }
 
-        self.customer_count += 1;
-        if !customer.purchases.is_empty() {
-            self.add_buyer(&customer);
+        self.customer_count += usize::from(!customer.purchases.is_empty() || !customer.responses.is_empty());
+        if !customer.purchases.is_empty() || self.needs_everybody() {
+            self.add_customer(&customer);
         }
         if !customer.responses.is_empty() {
             self.response_count += customer.responses.len();
@@ -105,7 +142,7 @@ impl HistorySample {
         }
     }
 
-    fn add_buyer(&mut self, customer: &CustomerHistory) {
+    fn add_customer(&mut self, customer: &CustomerHistory) {
         let mut purchases = Vec::with_capacity(customer.purchases.len());
         for (product, days) in &customer.purchases {
             let number = *self.product_numbers.entry(Name::clone(product)).or_insert_with(|| {
@@ -115,33 +152,27 @@ impl HistorySample {
             purchases.push((number, SmallVec::from_slice(days)));
         }
         self.purchase_count += purchases.len();
-        self.buyers.push(Buyer { purchases, features: self.active_features(&customer.tags) });
+        purchases.sort_unstable_by_key(|(product, _)| *product);
+        let bins = self.columns.iter_mut().map(|column| column.add(&customer.tags)).collect();
+        self.customers.push(SampledCustomer { purchases, bins, eligible: customer.eligible.clone() });
 
         if let Some(pending) = self.pending_tags.as_mut().filter(|_| !customer.tags.is_empty()) {
-            pending.push((self.buyers.len() - 1, customer.tags.clone()));
-            if pending.len() >= FEATURE_CUSTOMERS {
-                self.derive_features();
+            pending.insert(self.customers.len() - 1, customer.tags.clone());
+            if pending.len() >= BINNED_CUSTOMERS {
+                self.derive_columns();
             }
         }
     }
 
-    /// Fixes the features, unless that has been done.
-    pub(super) fn derive_features(&mut self) {
+    /// Fixes the columns, unless that has been done.
+    pub(super) fn derive_columns(&mut self) {
         let Some(pending) = self.pending_tags.take() else { return };
-        let inputs: Vec<_> = pending.iter().map(|(_, tags)| (None, &tags[..])).collect();
-        self.features = derive_features(&inputs, FEATURES_MAX);
-        self.features.retain(|feature| !matches!(feature, BinaryFeature::Tag(_, TagTest::Known)));
+        self.columns =
+            Column::derive(&Vec::from_iter(pending.values().map(Vec::as_slice)), self.has_all_terms);
 
-        for (buyer, tags) in &pending {
-            self.buyers[*buyer].features = self.active_features(tags);
+        for (ix, customer) in self.customers.iter_mut().enumerate() {
+            let tags = pending.get(&ix).map_or(&[][..], Vec::as_slice);
+            customer.bins = self.columns.iter_mut().map(|column| column.add(tags)).collect();
         }
-    }
-
-    fn active_features(&self, tags: &[(TagNumber, TagValue)]) -> Bits {
-        let mut active = Bits::empty(self.features.len());
-        active_features_of(&self.features, "", tags)
-            .into_iter()
-            .for_each(|feature| active.insert(feature.into()));
-        active
     }
 }

@@ -8,6 +8,7 @@ use super::run_blocking;
 use super::shared::LEARNER;
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, notify};
 use actors::serving::tables::DeltaChain;
+use engine::forecast::first_places::eligible_offers;
 use engine::state::Customer;
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
@@ -23,6 +24,7 @@ use node_web::scan::fold_page;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -233,14 +235,14 @@ async fn read_sample(
     playbook: &Arc<Playbook>,
     now: Timestamp,
 ) -> Result<HistorySample, Problem> {
-    let mut sample = HistorySample::new(Arc::clone(playbook));
+    let mut sample = HistorySample::new(Arc::clone(playbook), ClusterVersion::active());
     let mut scanned = 0;
     let mut cursor = None;
     loop {
         let playbook = Arc::clone(playbook);
-        let add = move |sample: &mut HistorySample, customer: Customer| {
+        let add = move |sample: &mut HistorySample, mut customer: Customer| {
             if !sample.is_full()
-                && let Some(history) = customer_history(customer, &playbook, now)
+                && let Some(history) = customer_history(&mut customer, sample, &playbook, now)
             {
                 sample.add(history);
             }
@@ -262,9 +264,17 @@ async fn read_sample(
     }
 }
 
-/// `None` for a customer without a history, or without consent to profiling.
-fn customer_history(mut customer: Customer, playbook: &Playbook, now: Timestamp) -> Option<CustomerHistory> {
-    if customer.latest_purchases().is_empty() && customer.past_responses.is_empty() {
+/// `None` for a customer whom the sample does not need, or who has not consented to profiling.
+fn customer_history(
+    customer: &mut Customer,
+    sample: &HistorySample,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Option<CustomerHistory> {
+    if customer.latest_purchases().is_empty()
+        && customer.past_responses.is_empty()
+        && !sample.needs_everybody()
+    {
         return None;
     }
     customer.refresh(playbook, now);
@@ -276,8 +286,9 @@ fn customer_history(mut customer: Customer, playbook: &Playbook, now: Timestamp)
     let responses = customer.past_responses.iter();
     Some(CustomerHistory {
         hash: CustomerId::hash_of(customer.id()),
-        tags: training_tags(&customer, playbook, now),
+        tags: training_tags(customer, playbook, now),
         purchases: purchases.map(|(product, purchase)| (product.clone(), purchase.days().to_vec())).collect(),
         responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
+        eligible: sample.needs_eligibility().then(|| eligible_offers(customer, playbook, now)),
     })
 }
