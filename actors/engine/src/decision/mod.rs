@@ -52,6 +52,7 @@ pub(crate) mod experiments {
 /// Why an offer was chosen or withheld.
 pub mod reasons {
     pub mod reason;
+    pub(crate) mod causes;
     pub mod main_reason;
     pub(crate) mod withheld;
     pub mod explanation;
@@ -152,13 +153,8 @@ pub trait Ranker {
     /// Screens and ranks all offers.
     fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection;
 
-    /// Calls `visit` with each contribution to the log-odds of an offer. `cx` must be the one last passed to `select`.
-    fn contributions<'a>(
-        &self,
-        cx: &'a DecisionContext<'_>,
-        offer_ix: usize,
-        visit: impl FnMut(Term<'a>, f64),
-    );
+    /// Calls `visit` with what each of an offer's written affinities adds to its log-odds. `cx` must be the one last passed to `select`.
+    fn affinities<'a>(&self, cx: &'a DecisionContext<'_>, offer_ix: usize, visit: impl FnMut(Term<'a>, f64));
 }
 
 /// Makes a decision. The same inputs always produce the same bytes, on every node and in every version (invariant I11).

@@ -3,6 +3,7 @@
 //! Texts are localised by `crate::rendering::localiser` and filled by `crate::rendering::renderer`. A private tag is never named.
 
 use crate::decision::context::DecisionContext;
+use crate::decision::reasons::causes::favouring_terms;
 use crate::decision::targets::target_of;
 use crate::decision::{PlanTerms, Ranker};
 use crate::effects::ReasonText;
@@ -33,14 +34,7 @@ pub fn reasons(
 ) -> Vec<ReasonText> {
     let playbook = cx.inputs.playbook;
     let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
-    let mut contributions: Vec<(Term<'_>, f64)> = Vec::with_capacity(32);
-    ranker.contributions(cx, offer_ix, |term, contribution| contributions.push((term, contribution)));
-    contributions.sort_by_key(|(term, _)| *term);
-    contributions.dedup_by(|(term, contribution), (earlier, sum)| {
-        *sum += if term == earlier { *contribution } else { 0.0 };
-        term == earlier
-    });
-    contributions.retain(|(_, contribution)| *contribution > 0.0);
+    let mut contributions = favouring_terms(cx, offer_ix, ranker);
 
     // Look up tags only to break ties, and for the strongest contributions.
     let subject = |term| match term {

@@ -35,6 +35,7 @@ impl Revision {
     ///
     /// An offer that excludes its owners and has `recheck` is withheld from its order until the ownership is reported.
     /// A journey's exits that hold apply before its offer is shown.
+    /// A learned reason needs evidence and a real size, measured against the average customer.
     pub const R4: Revision = Revision(4);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -125,6 +125,12 @@ fn script(context: &PageContext, item: &ItemAnswer) -> Option<String> {
         .then(|| format!("I can offer you “{title}”{}.", price.unwrap_or_default()))
 }
 
+fn is_best_seller(context: &PageContext, offer: &str) -> bool {
+    let Some(active) = context.core.node.playbook() else { return false };
+    let history = active.priors.ranking().history.as_ref();
+    history.zip(active.playbook.offer_ix(offer)).is_some_and(|(history, ix)| history.is_best_seller(ix))
+}
+
 /// The reasons for an offer, and where it was presented before.
 fn reasons(
     context: &PageContext,
@@ -145,6 +151,7 @@ fn reasons(
             @if let Some(journey) = journey { li { "The next step of “" (crate::formatting::humanize(&journey.journey)) "”" } }
             @if let Some(plan) = &item.plan { li { (plans::offered(context, plan)) } }
             @for selling_point in selling_points { li { bdi { (capitalize(selling_point)) } } }
+            @if item.reasons.is_empty() && is_best_seller(context, id) { li { "A best seller" } }
             @if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(presented) = presented {
                 li { "Already presented by " (channel(&presented.channel)) ", " (formatter.timestamp(presented.sent_at)) }

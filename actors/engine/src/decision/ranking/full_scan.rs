@@ -8,7 +8,7 @@ use crate::decision::ranking::arbitration::{
     Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, score,
 };
 use crate::decision::ranking::exploration::CandidatePool;
-use crate::decision::ranking::propensity::{PropensityModel, Term};
+use crate::decision::ranking::propensity::{PropensityModel, Term, affinities};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
@@ -35,14 +35,9 @@ impl Ranker for FullScan {
         Selection { lead, list, withheld, counterfactual: counterfactual_offer(cx, &screened), pool }
     }
 
-    fn contributions<'a>(
-        &self,
-        cx: &'a DecisionContext<'_>,
-        offer_ix: usize,
-        visit: impl FnMut(Term<'a>, f64),
-    ) {
+    fn affinities<'a>(&self, cx: &'a DecisionContext<'_>, offer_ix: usize, visit: impl FnMut(Term<'a>, f64)) {
         let inputs = cx.inputs.with_offer(&cx.inputs.playbook.offers[offer_ix]);
-        cx.model().contributions(&cx.model_input(offer_ix, &inputs), visit);
+        affinities(&cx.inputs.playbook.index.affinity, offer_ix, &inputs, visit);
     }
 }
 

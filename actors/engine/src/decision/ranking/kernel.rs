@@ -198,27 +198,18 @@ impl Ranker for Kernel {
         self.select_up_to(ITEMS_MAX, cx, lead)
     }
 
-    fn contributions<'a>(
+    fn affinities<'a>(
         &self,
         cx: &'a DecisionContext<'_>,
         offer_ix: usize,
         mut visit: impl FnMut(Term<'a>, f64),
     ) {
         let index = &cx.inputs.playbook.index;
-        let learned = cx.learned_model();
-        let slope =
-            learned.map_or(1.0, |learned| learned.model.affinity_slope(offer_ix, &cx.inputs.request.channel));
         for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
             let strength = self.scratch.strengths[feature as usize];
             if strength != 0.0 {
-                visit(index.affinity.features[feature as usize].term(), slope * (weight * strength));
+                visit(index.affinity.features[feature as usize].term(), weight * strength);
             }
-        }
-
-        match (learned, cx.history()) {
-            (Some(learned), _) => learned.learned_contributions(offer_ix, visit),
-            (None, Some(history)) => history.model.contributions(offer_ix, history.features, visit),
-            (None, None) => {}
         }
     }
 }

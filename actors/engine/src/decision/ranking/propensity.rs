@@ -114,7 +114,7 @@ impl<'a> LearnedModel<'a> {
     }
 
     /// The contributions other than affinities.
-    pub fn learned_contributions(&self, offer_ix: usize, mut visit: impl FnMut(Term<'a>, f64)) {
+    fn learned_contributions(&self, offer_ix: usize, mut visit: impl FnMut(Term<'a>, f64)) {
         if let Some(history) = self.history {
             let slope = self.features.history_slope();
             history.model.contributions(offer_ix, history.features, |term, share| visit(term, slope * share));
