@@ -3,7 +3,7 @@
 //! It adds linear weights (`offer_weights`) or trees to an offer's prior, affinities and history. An offer with an imported model gets
 //! only a calibration, since that model already accounts for the customer's tags.
 
-use crate::binary_features::active_features;
+use crate::binary_features::{BinaryFeature, active_features};
 use crate::boosting::FeatureSet;
 use crate::forest::{Forest, OfferFeatures};
 use crate::interactions::InteractionTable;
@@ -219,6 +219,13 @@ impl OfferModel {
     /// The indices of the offers whose pinned prior differs from the playbook's.
     pub(crate) fn pinned_offers(&self) -> impl Iterator<Item = usize> {
         self.pinned_priors.keys().copied()
+    }
+
+    pub(crate) fn read_tags(&self) -> impl Iterator<Item = TagNumber> {
+        self.forest()
+            .map_or(&self.table.body.features, |forest| &forest.features)
+            .iter()
+            .filter_map(BinaryFeature::tag)
     }
 
     pub(crate) fn weights(&self) -> &OfferWeights {

@@ -98,6 +98,10 @@ impl OfferWeights {
         ActiveWeights { active: (0..count as u16).collect(), touchpoint, bins: vec![1; count] }
     }
 
+    pub(crate) fn read_tags(&self) -> impl Iterator<Item = TagNumber> {
+        self.table.body.features.iter().filter_map(BinaryFeature::tag)
+    }
+
     /// Offers with equal rows get equal weights.
     pub fn rows_of(&self, offer_ix: usize) -> [u32; 2] {
         self.rows_by_offer[offer_ix]

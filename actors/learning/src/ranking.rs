@@ -6,7 +6,7 @@ use crate::{InteractionTable, OfferModel};
 use playbook::index::bits::Bits;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber, TagValue};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// An offer without history is explored more until it has this many outcomes.
@@ -26,6 +26,8 @@ pub struct LinearRanking {
     /// The offers that neither history nor outcomes say much about. `None` without history, and under the incremental objective,
     /// whose trials need uniform samples.
     pub new_offers: Option<Bits>,
+    /// The tags that the history and the tier in use read, if any.
+    pub read_tags: Option<Arc<HashSet<TagNumber>>>,
 }
 
 impl LinearRanking {
@@ -56,8 +58,19 @@ impl LinearRanking {
             _ => None,
         };
 
-        let ranking =
-            LinearRanking { history, model: linear, exceptions, tie_classes: Vec::new(), new_offers };
+        let of_models = model.into_iter().chain(&linear).flat_map(|model| model.read_tags());
+        let read_tags: HashSet<_> =
+            history.iter().flat_map(|history| history.read_tags()).chain(of_models).collect();
+        let read_tags = (!read_tags.is_empty()).then(|| Arc::new(read_tags));
+
+        let ranking = LinearRanking {
+            history,
+            model: linear,
+            exceptions,
+            tie_classes: Vec::new(),
+            new_offers,
+            read_tags,
+        };
         LinearRanking { tie_classes: ranking.find_tie_classes(playbook), ..ranking }
     }
 

@@ -82,7 +82,7 @@ impl ProfileMut<'_> {
         let has_changed = before.is_some() != self.membership_load(tag).is_some();
         effects.changed = true;
         if has_changed {
-            if playbook.read_tags.contains(&tag) {
+            if self.is_decision_input(tag, playbook) {
                 self.invalidate_recommendations();
             }
             self.notify_journeys(tag, playbook);

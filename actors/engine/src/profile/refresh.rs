@@ -99,7 +99,7 @@ impl ProfileMut<'_> {
     }
 
     pub(crate) fn record_tag_change(&mut self, number: TagNumber, playbook: &Playbook) {
-        if playbook.read_tags.contains(&number) {
+        if self.is_decision_input(number, playbook) {
             self.invalidate_recommendations();
         }
         self.notify_journeys(number, playbook);
@@ -114,6 +114,12 @@ impl ProfileMut<'_> {
 }
 
 impl Customer {
+    /// Whether the playbook or a learned weight reads the tag.
+    pub(super) fn is_decision_input(&self, number: TagNumber, playbook: &Playbook) -> bool {
+        playbook.read_tags.contains(&number)
+            || self.learned_tags.as_ref().is_some_and(|tags| tags.contains(&number))
+    }
+
     /// Whether any location-derived tag has state. Looks only at tag numbers.
     pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
         let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));

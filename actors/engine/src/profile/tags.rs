@@ -100,7 +100,7 @@ impl ProfileMut<'_> {
         for (number, write) in writes {
             if write == TagWrite::Changed {
                 patched.changed += 1;
-                affects_decisions = affects_decisions || playbook.read_tags.contains(&number);
+                affects_decisions = affects_decisions || self.is_decision_input(number, playbook);
                 self.notify_journeys(number, playbook);
             } else {
                 patched.unchanged += 1;

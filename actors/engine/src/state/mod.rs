@@ -142,7 +142,8 @@ use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTAC
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::CapWindow;
 use playbook::{Derived, Name, Playbook, Tag, TagNumber, TagValue, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 
 /// The complete state of one customer.
 #[derive(Clone, Debug, PartialEq)]
@@ -208,6 +209,8 @@ pub struct Customer {
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.
     pub(crate) arithmetic: Arithmetic,
+    /// The tags that learned weights read. Not stored; set only during a turn.
+    pub(crate) learned_tags: Option<Arc<HashSet<playbook::TagNumber>>>,
 }
 
 impl Customer {

@@ -51,6 +51,7 @@ macro_rules! sections {
                 $($field: ranges.section($number)),+,
                 pending_changes: ChangedTags::default(),
                 arithmetic: Arithmetic::Decimal,
+                learned_tags: None,
             }
         }
 

@@ -175,6 +175,7 @@ impl Customer {
             log_chain: _,
             pending_changes: _,
             arithmetic: _,
+            learned_tags: _,
         } = self;
 
         let undeclared = tags.iter().filter(|entry| {

@@ -319,6 +319,11 @@ impl HistoryModel {
         [&self.added, &self.unknown]
     }
 
+    pub(crate) fn read_tags(&self) -> impl Iterator<Item = TagNumber> {
+        let of_purchases = self.weights.index.features.iter().filter_map(|feature| feature.tag);
+        of_purchases.chain(self.responses.iter().flat_map(OfferWeights::read_tags))
+    }
+
     /// Equal for offers that the history scores alike for every customer.
     pub(crate) fn tie_key(&self, offer_ix: usize) -> (Option<usize>, [u32; 2], Option<[u32; 2]>) {
         let ix = offer_ix as u32;
