@@ -76,6 +76,32 @@ pub struct HistoryModelAnswer {
     pub response_auc: Option<f64>,
     /// The tags that were left out, because each alone predicts the responses suspiciously well.
     pub left_out: Vec<LeakingTagAnswer>,
+    /// The tags that were left out of the weights from purchases, because they follow from owning a product.
+    #[serde(default)]
+    pub ownership_tags: Vec<OwnershipTagAnswer>,
+    /// In a dry run: the offers that would gain or lose the most first places.
+    #[serde(default)]
+    pub first_places: Vec<FirstPlaceShiftAnswer>,
+}
+
+/// A tag that follows from owning a product, such as the spend on it.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OwnershipTagAnswer {
+    /// The tag's id.
+    pub tag: Name,
+    /// One such product.
+    pub product: Name,
+}
+
+/// An offer's share of first places, among up to 1,000 customers who consent to profiling, rounded to a hundredth.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FirstPlaceShiftAnswer {
+    /// The offer's id.
+    pub offer: Name,
+    /// With the models in use.
+    pub before: f64,
+    /// With the new model.
+    pub after: f64,
 }
 
 /// How well the latest purchases were predicted from earlier ones.

@@ -1,13 +1,23 @@
 //! The offers that could come first for a customer, and those that do under two models.
 
+use crate::decision::decide;
 use crate::effects::Basis;
+use crate::forecast::offer_screen::simulated_env;
+use crate::forecast::preflight::channels;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
+use crate::state::{Customer, Revision};
+use learning::active::PlaybookState;
+use learning::binary_features::CUSTOMERS_MIN;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::sort::SharedSort;
 use playbook::index::bits::Bits;
 use playbook::offer::Offer;
-use playbook::{Playbook, Rule, Timestamp};
+use playbook::{Name, Playbook, Rule, Timestamp};
+use std::collections::BTreeMap;
+
+/// The gains that are listed, and the losses.
+const SHIFTS_MAX: usize = 5;
 
 /// The offers that have not ended and whose rules hold, for a customer who consents to profiling.
 pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Bits {
@@ -24,6 +34,44 @@ pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp)
         }
     }
     eligible
+}
+
+/// The offers whose share of these customers' first places changes most, with the shares before and after, the largest gain first.
+/// An offer whose rules read a private tag is not named.
+pub fn largest_shifts(
+    customers: &[Customer],
+    states: [&PlaybookState; 2],
+    now: Timestamp,
+    revision: Revision,
+) -> Vec<(Name, [f64; 2])> {
+    let playbook = &states[0].playbook;
+    let channels = channels(playbook);
+    let mut counts: BTreeMap<Name, [usize; 2]> = BTreeMap::new();
+    for (ix, state) in states.into_iter().enumerate() {
+        let env = simulated_env(state, now, revision);
+        for (customer, channel) in customers.iter().zip(channels.iter().cycle()) {
+            let items =
+                decide(customer, playbook, &DecisionRequest::new(channel.clone(), Direction::Inbound), &env)
+                    .decision
+                    .items;
+            // Exploration may have put another offer first.
+            if let Some(best) = items.iter().rev().max_by(|a, b| a.priority.total_cmp(&b.priority)) {
+                counts.entry(best.offer.clone()).or_default()[ix] += 1;
+            }
+        }
+    }
+
+    counts.retain(|id, [before, after]| {
+        before.abs_diff(*after) >= CUSTOMERS_MIN
+            && !playbook.offer(id).into_iter().flat_map(rules).any(Rule::reads_private_tag)
+    });
+    let share = |count: usize| (100.0 * count as f64 / customers.len() as f64).round() / 100.0;
+    let mut shifts = Vec::from_iter(counts.into_iter().map(|(offer, counts)| (offer, counts.map(share))));
+    shifts.shared_sort_by(|(_, a), (_, b)| (b[1] - b[0]).total_cmp(&(a[1] - a[0])));
+    if shifts.len() > 2 * SHIFTS_MAX {
+        shifts.drain(SHIFTS_MAX..shifts.len() - SHIFTS_MAX);
+    }
+    shifts
 }
 
 fn rules(offer: &Offer) -> impl Iterator<Item = &Rule> {

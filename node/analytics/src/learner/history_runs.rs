@@ -8,7 +8,8 @@ use super::run_blocking;
 use super::shared::LEARNER;
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, notify};
 use actors::serving::tables::DeltaChain;
-use engine::forecast::first_places::eligible_offers;
+use engine::decision::Revision;
+use engine::forecast::first_places::{eligible_offers, largest_shifts};
 use engine::state::Customer;
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 use storage::{ScanCursor, Store, StoreError};
 use tracing::{info, warn};
 use training::history::{CustomerHistory, HistorySample};
+use training::interactions::with_history;
 
 /// The name of the job and of its record. Since `ClusterVersion::V3`.
 const LEARNING_HISTORY: &str = "learning_history";
@@ -39,6 +41,8 @@ const REPEAT_INTERVAL_MS: i64 = 7 * DAY_MS;
 const SCANNED_MAX: u64 = 5_000_000;
 /// The customers read between two reports of progress.
 const PAGE_ROWS: usize = 10_000;
+/// The customers for whom a dry run decides with both models.
+const COMPARED_MAX: usize = 1_000;
 /// A run that was interrupted this often has failed, since it may be what stops its node.
 const ATTEMPTS_MAX: u32 = 5;
 
@@ -169,7 +173,7 @@ pub(super) async fn unpublished_table(
     }
 
     match find_history(store, &id).await? {
-        Ok(history) => Ok(Some(training::interactions::with_history(published, history))),
+        Ok(history) => Ok(Some(with_history(published, history))),
         Err((_, error)) => {
             warn!(%error, "the history model can't be read and will be learned again");
             HistoryRuns::document(store).update(|runs| runs.replace_lost_table(&id)).await?;
@@ -192,7 +196,7 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
     }
     let Some(run) = runs().update(|runs| runs.begin_attempt(now)).await? else { return Ok(()) };
 
-    let (table, report) = learn(core, &run, active.playbook, now).await?;
+    let (table, report) = learn(core, &run, active, now).await?;
     let outcome = if table.is_some() {
         info!(dry_run = run.is_dry_run, "learned from history");
         RunOutcome::Learned { at: now, report }
@@ -210,7 +214,7 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
         let store = core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store));
         DeltaChain::default().put(&*store, table.id(), table.bytes(), (core.clock)()).await?;
     }
-    runs().update(|runs| runs.finish(&run.id, &outcome, table.as_ref().map(HistoryTable::id))).await?;
+    runs().update(|runs| runs.finish(&run.id, &outcome, table.as_deref().map(HistoryTable::id))).await?;
     notify(core, LEARNER, MERGED_KEY);
     Ok(())
 }
@@ -218,38 +222,54 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
 async fn learn(
     core: &Core,
     run: &HistoryRun,
-    playbook: Arc<Playbook>,
+    active: PlaybookState,
     now: Timestamp,
-) -> Result<(Option<HistoryTable>, HistoryReport), StoreError> {
-    let kept_tags = playbook.tags.values().filter(|tag| run.kept_tags.contains(&tag.id));
+) -> Result<(Option<Arc<HistoryTable>>, HistoryReport), StoreError> {
+    let kept_tags = active.playbook.tags.values().filter(|tag| run.kept_tags.contains(&tag.id));
     let kept_tags = Vec::from_iter(kept_tags.map(|tag| tag.number));
-    let sample = read_sample(core, run, &playbook, now).await;
-    let sample = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
-    run_blocking(move || sample.train(now, &kept_tags)).await
+    let sample = read_sample(core, run, &active.playbook, now).await;
+    let (sample, compared) = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
+    let revision = Revision::for_version(ClusterVersion::active());
+
+    run_blocking(move || {
+        let (table, mut report) = sample.train(now, &kept_tags);
+        let table = table.map(Arc::new);
+        if let (Some(table), Some(findings), false) = (&table, &mut report.findings, compared.is_empty()) {
+            let next = active
+                .clone()
+                .with_models(Arc::new(with_history(active.interactions.as_deref(), Arc::clone(table))));
+            findings.first_places = largest_shifts(&compared, [&active, &next], now, revision);
+        }
+        (table, report)
+    })
+    .await
 }
 
-/// Stores scan in the order of id hashes, so the first customers are an unbiased sample.
+/// Stores scan in the order of id hashes, so the first customers are an unbiased sample. Also returns those that a dry run compares.
 async fn read_sample(
     core: &Core,
     run: &HistoryRun,
     playbook: &Arc<Playbook>,
     now: Timestamp,
-) -> Result<HistorySample, Problem> {
+) -> Result<(HistorySample, Vec<Customer>), Problem> {
     let mut sample = HistorySample::new(Arc::clone(playbook), ClusterVersion::active());
+    let mut compared = Vec::new();
+    let compared_max = if run.is_dry_run { COMPARED_MAX } else { 0 };
     let mut scanned = 0;
     let mut cursor = None;
     loop {
         let playbook = Arc::clone(playbook);
-        let add = move |sample: &mut HistorySample, mut customer: Customer| {
+        let add = move |(sample, compared): &mut (HistorySample, Vec<Customer>), mut customer: Customer| {
             if !sample.is_full()
                 && let Some(history) = customer_history(&mut customer, sample, &playbook, now)
             {
                 sample.add(history);
+                compared.extend((compared.len() < compared_max).then_some(customer));
             }
         };
         let page = ScanPage::full_range(cursor.map(ScanCursor::from), PAGE_ROWS);
         let count;
-        (sample, count, cursor) = fold_page(core, page, sample, add).await?;
+        ((sample, compared), count, cursor) = fold_page(core, page, (sample, compared), add).await?;
         scanned += count as u64;
 
         let set_progress = |runs: &mut HistoryRuns| {
@@ -259,7 +279,7 @@ async fn read_sample(
         };
         HistoryRuns::document(&*core.store).update(set_progress).await?;
         if cursor.is_none() || sample.is_full() || scanned >= SCANNED_MAX {
-            return Ok(sample);
+            return Ok((sample, compared));
         }
     }
 }

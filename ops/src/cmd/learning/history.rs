@@ -26,7 +26,7 @@ pub struct HistoryArgs {
     /// Only report; change neither the model nor the weekly repetition
     #[arg(long)]
     dry_run: bool,
-    /// Learn from this attribute although it alone predicts the responses suspiciously well; may be repeated
+    /// Learn from this attribute although it seems to follow from a response or a purchase; may be repeated
     #[arg(long, value_name = "TAG")]
     keep_tag: Vec<String>,
     /// Remove the model, and stop learning it weekly; the purchases stay
@@ -133,6 +133,21 @@ pub fn render(report: &HistoryModelAnswer) -> String {
              beforehand, add --keep-tag {tag}.",
             tag = tag.show(),
         ));
+    }
+    for found in &report.ownership_tags {
+        lines.push(format!(
+            "Left out: {tag} follows from owning {product}. If it was known before the purchase, add --keep-tag {tag}.",
+product = found.product.show(),
+tag = found.tag.show(),
+));
+    }
+
+    if !report.first_places.is_empty() {
+        let mut table = Table::new(&["offer", "now>", "with this model>"]).indented(2);
+        for shift in &report.first_places {
+            table.row([shift.offer.show(), percent(shift.before), percent(shift.after)]);
+        }
+        lines.push(format!("The offers that would gain or lose the most first places:\n{table}"));
     }
     lines.join("\n") + "\n"
 }

@@ -5,8 +5,8 @@ use actix_web::web;
 use learning::active::PlaybookState;
 use learning::history::{HistoryReport, HitRates};
 use node_api::learning_history::{
-    ClearedHistoryAnswer, HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest,
-    HistoryRunState, HitRatesAnswer, LeakingTagAnswer,
+    ClearedHistoryAnswer, FirstPlaceShiftAnswer, HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer,
+    HistoryRunRequest, HistoryRunState, HitRatesAnswer, LeakingTagAnswer, OwnershipTagAnswer,
 };
 use node_api::time::Time;
 use node_web::Core;
@@ -85,10 +85,20 @@ pub(super) fn model_response(
         popularity: hit_rates(test.popularity),
     });
     // A tag may have become private since.
-    let left_out = report.left_out.iter().filter_map(|(tag, auc)| {
-        let tag = playbook.tags.get(tag).filter(|tag| tag.is_learnable())?;
-        Some(LeakingTagAnswer { tag: Name::clone(&tag.id), auc: *auc })
-    });
+    let tag_id =
+        |number| playbook.tags.get(&number).filter(|tag| tag.is_learnable()).map(|tag| Name::clone(&tag.id));
+    let left_out =
+        report.left_out.iter().filter_map(|&(tag, auc)| Some(LeakingTagAnswer { tag: tag_id(tag)?, auc }));
+
+    let findings = report.findings.clone().unwrap_or_default();
+    let ownership_tags = findings
+        .ownership_tags
+        .into_iter()
+        .filter_map(|(tag, product)| Some(OwnershipTagAnswer { tag: tag_id(tag)?, product }));
+    let first_places = findings
+        .first_places
+        .into_iter()
+        .map(|(offer, [before, after])| FirstPlaceShiftAnswer { offer, before, after });
 
     HistoryModelAnswer {
         learned_at: Time(learned_at),
@@ -101,6 +111,8 @@ pub(super) fn model_response(
         uses_popularity: report.is_fallback,
         response_auc: report.response_auc,
         left_out: left_out.collect(),
+        ownership_tags: ownership_tags.collect(),
+        first_places: first_places.collect(),
     }
 }
 

@@ -3,7 +3,7 @@
 use super::summary::hit_rates;
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, format_count, pluralize, with_code_spans};
+use crate::formatting::{capitalize, format_count, percent, pluralize, with_code_spans};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
@@ -74,7 +74,7 @@ pub(super) fn card(
                 code { "rapport import purchases" } ". A test reports the gain, and changes nothing."
             }
         }
-        @if let Some(run) = run { (progress(run)) }
+        @if let Some(run) = run { (progress(context, run)) }
         @if context.may(Right::Publish) && run.is_none_or(|run| run.state != HistoryRunState::Running) {
             form method="post" action=(PAGE_PATH) {
                 (context.form_fields())
@@ -97,7 +97,7 @@ fn sources(model: &HistoryModelAnswer) -> String {
     format!("{} of {}", Vec::from_iter(counts).join(" and "), pluralize(model.customers, "customer"))
 }
 
-fn progress(run: &HistoryRunAnswer) -> Markup {
+fn progress(context: &PageContext, run: &HistoryRunAnswer) -> Markup {
     match (run.state, &run.report) {
         (HistoryRunState::Running, _) => {
             ui::notice(Tone::Info, format!("Training. Customers read so far: {}.", format_count(run.scanned)))
@@ -116,6 +116,17 @@ fn progress(run: &HistoryRunAnswer) -> Markup {
             h3 { "Result of the test" }
             p.quiet.small { "From " (sources(report)) ". Nothing was changed." }
             (hit_rates(report))
+            @if !report.first_places.is_empty() {
+                h3 { "Largest changes in first places" }
+                ul {
+                    @for shift in &report.first_places {
+                        li {
+                            bdi { (context.formatter.offer_title(&shift.offer, None)) }
+                            ": from " (percent(shift.before)) " to " (percent(shift.after))
+                        }
+                    }
+                }
+            }
         },
         (HistoryRunState::Done, _) => html! {},
     }
@@ -124,6 +135,8 @@ fn progress(run: &HistoryRunAnswer) -> Markup {
 /// Check boxes for the attributes that the run left out as target leakage, or was asked to keep.
 fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Markup {
     let left_out = run.report.iter().flat_map(|report| &report.left_out).map(|attribute| &attribute.tag);
+    let of_owners =
+        run.report.iter().flat_map(|report| &report.ownership_tags).map(|attribute| &attribute.tag);
     let is_learnable = |id: &&playbook::Name| {
         context
             .formatter
@@ -131,12 +144,12 @@ fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Marku
             .and_then(|playbook| playbook.tag(id))
             .is_some_and(playbook::Tag::is_learnable)
     };
-    let ids = BTreeSet::from_iter(left_out.chain(&run.keep_tags).filter(is_learnable));
+    let ids = BTreeSet::from_iter(left_out.chain(of_owners).chain(&run.keep_tags).filter(is_learnable));
 
     let form = Form::from_pairs(&Vec::from_iter(run.keep_tags.iter().map(|id| ("keep", &**id))));
     let field = form
         .field("keep", "Also learn from")
-        .hint("These attributes predict responses suspiciously well. Tick one only if it was known before the response.");
+        .hint("These attributes seem to follow from a response or a purchase. Tick one only if it was known beforehand.");
 
     html! { @if !ids.is_empty() { (field.checkboxes(ids.iter().map(|id| (id, capitalize(&context.formatter.tag(id)))))) } }
 }
