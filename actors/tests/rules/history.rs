@@ -302,6 +302,37 @@ fn responses_are_learned_without_a_tag_that_gives_them_away() {
 }
 
 #[test]
+fn a_change_of_a_learned_tag_ends_the_displayed_offer() {
+    let playbook = catalogue(2, 0.0, bought_once);
+    let has_it = playbook.tag("has_it").unwrap().number;
+    let draw = |rng: &mut SplitMix64| {
+        let (offer, viewed) = (rng.below(2), rng.below(2));
+        let accepted = rng.random_bool(if offer == viewed { 0.4 } else { 0.04 });
+        let responses = vec![(format!("p{offer}").into(), TODAY - 9, accepted)];
+        CustomerHistory { tags: vec![(has_it, TagValue::Bool(viewed == 1))], responses, ..Default::default() }
+    };
+
+    let mut ann = owner("ann", &playbook, &published(train(&playbook, 1_000, &[], draw).0), &[]);
+    for (value, expected) in [(false, "p0"), (true, "p1"), (false, "p0")] {
+        ann.wait(1);
+        ann.tag("has_it", Value::Bool(value));
+        assert_eq!(&*decide(&mut ann).items[0].offer, expected);
+    }
+}
+
+#[test]
+fn a_product_without_a_title_recommends_but_is_no_reason() {
+    let table = published(train(&catalogue(23, 0.0, bought_once), 1_000, &[], sequence).0);
+    let untitled = playbook_of(
+        "explore: {start: 0, steady: 0, ramp: 1d}
+tags: [{id: age, type: int}]
+offers: [{id: p3, lasts: forever, value: {clv: 1}}, {id: p13, value: {clv: 1}}, {id: p20, value: {clv: 1}}]",
+    );
+    let decision = decide(&mut owner("ann", &untitled, &table, &["p3"]));
+    assert_eq!((&*decision.items[0].offer, reasons(&decision)), ("p13", Vec::new()));
+}
+
+#[test]
 fn fewer_than_twenty_customers_teach_nothing() {
     let playbook = catalogue(23, 0.0, bought_once);
     assert!(
