@@ -130,6 +130,8 @@ fn learn(score: Option<[f64; 2]>) -> Arc<InteractionTable> {
     let mut rng = SplitMix64::new(1);
     let example = |customer: u64| {
         let is_heavy = (customer % 2) as usize;
+        // The rows that the model was trained on, which it predicts perfectly.
+        let is_earlier = score.is_some() && customer >= 3_000;
         TrainingExample {
             customer,
             offer: "more".into(),
@@ -137,7 +139,8 @@ fn learn(score: Option<[f64; 2]>) -> Arc<InteractionTable> {
             prior_logit: score.map_or(logit(0.2), |score| score[is_heavy]),
             is_imported: score.is_some(),
             tags: vec![(playbook.tag("usage").expect("declared").number, TagValue::Int(2 * is_heavy as i64))],
-            accepted: rng.random_bool([0.1, 0.5][is_heavy]),
+            accepted: if is_earlier { is_heavy == 1 } else { rng.random_bool([0.1, 0.5][is_heavy]) },
+            at: crate::fixture::at(if is_earlier { "2026-10-01T00:00:00Z" } else { "2026-11-01T00:00:00Z" }),
             ..TrainingExample::default()
         }
     };

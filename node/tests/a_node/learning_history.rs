@@ -119,6 +119,35 @@ fn history_tables(site: &Site) -> Vec<String> {
 }
 
 #[test]
+fn a_dry_run_reports_the_first_places_that_would_move() {
+    let site = new_site(PLAYBOOK);
+    let (_cluster, clients) = start(&site, 1);
+    let client = &clients[0];
+    for purpose in ["profiling", "marketing"] {
+        grant(client, purpose, buyers());
+    }
+    let purchase =
+        |(customer, product)| json!({"customer": customer, "product": product, "at": "2031-01-01T00:00:00Z"});
+    import(
+        client,
+        "purchases",
+        buyers().take(60).zip(["tv"; 60]).chain([("c0".to_owned(), "mesh")]).map(purchase),
+    );
+
+    let shifts = learn(client, &json!({"dry_run": true}))["report"]["first_places"].take();
+    let shifts = shifts.as_array().unwrap();
+    let (gain, loss) = (&shifts[0], &shifts[shifts.len() - 1]);
+    assert_eq!(
+        json!([gain["offer"], gain["after"], loss["offer"], loss["after"]]),
+        json!(["tv", 0.75, "mesh", 0.0])
+    );
+    assert!(
+        (0.15..0.35).contains(&gain["before"].as_f64().unwrap()),
+        "four equal offers share the first places"
+    );
+}
+
+#[test]
 fn history_ranks_offers_before_any_outcome_and_is_learned_again_every_week() {
     let site = new_site(PLAYBOOK);
     let (cluster, clients) = start(&site, 1);
@@ -128,6 +157,7 @@ fn history_ranks_offers_before_any_outcome_and_is_learned_again_every_week() {
 
     let dry_run = learn(client, &json!({"dry_run": true}));
     assert_eq!(dry_run["report"]["customers"], BUYERS + 2, "{dry_run}");
+    assert_eq!(dry_run["report"]["first_places"], json!([]), "two customers are too few to report");
     cluster.catch_up().unwrap();
     assert_eq!([learned_at(client), dry_run["next_at"].clone()], [Json::Null, Json::Null]);
 
