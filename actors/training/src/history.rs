@@ -96,12 +96,10 @@ impl HistorySample {
                 (0..self.customers.len()).filter(|customer| !earlier.later_purchases(*customer).is_empty());
             let customers: Vec<usize> = customers.take(JUDGED_MAX).collect();
             if customers.len() >= CUSTOMERS_MIN {
-                let fitted = blend::fit(&earlier, &customers);
+                let fitted = blend::raise_repeats(&earlier, &customers, blend::fit(&earlier, &customers));
                 let [model, popularity] = blend::hit_rates(&earlier, &customers, [&fitted, &blend::FALLBACK]);
                 // An effect on a few customers is not given up for a difference within the noise.
-                let error = (popularity.first * (1.0 - popularity.first) / customers.len() as f64).sqrt();
-                body.report.is_fallback =
-                    model.first + model.listed + error < popularity.first + popularity.listed;
+                body.report.is_fallback = blend::is_clearly_better(popularity, model, customers.len());
                 body.report.held_out = Some(HeldOutReport {
                     from: Timestamp::from_ms(i64::from(held_out_from) * DAY_MS),
                     days: (end - held_out_from) as u32,

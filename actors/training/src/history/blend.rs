@@ -17,6 +17,8 @@ const PRIOR_ERRORS: Scores = [1.0, 1.0, 100.0, 100.0, 0.3, 3.0, 1.0, 1.0, 1.0, 1
 const NON_NEGATIVE: [usize; 3] = [NEIGHBOURS, RECENT_NEIGHBOURS, REGRESSION];
 /// A customer's alternatives: this many of the best offers, and as many that stand for the rest.
 const ALTERNATIVES: usize = 100;
+/// In log-odds.
+const REPEAT_RAISE: f32 = 1.5;
 
 type Vector = [f64; COMPONENTS];
 
@@ -47,6 +49,20 @@ pub(super) fn fit(components: &Components<'_>, customers: &[usize]) -> Scores {
             None => return coefficients,
         }
     }
+}
+
+/// The best of thousands of first purchases is overrated, and displaces repeats. Raises their level if that clearly gives more hits.
+pub(super) fn raise_repeats(components: &Components<'_>, customers: &[usize], fitted: Scores) -> Scores {
+    let mut raised = fitted;
+    raised[REPEATS] += REPEAT_RAISE;
+    let [before, after] = hit_rates(components, customers, [&fitted, &raised]);
+    if is_clearly_better(after, before, customers.len()) { raised } else { fitted }
+}
+
+/// Whether the difference exceeds a standard error.
+pub(super) fn is_clearly_better(rates: HitRates, other: HitRates, customer_count: usize) -> bool {
+    let error = (rates.first * (1.0 - rates.first) / customer_count as f64).sqrt();
+    rates.first + rates.listed > other.first + other.listed + error
 }
 
 /// The hit rates of the lists that each set of coefficients gives these customers.

@@ -168,16 +168,19 @@ impl<'a> Components<'a> {
         }
     }
 
-    /// The offers that a customer bought from `end` on, and could have been shown.
+    /// The offers that a customer bought from `end` on, and could have been shown. Each repeat counts, so a habit outweighs a trial.
     pub fn later_purchases(&self, customer: usize) -> Vec<usize> {
-        let is_candidate = |ix: usize, first_day| {
-            self.offers.get(ix).is_some_and(|offer| offer.is_repeatable || first_day >= self.end)
-        };
-        let purchases = self.sample.customers[customer].purchases.iter();
-        let later = purchases.filter(|(product, days)| {
-            days[days.len() - 1] >= self.end && is_candidate(*product as usize, days[0])
-        });
-        later.map(|(product, _)| *product as usize).collect()
+        let mut later = Vec::new();
+        for (product, days) in &self.sample.customers[customer].purchases {
+            let Some(offer) = self.offers.get(*product as usize) else { continue };
+            let count = match days.partition_point(|day| *day < self.end) {
+                0 => 1,
+                earlier if offer.is_repeatable => days.len() - earlier,
+                _ => 0,
+            };
+            later.extend(std::iter::repeat_n(*product as usize, count));
+        }
+        later
     }
 }
 
