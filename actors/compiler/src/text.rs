@@ -87,6 +87,17 @@ impl Node {
         Node { at, kind }
     }
 
+    /// The value of a map's key.
+    pub fn get(&self, key: &str) -> Option<&Node> {
+        let NodeKind::Map(entries) = &self.kind else { return None };
+        entries.iter().find(|(name, _)| name == key).map(|(_, node)| node)
+    }
+
+    /// `None` unless it is a string.
+    pub fn as_text(&self) -> Option<&str> {
+        if let NodeKind::Text(text) = &self.kind { Some(text) } else { None }
+    }
+
     /// Merges maps key by key. Any other value of `other` replaces this one.
     pub fn overlay(&mut self, other: Node) {
         match (&mut self.kind, other.kind) {

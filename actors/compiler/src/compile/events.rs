@@ -149,7 +149,11 @@ impl<'a> UpdateCompiler<'a> {
         let mut changes = self.raw.changes.iter();
         let (Some((operation, text)), None) = (changes.next(), changes.next()) else {
             let message = format!("{}: an update has {} changes", self.label, self.raw.changes.len());
-            return cx.fail(at, message, format!("give exactly one of {}", UPDATE_OPERATIONS.join(", ")));
+            return cx.fail(
+                at,
+                message,
+                format!("give exactly one of {}", UPDATE_OPERATIONS.names().join(", ")),
+            );
         };
         if let "own" | "disown" = operation.as_str() {
             self.check_parameters(operation, cx)?;

@@ -1,10 +1,11 @@
 //! The section `catalogues`. Each row of a table is laid over its catalogue's defaults, and then read like a written offer.
 
+use super::declare::maps;
 use super::fields::Fields;
-use super::keys::OFFER;
-use super::read::{read_offer, read_offers};
+use super::offers::OFFER;
+use super::read::{read_item, read_offers};
 use super::shape::Shape;
-use super::{Located, Offer, Source, Text, sections};
+use super::{Located, Offer, Source, Text};
 use crate::table::{ID, OfferTable, TableFault, TableRow, is_table_file};
 use crate::text::{DiagnosticSink, FILE_BYTES_MAX, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
@@ -17,18 +18,45 @@ use std::cell::RefCell;
 const DEFAULTS_ONLY: [&str; 8] =
     ["rules", "purpose", "order", "price_plan", "trigger", "accepted_by", "on_done", "on_failed"];
 
-sections! {
-    /// Since `ClusterVersion::V4`: one of `catalogues`
-    Catalogue {
-        id: Text, file: Option<Text>, from: Option<Text>, families: Vec<Text>, groups: Vec<Text>,
-        defaults: Option<Located<Value>>,
+maps! {
+    /// A table of offers, or the defaults of those that come over TMF620.
+    // Since `ClusterVersion::V4`.
+    CATALOGUE: Catalogue, named("catalogue") => finish_catalogue {
+        /// Its name.
+        id: Text = Text, required;
+        /// The CSV file with its offers, relative to the playbook's directory.
+        file: Option<Text> = Text;
+        /// Instead of `file`: the offers come from a [connected catalogue](../../how-to/connect-a-catalogue.md).
+        from: Option<Text> = OneOf(&["tmf620"]);
+        /// Families that the playbook may name even while no offer has them.
+        families: Vec<Text> = List(&Expression), title("list of texts");
+        /// The same for groups.
+        groups: Vec<Text> = List(&Expression), title("list of texts");
+        /// Any keys of an offer except `id`. Texts may hold `{{ title }}`.
+        ("defaults") = Map(&Any), title("map");
+        defaults: Option<Located<Value>>;
         /// The defaults with their positions, if they were read from a file.
-        #[serde(skip)] written_defaults: Option<Node>,
+        #[serde(skip)]
+        written_defaults: Option<Node>;
         /// An offer that has only the defaults, so that they are checked even without a row.
-        #[serde(skip)] example: Option<Offer>,
+        #[serde(skip)]
+        example: Option<Offer>;
     }
-    /// Since `ClusterVersion::V4`: the catalogue of an offer
-    Membership { id: String, is_table: bool, }
+}
+
+fn finish_catalogue(catalogue: &mut Catalogue, fields: &mut Fields<'_>) -> Option<()> {
+    if !fields.map("defaults").is_empty() {
+        catalogue.defaults = fields.value("defaults");
+        catalogue.written_defaults = fields.node("defaults").cloned();
+    }
+    Some(())
+}
+
+/// Since `ClusterVersion::V4`: the catalogue of an offer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Membership {
+    pub(crate) id: String,
+    pub(crate) is_table: bool,
 }
 
 /// What the cells of a column hold.
@@ -119,18 +147,6 @@ impl Offer {
     }
 }
 
-pub(super) fn catalogue(fields: &mut Fields<'_>) -> Option<Catalogue> {
-    let id = fields.id("id", "catalogue");
-    let file = fields.text("file");
-    let from = fields.text("from");
-    let families = fields.texts("families");
-    let groups = fields.texts("groups");
-    let has_defaults = !fields.map("defaults").is_empty();
-    let defaults = fields.value("defaults").filter(|_| has_defaults);
-    let written_defaults = fields.node("defaults").filter(|_| has_defaults).cloned();
-    Some(Catalogue { id: id?, file, from, families, groups, defaults, written_defaults, example: None })
-}
-
 /// Adds the rows of all tables to the offers.
 pub(super) fn add_rows(
     source: &mut Source,
@@ -166,7 +182,7 @@ pub(super) fn add_rows(
         let Some((table, columns)) = open_table(name, text, &mut diagnostics.borrow_mut()) else { continue };
         source.offers.extend(read_offers(&table.rows, diagnostics, |row, sink| {
             let node = row_node(row, &columns, catalogue, &text_ids, &mut sink.borrow_mut());
-            Some(catalogue.adopt(read_offer(&node, sink)?))
+            Some(catalogue.adopt(read_item(&node, sink)?))
         }));
     }
 }
@@ -251,7 +267,7 @@ fn read_example(catalogue: &Catalogue, diagnostics: &RefCell<DiagnosticSink>) ->
     let mut node = nested(ID, &Value::Text(format!("of catalogue {id}")), *at);
     node.overlay(nested("price", &Value::Int(1), *at));
     node.overlay(catalogue.defaults_node());
-    Some(catalogue.adopt(read_offer(&node, diagnostics)?))
+    Some(catalogue.adopt(read_item(&node, diagnostics)?))
 }
 
 /// `{valid: {to: VALUE}}` for the path `valid.to`.

@@ -1,289 +1,253 @@
-//! Reads `channels`, the other delivery sections, and `sources`.
+//! The keys of `channels`, and of the other sections that deliver something.
 
+use super::declare::FromFields;
+use super::declare::{keys, maps};
 use super::fields::Fields;
-use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
-use super::{Blocklist, Text};
-use super::{http_channel, keys};
-use crate::text::{DiagnosticSink, Node, NodeKind};
-use std::cell::RefCell;
+use super::http_channel::{HTTP, HTTP_AUTH, HttpKeys, TextMap};
+use super::{Located, Text};
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
-pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Channel> {
-    let NodeKind::Map(entries) = &node.kind else {
-        diagnostics.borrow_mut().error(
-            node.at,
-            format!("channels is {}", node.type_description()),
-            "write a map: {sms: {kind: ..}}",
-        );
-        return BTreeMap::new();
-    };
-    let read_entry = |(name, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, diagnostics)?;
-        let (to, to_alias) = address_source(node, &mut fields);
-        let delivery = fields.text("delivery");
-        let found_before = fields.found_count();
-        let http = http_channel::read(&mut fields);
-        let has_only_auth =
-            fields.found_count() == found_before + 1 && http.as_ref().is_some_and(|keys| keys.auth.is_some());
-        let connections = fields.int("connections");
-        let bounces_max = fields.number("bounces_max");
-        let server = server(&mut fields);
-        let tlvs = fields.expressions("tlvs");
-        let columns = fields.texts("columns");
-        let sms = fields.flag("sms");
-        let footer = fields.text_or_map("footer");
-        let question_gap = fields.text("question_gap");
-        let mut channel = Channel {
-            to,
-            to_alias,
-            delivery,
-            connections,
-            bounces_max,
-            http,
-            server,
-            tlvs,
-            sms,
-            columns,
-            footer,
-            question_gap,
-            ..channel(fields)?
-        };
-
-        if has_only_auth && channel.kind.value == "kafka" {
-            channel.auth = channel.http.take().and_then(|keys| keys.auth);
-        }
-        Some((name.clone(), channel))
-    };
-    entries.iter().filter_map(read_entry).collect()
-}
-
-/// The keys of the kinds `smpp` and `smtp`, as text.
-fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
-    let text_keys =
-        ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
-    let mut settings = text_keys.map(|key| (key, fields.text(key))).to_vec();
-    settings.extend(
-        ["failover_host", "bind", "concatenation", "part_receipts", "layout"]
-            .map(|key| (key, fields.text(key))),
-    );
-    let statuses = fields.texts("permanent_statuses").into_iter();
-    let joined =
-        statuses.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at });
-    settings.push(("permanent_statuses", joined));
-    settings.extend(
-        ["system_id", "system_type", "sender", "service_type"].map(|key| (key, fields.expression(key))),
-    );
-    for key in
-        ["port", "binds", "failover_port", "source_ton", "source_npi", "destination_ton", "destination_npi"]
-    {
-        settings.push((
-            key,
-            fields.int(key).map(|number| Text { value: number.value.to_string(), at: number.at }),
-        ));
+maps! {
+    /// A channel.
+    CHANNEL: Channel, including(&[&HTTP, &SERVER]) => finish_channel {
+        /// `inbound` channels request decisions. The others send messages.
+        kind: Text = OneOf(&["inbound", "webhook", "file", "kafka", "http", "smpp", "smtp"]), required;
+        /// With `webhook` and `http`: address of the gateway. With `http` its path and query are a [template](../../how-to/call-an-http-system.md#templates).
+        url: Option<Text> = Text;
+        /// The provider that delivers the messages. Rules read it as `c.provider`. Default: the channel's name.
+        provider: Option<Text> as omitted = Text;
+        /// Where the customer's address is: `t.TAG`, `{alias: phone}` or `{alias: email}`. Default: the gateway looks it up.
+        ("to") = Either(&Text, &Object(&ADDRESS_ALIAS));
+        to: Option<Text> as omitted;
+        to_alias: Option<Text> as omitted;
+        /// With `file`: the file, in JSON lines unless it has `columns`.
+        path: Option<Text> as omitted = Text;
+        /// With `kafka`: `host:port`, comma-separated.
+        brokers: Option<Text> as omitted = Text;
+        /// With `kafka`: the topic.
+        topic: Option<Text> as omitted = Text;
+        /// With `kafka` and `smpp`: `true` or `false` (the default). With `smtp`: `starttls` (the default), `implicit` or `none`.
+        tls: Option<Text> as omitted = Expression, title("text");
+        /// With `kafka`: the SASL user name. The secret is then the password, and signs nothing. With `smtp`: the same, by default the address of `from`.
+        user: Option<Text> as omitted = Text;
+        /// With `kafka` and `user`: the SASL mechanism.
+        mechanism: Option<Text> as omitted = OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// How long one attempt may take, 60s at most.
+        timeout: Option<Text> as omitted = Text, title("duration") => "10s";
+        /// Concurrent attempts on each node. With `file` and `kafka` at most 64.
+        in_flight: Option<Located<i64>> as omitted = Int, min(1), max(1024) => 8;
+        /// From the first attempt to the second: at least twice `timeout`.
+        retry_first: Option<Text> as omitted = Text, title("duration") => "30s";
+        /// Longest time between two attempts.
+        retry_most: Option<Text> as omitted = Text, title("duration") => "15m";
+        /// When an unsent message is abandoned, 24h at most.
+        give_up_after: Option<Text> as omitted = Text, title("duration") => "24h";
+        /// Messages per second, across all nodes. Default: unlimited.
+        rate: Option<Located<i64>> as omitted = Int, min(1), max(100000);
+        /// What a message costs, in the tenant's currency; for SMS, each part.
+        cost: Option<Located<f64>> as omitted = Number;
+        /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
+        sms: Option<Located<bool>> as omitted = Flag;
+        /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. It is the default for `smpp` and `smtp` only, and not available for `kafka`.
+        delivery: Option<Text> as omitted = OneOf(&["at_least_once", "at_most_once"]);
+        /// With `webhook`, `http` and `smtp`: concurrent connections of all nodes together. Default: `in_flight` for each node.
+        connections: Option<Located<i64>> as omitted = Int, min(1), max(100000);
+        /// The share of hard bounces above which the channel is [paused](../../how-to/opt-outs-and-blocklists.md#bounce-surges). 1 never pauses it. Default: 0.3.
+        bounces_max: Option<Located<f64>> as omitted = Number;
+        http: Option<HttpKeys> as omitted;
+        server: BTreeMap<String, Text> as omitted;
+        /// With `smpp`: optional parameters of every text, such as `{"0x1400": "1101"}`. A content's own `tlvs` are added.
+        tlvs: BTreeMap<String, Text> as omitted = Map(&Expression), title("map by tag");
+        /// With `file`: writes [CSV](../../how-to/work-with-a-call-centre.md) with `customer`, `contact_id` and these fields.
+        columns: Vec<Text> as omitted = List(&Text), since(ClusterVersion::V2);
+        /// An [opt-out notice](#footers) for its marketing messages: a text, or `{default: TEXT, de: TEXT}`.
+        footer: BTreeMap<String, Text> as omitted = Either(&Text, &Map(&Text)), title("text or map by language"), since(ClusterVersion::V3);
+        /// The least time between two marketing [questions](journeys.md#questions) to a customer, 6h at most. Default: `30m` from edition 3, else `0s`.
+        question_gap: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V3);
+        /// The login to Kafka. That of the kind `http` is in `http`.
+        auth: Option<TextMap> as omitted;
     }
-    settings.into_iter().filter_map(|(key, text)| Some((key.to_owned(), text?))).collect()
-}
 
-/// A channel's `to`: a tag, or a kind of alias.
-fn address_source(channel: &Node, fields: &mut Fields<'_>) -> (Option<Text>, Option<Text>) {
-    let is_map = |(key, node): &(String, Node)| key == "to" && matches!(node.kind, NodeKind::Map(_));
-    if !matches!(&channel.kind, NodeKind::Map(entries) if entries.iter().any(is_map)) {
-        return (fields.text("to"), None);
+    FEED: Feed, named("feed") => finish_feed {
+        /// Its name. A renamed feed starts again as a new one.
+        id: Text = Text, required;
+        /// How facts are delivered.
+        ("kind") = OneOf(&["webhook", "file", "kafka", "parquet"]), required;
+        /// Only these [types](../facts.md#fact-types), such as `decision`. Default: all.
+        types: Vec<Text> = List(&Text), title("list of kinds of facts");
+        /// With `webhook`: address of the receiver.
+        ("url") = Text;
+        /// With `file`: the file, in JSON lines. With `parquet`: the directory for [the files](../../how-to/query-with-sql.md).
+        ("path") = Text;
+        /// With `kafka`: `host:port`, comma-separated.
+        ("brokers") = Text;
+        /// With `kafka`: the topic.
+        ("topic") = Text;
+        /// With `kafka`: whether the brokers use TLS.
+        ("tls") = Expression, title("true or false");
+        /// With `kafka`: the SASL user name. The secret is then the password, and signs nothing.
+        ("user") = Text;
+        /// With `kafka` and `user`: the SASL mechanism.
+        ("mechanism") = OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
+        ("auth") = Object(&HTTP_AUTH), since(ClusterVersion::V3);
+        /// How long one attempt may take, 60s at most.
+        ("timeout") = Text, title("duration") => "10s";
+        /// From a failed attempt to the next. Doubles with each further failure.
+        ("retry_first") = Text, title("duration") => "1s";
+        /// Longest time between two attempts, 1h at most.
+        ("retry_most") = Text, title("duration") => "1m";
+        /// The transport settings, which it shares with channels.
+        way: Channel;
+        /// Every node sends its own facts, in no common order.
+        parallel: Option<Located<bool>> as omitted = Flag => false;
+        /// With `parquet`: how long a fact waits for others to share its file, 10m at most.
+        every: Option<Text> as omitted = Text, title("duration") => "30s";
     }
-    let Some(mut inner) = fields.inner("to") else { return (None, None) };
-    let alias = inner.text("alias");
-    inner.close();
-    (None, alias)
+
+    PREFERRED_CHANNEL: PreferredChannel {
+        /// A tag with the channel that the customer chose.
+        tag: Option<Text> = Text, title("tag"), names("tags");
+        /// Fallback channels, in order.
+        order: Vec<Text> = List(&Expression), title("list of channels"), names("channels");
+    }
+
+    /// Words of one language. Case, accents and punctuation around them do not matter.
+    REPLIES: Replies {
+        /// Opt-out keywords, beside the built-in ones.
+        stop: Vec<Text> = List(&Expression), title("list of texts");
+        /// Accept the last offer sent by that channel.
+        yes: Vec<Text> = List(&Expression), title("list of texts");
+        /// Reject the last offer sent by that channel.
+        no: Vec<Text> = List(&Expression), title("list of texts");
+        /// Opt-in keywords: restore the consent that an opt-out keyword withdrew.
+        start: Vec<Text> as omitted = List(&Expression), title("list of texts");
+        /// The text sent, once per message, to a customer whose YES is refused. It has no placeholders.
+        refused: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+    }
 }
 
-pub(super) fn blocklist(fields: &mut Fields<'_>) -> Option<Blocklist> {
-    let id = fields.id("id", "blocklist");
-    let kind = fields.text("kind");
-    let country = fields.text("country");
-    let channels = fields.texts("channels");
-    let purposes = fields.texts("purposes");
-    let max_age = fields.text("max_age");
-    Some(Blocklist { id: id?, kind: kind?, country, channels, purposes, max_age })
+keys! {
+    /// The keys of the kinds `smpp` and `smtp`.
+    SERVER {
+        /// With `smpp` and `smtp`: the host of the SMSC or relay.
+        "host" = Text;
+        /// Its port. Default: 2775 or, with TLS, 3550 for `smpp`; 587, 465 or 25 for `smtp`, by `tls`.
+        "port" = Int, min(1), max(65535);
+        /// With `smpp`: the account's name. Its password is the channel's secret.
+        "system_id" = Expression, title("text");
+        /// With `smpp`: the system type, if the SMSC asks for one.
+        "system_type" = Expression, title("text");
+        /// With `smpp`: the source address. A name of up to 11 characters, a short code, or a number.
+        "sender" = Expression, title("text");
+        /// With `smpp`: the host to bind to when `host` fails.
+        "failover_host" = Text;
+        /// Its port. Default: `port`.
+        "failover_port" = Int, min(1), max(65535);
+        /// With `smpp`: `separate` opens a transmitter and a receiver for each of `binds`.
+        "bind" = OneOf(&["transceiver", "separate"]) => "transceiver";
+        /// With `smpp`: the `service_type` of every text, up to 5 characters.
+        "service_type" = Expression, title("text");
+        /// With `smpp`: the sender's type of number. Default: derived from `sender`.
+        "source_ton" = Int, min(0), max(6);
+        /// With `smpp`: the sender's numbering plan. Default: derived from `sender`.
+        "source_npi" = Int, min(0), max(18);
+        /// With `smpp`: the recipient's type of number. With 2 (national), numbers of the playbook's country lose their calling code.
+        "destination_ton" = Int, min(0), max(6) => 1;
+        /// With `smpp`: the recipient's numbering plan.
+        "destination_npi" = Int, min(0), max(18) => 1;
+        /// With `smpp`: a long text is submitted in parts with a user data header or SAR parameters, or whole.
+        "concatenation" = OneOf(&["udh", "sar", "message_payload"]) => "udh";
+        /// With `smpp`: how many parts of a long text get a receipt.
+        "part_receipts" = OneOf(&["all", "one"]) => "all";
+        /// With `smpp`: further statuses that blame the recipient, such as `["0x410"]`. Such a text is not retried.
+        "permanent_statuses" = List(&Expression), title("list of statuses");
+        /// With `smpp`: binds of the whole cluster. `in_flight` is the window of each, and `rate` counts the parts of all.
+        "binds" = Int, min(1), max(64) => 1;
+        /// With `smpp`: the time between two `enquire_link` requests.
+        "keep_alive" = Text, title("duration") => "30s";
+        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours, except with `none`, which leaves `validity_period` empty.
+        "validity" = Text, title("duration") => "24h";
+        /// With `smpp`: the base in which the text of a receipt writes the message id.
+        "receipt_ids" = OneOf(&["auto", "hex", "decimal"]) => "auto";
+        /// With `smpp`: what the SMSC means by `data_coding` 0.
+        "alphabet" = OneOf(&["gsm", "latin1", "ascii"]) => "gsm";
+        /// With `smtp`: the sender, such as `Telco <news@telco.example>`.
+        "from" = Text;
+        /// With `smtp`: where replies go. Default: to `from`.
+        "reply_to" = Text;
+        /// With `smtp`: the envelope sender, which gets delivery reports. Default: the address of `from`.
+        "return_path" = Text;
+        /// With `smtp`: the layout for offers that have only a `default` content. Its `title` becomes the subject.
+        "layout" = Text, since(ClusterVersion::V2);
+    }
+
+    ADDRESS_ALIAS {
+        /// The customer's id if it is of this kind, or else the newest such alias.
+        "alias" = OneOf(&["phone", "email"]), required;
+    }
+
+    BILLING {
+        /// How messages are sent.
+        "kind" = OneOf(&["webhook", "file", "kafka"]), required;
+        /// With `webhook`: address of the gateway.
+        "url" = Text;
+        /// Not for billing.
+        "provider" = Text;
+        /// With `file`: the file, in JSON lines.
+        "path" = Text;
+        /// With `kafka`: `host:port`, comma-separated.
+        "brokers" = Text;
+        /// With `kafka`: the topic.
+        "topic" = Text;
+        /// With `kafka`: whether the brokers use TLS.
+        "tls" = Expression, title("true or false");
+        /// With `kafka`: the SASL user name. The secret is then the password, and signs nothing.
+        "user" = Text;
+        /// With `kafka` and `user`: the SASL mechanism.
+        "mechanism" = OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
+        "auth" = Object(&HTTP_AUTH), since(ClusterVersion::V3);
+        /// How long one attempt may take, 60s at most.
+        "timeout" = Text, title("duration") => "10s";
+        /// Concurrent attempts on each node. With `file` and `kafka` at most 64.
+        "in_flight" = Int, min(1), max(1024) => 8;
+        /// Rate limit in instructions per second, across all nodes.
+        "rate" = Int, min(1), max(100000);
+        /// From the first attempt to the second: at least twice `timeout`.
+        "retry_first" = Text, title("duration") => "30s";
+        /// Longest time between two attempts.
+        "retry_most" = Text, title("duration") => "15m";
+        /// Not for billing, which is retried until it responds.
+        "give_up_after" = Text, title("duration");
+        /// Not for billing.
+        "cost" = Number;
+    }
 }
 
-/// The section `purposes`.
-pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Text> {
-    let NodeKind::Map(entries) = &node.kind else {
-        let fix = "write a map: {marketing: {default_basis: legitimate_interest}}";
-        diagnostics.borrow_mut().error(node.at, format!("purposes is {}", node.type_description()), fix);
-        return BTreeMap::new();
-    };
-    let basis = |(purpose, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("purpose {purpose}"), &keys::PURPOSE, diagnostics)?;
-        let basis = fields.text("default_basis");
-        fields.close();
-        Some((purpose.clone(), basis?))
-    };
-    entries.iter().filter_map(basis).collect()
+/// Billing and feeds are read as channels too. They declare fewer keys, and no recipient.
+fn finish_channel(channel: &mut Channel, fields: &mut Fields<'_>) -> Option<()> {
+    if !fields.declares("to") {
+        return fields.read_into("auth", &mut channel.auth).then_some(());
+    }
+
+    if fields.is_map("to") {
+        [channel.to_alias] = fields.flatten("to");
+    } else {
+        channel.to = fields.text("to");
+    }
+    channel.server = fields.texts_of(&SERVER);
+    channel.http = fields.included();
+
+    let has_only_auth = fields.count_written(&HTTP) == 1 && fields.is_map("auth");
+    if has_only_auth && channel.kind.value == "kafka" {
+        channel.auth = channel.http.take().and_then(|keys| keys.auth);
+    }
+    Some(())
 }
 
-pub(super) fn billing(mut fields: Fields<'_>) -> Option<Channel> {
-    let auth = http_channel::auth(&mut fields);
-    Some(Channel { auth, ..channel(fields)? })
-}
-
-/// Reads the keys that `channels` and `billing` share.
-fn channel(mut fields: Fields<'_>) -> Option<Channel> {
-    let transport = read_transport(&mut fields);
-    let provider = fields.text("provider");
-    let in_flight = fields.int("in_flight");
-    let rate = fields.int("rate");
-    let give_up_after = fields.text("give_up_after");
-    let cost = fields.number("cost");
-    fields.close();
-    Some(Channel { provider, in_flight, give_up_after, rate, cost, ..transport? })
-}
-
-/// One of `feeds`. It sends in order and never gives up, so it lacks some keys of a channel.
-pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
-    let id = fields.id("id", "feed");
-    let types = fields.texts("types");
-    let transport = read_transport(fields);
-    let parallel = fields.flag("parallel");
-    let every = fields.text("every");
-    let auth = http_channel::auth(fields);
-    Some(Feed { id: id?, types, way: Channel { auth, ..transport? }, parallel, every })
-}
-
-/// Reads the destination, timeout and retry keys that channels and feeds share.
-fn read_transport(fields: &mut Fields<'_>) -> Option<Channel> {
-    let kind = fields.text("kind");
-    let url = fields.text("url");
-    let path = fields.text("path");
-    let brokers = fields.text("brokers");
-    let topic = fields.text("topic");
-    let tls = fields.expression("tls");
-    let user = fields.text("user");
-    let mechanism = fields.text("mechanism");
-    let timeout = fields.text("timeout");
-    let retry_first = fields.text("retry_first");
-    let retry_most = fields.text("retry_most");
-    Some(Channel {
-        kind: kind?,
-        url,
-        path,
-        brokers,
-        topic,
-        tls,
-        user,
-        mechanism,
-        timeout,
-        retry_first,
-        retry_most,
-        ..Channel::default()
-    })
-}
-
-pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
-    let id = fields.id("id", "source");
-    let kind = fields.text("kind");
-    let [brokers, topic, group, dead_letter, user, mechanism] =
-        ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
-    let tls = fields.flag("tls");
-    let auth = http_channel::auth(fields);
-    let mapping = fields.inner("mapping").map(record_mapping);
-    let [unknown_subjects, rows, schema_registry] =
-        ["unknown_subjects", "rows", "schema_registry"].map(|key| fields.text(key));
-    let when = fields.expression("when");
-    let skip_lines =
-        fields.int("skip_lines").map(|count| Text { value: count.value.to_string(), at: count.at });
-    let folder = ["path", "pattern", "node", "settle", "marker", "trailer", "alert_after"]
-        .map(|key| (key, fields.text(key)))
-        .into_iter()
-        .chain([("skip_lines", skip_lines)])
-        .filter_map(|(key, text)| Some((key.to_owned(), text?)))
-        .collect();
-    let id = id?;
-    let kind = kind?;
-    Some(EventSource {
-        id,
-        kind,
-        brokers,
-        topic,
-        group,
-        mapping,
-        dead_letter,
-        user,
-        mechanism,
-        tls,
-        folder,
-        unknown_subjects,
-        rows,
-        when,
-        schema_registry,
-        auth,
-    })
-}
-
-fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {
-    let kind = fields.text("type");
-    let types = fields.expressions("types");
-    let [customer, id, time, source] = ["customer", "id", "time", "source"].map(|key| fields.text(key));
-    let data = fields.value("data");
-    let table = [
-        "columns",
-        "when",
-        "constants",
-        "header",
-        "names",
-        "zone",
-        "separator",
-        "encoding",
-        "decimal",
-        "dates",
-        "yes",
-        "no",
-    ]
-    .into_iter()
-    .filter_map(|key| Some((key.to_owned(), fields.value(key)?)))
-    .collect();
-    fields.close();
-    RecordMapping { kind, types, customer, id, time, source, data, table }
-}
-
-pub(super) fn replies(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Replies> {
-    let NodeKind::Map(entries) = &node.kind else {
-        let fix = "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}";
-        diagnostics.borrow_mut().error(node.at, format!("replies is {}", node.type_description()), fix);
-        return BTreeMap::new();
-    };
-    let read_entry = |(language, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("replies, {language}"), &keys::REPLIES, diagnostics)?;
-        let [stop, start, yes, no] = ["stop", "start", "yes", "no"].map(|key| fields.texts(key));
-        let refused = fields.text("refused");
-        fields.close();
-        Some((language.clone(), Replies { stop, yes, no, start, refused }))
-    };
-    entries.iter().filter_map(read_entry).collect()
-}
-
-pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<BestHour> {
-    let mut fields = Fields::section(node, "best_hour", diagnostics)?;
-    let matches = fields.expression("match");
-    let looks_min = fields.int("looks_min");
-    let within = fields.text("within");
-    let otherwise = fields.int("otherwise");
-    fields.close();
-    Some(BestHour { matches: matches?, looks_min, within, otherwise })
-}
-
-pub(super) fn off_limits(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<OffLimits> {
-    let mut fields = Fields::section(node, "off_limits", diagnostics)?;
-    let matches = fields.expression("match");
-    let lasts = fields.text("for");
-    let engaged_for = fields.text("engaged_for");
-    fields.close();
-    Some(OffLimits { matches, lasts: lasts?, engaged_for })
-}
-
-pub(super) fn preferred_channel(mut fields: Fields<'_>) -> PreferredChannel {
-    let tag = fields.text("tag");
-    let order = fields.texts("order");
-    fields.close();
-    PreferredChannel { tag, order }
+fn finish_feed(feed: &mut Feed, fields: &mut Fields<'_>) -> Option<()> {
+    feed.way = Channel::from_fields(fields)?;
+    Some(())
 }

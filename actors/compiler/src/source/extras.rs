@@ -1,235 +1,186 @@
-//! The optional parts of an offer as written, and the sections that belong to them.
+//! The optional keys of an offer, and the sections that belong to them.
 
-use super::fields::Fields;
-use super::read::order_text;
-use super::{Located, OrderText, PlanQuantity, PricePlan, Text, sections};
+use super::catalogues::Membership;
+use super::declare::maps;
+use super::orders::{ORDER_TEXT, OrderText};
+use super::{Located, Text};
 use playbook::base::value::Value;
-use serde::{Deserialize, Serialize};
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
-sections! {
-    /// The rarely used keys of an offer
-    Extras {
-        requires: Vec<Text>, excludes: Vec<Text>, follows: Vec<Text>, components: Vec<Text>,
-        volume: Option<Located<f64>>, place: Option<Place>, hours: Vec<OpenHours>, trigger: Option<Trigger>,
-        partner_pays: Option<Located<f64>>, audience_min: Option<Located<i64>>, variants: Vec<Variant>,
-        /// This and the following fields are omitted from the canonical form when unset, to keep playbook ids stable.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        price_plan: Option<Text>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        journey_only: Option<Located<bool>>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        use_case: Option<Text>,
-        /// The response window by channel; `default` applies to all others.
-        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-        answer_within: BTreeMap<String, Text>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        order: Option<Text>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        cost: Option<Located<f64>>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        accepted_by: Option<AcceptedBy>,
-        /// Since `ClusterVersion::V2`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        campaign_only: Option<Located<bool>>,
-        /// Since `ClusterVersion::V3`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        learn: Option<Located<bool>>,
-        /// Since `ClusterVersion::V3`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        on_done: Option<Box<OrderText>>,
-        /// Since `ClusterVersion::V3`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        on_failed: Option<Box<OrderText>>,
-        /// Since `ClusterVersion::V3`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        outcome: Option<Text>,
-        /// Since `ClusterVersion::V4`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        lasts: Option<Text>,
-        /// Since `ClusterVersion::V4`. No key sets it.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        catalogue: Option<super::catalogues::Membership>,
+maps! {
+    /// The rarely used keys of an offer.
+    EXTRAS: Extras {
+        /// The customer owns all of these.
+        requires: Vec<Text> = List(&Expression), title("list of offers"), names("offers");
+        /// The customer owns none of these, and no list holds both.
+        excludes: Vec<Text> = List(&Expression), title("list of offers"), names("offers");
+        /// The customer owns one of these, or accepted one.
+        follows: Vec<Text> = List(&Expression), title("list of offers"), names("offers");
+        /// The parts of a bundle. Owning a part excludes the bundle, and vice versa.
+        components: Vec<Text> = List(&Expression), title("list of offers"), names("offers");
+        /// The included volume, in the unit of the `fit` rule.
+        volume: Option<Located<f64>> = Number;
+        /// The offer is available near this place only.
+        place: Option<Place> = Object(&PLACE);
+        /// When the offer is available. Default: at any hour.
+        hours: Vec<OpenHours> = List(&Object(&HOURS));
+        /// Limits the offer to a time after something happened.
+        trigger: Option<Trigger> = Object(&TRIGGER);
+        /// What the partner pays. Shown beside the offer of a partner.
+        partner_pays: Option<Located<f64>> = Number;
+        /// The playbook is not applied when the rules leave fewer customers than this.
+        audience_min: Option<Located<i64>> = Int => 0;
+        /// Alternative texts for some customers. The most specific matching variant is used.
+        variants: Vec<Variant> = List(&Object(&VARIANT));
+        /// The entry of `price_plans` that personalises it.
+        price_plan: Option<Text> as omitted = Text;
+        /// Only customers whose journey offers it get the offer.
+        journey_only: Option<Located<bool>> as omitted = Flag => false;
+        /// Its entry in `use_cases`.
+        use_case: Option<Text> as omitted = Text;
+        /// The response window, 90 days at most: `14d`, or `{default: 14d, app: 24h}`. Default: 14 days for outbound messages, 24 hours
+        /// for inbound impressions.
+        answer_within: BTreeMap<String, Text> as omitted = Either(&Text, &Map(&Text)), title("duration or map by channel"), keyed_by("channels");
+        /// The order that an acceptance places.
+        order: Option<Text> as omitted = Text, title("order"), names("orders");
+        /// The cost of an acceptance, for [figures](../results.md#figures-over-time).
+        cost: Option<Located<f64>> as omitted = Number;
+        /// Events accept the offer in place of a reply.
+        accepted_by: Option<AcceptedBy> as omitted = Object(&ACCEPTED_BY);
+        /// Only campaigns that name the offer send it.
+        campaign_only: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2) => false;
+        /// `false`: buying it is no feature, reason or segment condition. The same holds if its rules read a private tag.
+        learn: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V3) => true;
+        /// Replaces `on_done` of the order that fulfils an acceptance.
+        on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        /// Replaces its `on_failed`.
+        on_failed: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        /// Its [goal](../results.md#goals): an entry of `outcomes`, or `accepted`.
+        outcome: Option<Text> as omitted = Text, since(ClusterVersion::V3);
+        /// How long a sale [makes an owner](../holdings.md#sales): a duration, or `forever`. Owners can't buy it again.
+        lasts: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V4) => "0s";
+        // Since `ClusterVersion::V4`.
+        catalogue: Option<Membership> as omitted;
     }
-    /// `accepted_by` of an offer
-    AcceptedBy {
-        event: Text, when: Option<Text>, sum: Option<Text>, at_least: Option<Text>, within: Text,
-        reversed_by: Option<Text>, on_reversal: Option<Text>,
+
+    ACCEPTED_BY: AcceptedBy {
+        /// The event type that counts.
+        event: Text = Text, required, names("events");
+        /// Which of these events count. It may read `data.*`.
+        when: Option<Text> = Expression, title("rule");
+        /// What each event adds, such as `data.amount`. A negative amount is a reversal. Default: each event adds 1.
+        sum: Option<Text> = Expression, title("formula");
+        /// The target of the sum, frozen when the offer is presented. Default: one event is enough.
+        at_least: Option<Text> = Expression, title("formula");
+        /// How long after delivery events count, 90 days at most. It replaces `answer_within`.
+        within: Text = Text, required, title("duration");
+        /// An event type that takes its amount back. `when` and `sum` read it too.
+        reversed_by: Option<Text> = Text, names("events");
+        /// Placed once when reversals take an accepted sum below its target.
+        on_reversal: Option<Text> = Text, title("order"), names("orders");
     }
-    /// `place` of an offer
-    Place { lat: Located<f64>, lon: Located<f64>, within_m: Located<f64>, zone: Option<Text>, }
-    /// One of an offer's `hours`
-    OpenHours {
-        local: Vec<Text>, days: Vec<Text>, holidays: Vec<Text>,
-        #[serde(rename = "place")] position: Located<()>,
+
+    PLACE: Place {
+        /// Degrees north.
+        lat: Located<f64> = Number, required;
+        /// Degrees east.
+        lon: Located<f64> = Number, required;
+        /// Greatest distance from the place, in metres.
+        within_m: Located<f64> = Number, required;
+        /// Time zone of `hours`. Default: the tenant's.
+        zone: Option<Text> = Text;
     }
-    /// `trigger` of an offer
-    Trigger { at: Text, lives: Text, }
-    /// One of an offer's `variants`
-    Variant {
-        language: Option<Text>, tone: Option<Text>, title: Option<Text>, content: BTreeMap<String, Located<Value>>,
-        #[serde(rename = "place")] position: Located<()>,
+
+    /// Opening hours.
+    HOURS: OpenHours, label("hours") {
+        /// Hours of the day, such as `"10:00-20:00"`.
+        local: Vec<Text> = List(&Expression), title("list of hours");
+        /// `mon` to `sun`. Default: every day.
+        days: Vec<Text> = List(&OneOf(&["mon", "tue", "wed", "thu", "fri", "sat", "sun"])), title("list of days");
+        /// Dates on which it is closed.
+        holidays: Vec<Text> = List(&Expression), title("list of dates");
+        #[serde(rename = "place")]
+        position: Located<()>;
     }
-    /// One of `fit`
-    Fit {
-        usage: Text, min: Option<Located<f64>>, max: Option<Located<f64>>, family: Option<Text>, group: Option<Text>,
+
+    TRIGGER: Trigger {
+        /// When it happened: `t.<tag>` of type `time`, or `c.<field>`.
+        at: Text = Text, required;
+        /// How long the offer is available after that.
+        lives: Text = Text, required, title("duration");
     }
-    /// One of `partners`
-    Partner { id: Text, tags: Vec<Text>, audience_min: Option<Located<i64>>, }
-    /// `languages`
-    Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, LocaleSettings>,
-        #[serde(default, skip_serializing_if = "Option::is_none")] default: Option<Text>,
-        /// Since `ClusterVersion::V2`.
-        #[serde(default, skip_serializing_if = "Option::is_none")] separators: Option<Text>,
+
+    /// Texts for a language, a tone, or both.
+    VARIANT: Variant, label("a variant") {
+        /// For customers with this language.
+        language: Option<Text> = Text;
+        /// For customers with this tone.
+        tone: Option<Text> = Text;
+        /// Default: the offer's.
+        title: Option<Text> = Text;
+        /// As `content` of the offer.
+        content: BTreeMap<String, Located<Value>> = Map(&Any), title("map by channel"), keyed_by("channels");
+        #[serde(rename = "place")]
+        position: Located<()>;
     }
-    /// The built-in phrases and formats of one of `languages`
-    LocaleSettings {
-        why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
-        #[serde(default, skip_serializing_if = "Option::is_none")] date: Option<Text>,
-        #[serde(default, skip_serializing_if = "Option::is_none")] money: Option<Text>,
-        /// Since `ClusterVersion::V3`.
-        #[serde(default, skip_serializing_if = "Option::is_none")] because_bought: Option<Text>,
+
+    /// A rule about volumes.
+    FIT: Fit, label("a fit rule") {
+        /// What the customer uses, in the unit of the offers' `volume`. When it is missing, the offer is not shown.
+        usage: Text = Expression, required, title("formula");
+        /// The volume is at least this many times the usage.
+        min: Option<Located<f64>> = Number => 0;
+        /// The volume is at most this many times the usage.
+        max: Option<Located<f64>> = Number => 1.5;
+        /// Only for offers of this family.
+        family: Option<Text> = Text;
+        /// Only for offers of this group.
+        group: Option<Text> = Text;
     }
-}
 
-/// The optional parts of an offer; `None` when it has none of them.
-pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
-    let found_before = fields.found_count();
-    let extras = Extras {
-        requires: fields.texts("requires"),
-        excludes: fields.texts("excludes"),
-        follows: fields.texts("follows"),
-        components: fields.texts("components"),
-        volume: fields.number("volume"),
-        place: place(fields),
-        hours: fields.nested("hours", "hours", open_hours),
-        trigger: trigger(fields),
-        partner_pays: fields.number("partner_pays"),
-        audience_min: fields.int("audience_min"),
-        variants: fields.nested("variants", "a variant", variant),
-        price_plan: fields.text("price_plan"),
-        journey_only: fields.flag("journey_only"),
-        use_case: fields.text("use_case"),
-        answer_within: fields.text_or_map("answer_within"),
-        order: fields.text("order"),
-        cost: fields.number("cost"),
-        accepted_by: accepted_by(fields),
-        campaign_only: fields.flag("campaign_only"),
-        learn: fields.flag("learn"),
-        on_done: fields.inner("on_done").and_then(order_text),
-        on_failed: fields.inner("on_failed").and_then(order_text),
-        outcome: fields.text("outcome"),
-        lasts: fields.text("lasts"),
-        catalogue: None,
-    };
-    (fields.found_count() > found_before).then(|| Box::new(extras))
-}
+    /// A partner.
+    PARTNER: Partner, named("partner") {
+        /// Offers name it in `owner: partner:ID`.
+        id: Text = Text, required;
+        /// The only tags that its rules, formulas, affinities and texts may read.
+        tags: Vec<Text> = List(&Expression), title("list of tags"), names("tags");
+        /// `audience_min` of all its offers.
+        audience_min: Option<Located<i64>> = Int => 0;
+    }
 
-fn accepted_by(fields: &mut Fields<'_>) -> Option<AcceptedBy> {
-    let mut rule = fields.inner("accepted_by")?;
-    let event = rule.text("event");
-    let within = rule.text("within");
-    let when = rule.expression("when");
-    let sum = rule.expression("sum");
-    let at_least = rule.expression("at_least");
-    let reversed_by = rule.text("reversed_by");
-    let on_reversal = rule.text("on_reversal");
-    rule.close();
-    Some(AcceptedBy { event: event?, when, sum, at_least, within: within?, reversed_by, on_reversal })
-}
+    LANGUAGES: Languages {
+        /// A tag with the customer's language. `language` in the request's context takes precedence.
+        tag: Option<Text> = Text, title("tag"), names("tags");
+        /// A tag with the customer's tone, such as `casual`.
+        tone_tag: Option<Text> = Text, title("tag"), names("tags");
+        /// Built-in phrases and formats, by language, or under `default` for all others.
+        words: BTreeMap<String, LocaleSettings> = Map(&Object(&WORDS)), title("map by language");
+        /// The language of untranslated texts, for their numbers and dates.
+        default: Option<Text> as omitted = Text => "en";
+        /// How numbers without a filter are written: as in English, or as in the text's language. In edition 2 it defaults to `locale`.
+        separators: Option<Text> as omitted = OneOf(&["english", "locale"]), since(ClusterVersion::V2) => "english";
+    }
 
-fn place(fields: &mut Fields<'_>) -> Option<Place> {
-    let mut place = fields.inner("place")?;
-    let lat = place.number("lat");
-    let lon = place.number("lon");
-    let within_m = place.number("within_m");
-    let zone = place.text("zone");
-    place.close();
-    Some(Place { lat: lat?, lon: lon?, within_m: within_m?, zone })
-}
-
-fn open_hours(fields: &mut Fields<'_>) -> Option<OpenHours> {
-    let local = fields.texts("local");
-    let days = fields.texts("days");
-    let holidays = fields.texts("holidays");
-    Some(OpenHours { local, days, holidays, position: Located { value: (), at: fields.position() } })
-}
-
-fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
-    let mut trigger = fields.inner("trigger")?;
-    let at = trigger.text("at");
-    let lives = trigger.text("lives");
-    trigger.close();
-    Some(Trigger { at: at?, lives: lives? })
-}
-
-fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
-    let language = fields.text("language");
-    let tone = fields.text("tone");
-    let title = fields.text("title");
-    let position = Located { value: (), at: fields.position() };
-    Some(Variant { language, tone, title, content: fields.values("content"), position })
-}
-
-pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
-    let usage = fields.expression("usage");
-    let min = fields.number("min");
-    let max = fields.number("max");
-    let family = fields.text("family");
-    let group = fields.text("group");
-    Some(Fit { usage: usage?, min, max, family, group })
-}
-
-pub(super) fn price_plan(fields: &mut Fields<'_>) -> Option<PricePlan> {
-    let id = fields.id("id", "price plan");
-    let unit = fields.text("unit");
-    let volume = plan_quantity("volume", fields);
-    let price = plan_quantity("price", fields);
-    let lasts = fields.text("lasts");
-    let accept_within = fields.text("accept_within");
-    Some(PricePlan { id: id?, unit: unit?, volume: volume?, price: price?, lasts: lasts?, accept_within })
-}
-
-fn plan_quantity(key: &'static str, fields: &mut Fields<'_>) -> Option<PlanQuantity> {
-    let mut inner = fields.inner(key)?;
-    let formula = inner.expression("formula");
-    let step = inner.number("step");
-    let round = inner.text("round");
-    let min = inner.number("min");
-    let max = inner.number("max");
-    let outside = inner.text("outside");
-    inner.close();
-    Some(PlanQuantity { formula: formula?, step, round, min, max, outside })
-}
-
-pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
-    let id = fields.id("id", "partner");
-    let tags = fields.texts("tags");
-    let audience_min = fields.int("audience_min");
-    Some(Partner { id: id?, tags, audience_min })
-}
-
-pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
-    let tag = fields.text("tag");
-    let tone_tag = fields.text("tone_tag");
-    let separators = fields.text("separators");
-    let default = fields.text("default");
-    let read = |mut fields: Fields<'_>| {
-        let phrases = LocaleSettings {
-            why_this: fields.text("why_this"),
-            presented_before: fields.text("told_before"),
-            because_bought: fields.text("because_bought"),
-            yes: fields.text("yes"),
-            no: fields.text("no"),
-            thousands: fields.text("thousands"),
-            decimal: fields.text("decimal"),
-            date: fields.text("date"),
-            money: fields.text("money"),
-        };
-        fields.close();
-        phrases
-    };
-    let phrases = fields.maps("words").into_iter().map(|(name, fields)| (name, read(fields))).collect();
-    fields.close();
-    Languages { tag, tone_tag, words: phrases, default, separators }
+    /// The built-in phrases and formats of a language.
+    WORDS: LocaleSettings {
+        /// Precedes the reasons in a script.
+        why_this: Option<Text> = Text => "Why this:";
+        /// In a script, precedes the channel and time at which the offer was already presented.
+        presented_before("told_before"): Option<Text> = Text => "Already told:";
+        /// How `true` is written.
+        yes: Option<Text> = Text => "yes";
+        /// How `false` is written.
+        no: Option<Text> = Text => "no";
+        /// Thousands separator.
+        thousands: Option<Text> = Text => ",";
+        /// Decimal separator.
+        decimal: Option<Text> = Text => ".";
+        /// The format of the `date` filter.
+        date: Option<Text> as omitted = Text;
+        /// The format of the `money` filter, with `#` for the amount.
+        money: Option<Text> as omitted = Text;
+        /// The reason that cites a purchase. `{{ product }}` is the offer's title.
+        because_bought: Option<Text> as omitted = Text, since(ClusterVersion::V3) => "Because you bought {{ product }}";
+    }
 }

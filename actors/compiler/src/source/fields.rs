@@ -1,7 +1,9 @@
 //! Reads a map key by key. Missing, mistyped and undeclared keys produce diagnostics, and reading continues.
 
+use super::declare::{FromFields, FromKey};
+use super::http_channel::TextMap;
 use super::keys::PLAYBOOK;
-use super::shape::{Keys, Presence, Shape};
+use super::shape::{Key, Keys, Presence, Shape};
 use super::{Located, Text};
 use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
@@ -17,15 +19,13 @@ pub(super) struct Fields<'a> {
     declared: &'static Keys,
     /// Whether undeclared keys are accepted.
     allows_undeclared: bool,
-    /// The number of requested keys that were present.
-    found_count: usize,
     /// Filled in debug builds only, which assert that the reader and the declaration agree.
     requested: Vec<&'static str>,
     diagnostics: &'a RefCell<DiagnosticSink>,
 }
 
 impl<'a> Fields<'a> {
-    /// Opens a map; `label` names it in diagnostics.
+    /// Opens a map; `label` names it in diagnostics, unless it has an id.
     pub fn open(
         node: &'a Node,
         label: &str,
@@ -37,7 +37,10 @@ impl<'a> Fields<'a> {
             diagnostics.borrow_mut().error(node.at, message, "write a map: {key: value}");
             return None;
         };
-        let label = label.to_owned();
+        let noun_and_id = declared
+            .noun
+            .and_then(|noun| Some((noun, node.get(declared.supported().next()?.name)?.as_text()?)));
+        let label = noun_and_id.map_or_else(|| label.to_owned(), |(noun, id)| format!("{noun} {id}"));
         let at = node.at;
         Some(Fields {
             label,
@@ -45,7 +48,6 @@ impl<'a> Fields<'a> {
             entries,
             declared,
             allows_undeclared: false,
-            found_count: 0,
             requested: Vec::new(),
             diagnostics,
         })
@@ -56,11 +58,74 @@ impl<'a> Fields<'a> {
         Fields::open(node, name, PLAYBOOK.inner(name), diagnostics)
     }
 
-    /// Reads the map's id. Later diagnostics call the map `{kind} {id}`.
-    pub fn id(&mut self, key: &'static str, kind: &str) -> Option<Text> {
-        let id = self.text(key)?;
-        self.label = format!("{kind} {}", id.value);
-        Some(id)
+    /// Reads the whole map.
+    pub fn read<T: FromFields>(mut self) -> Option<T> {
+        let map = T::from_fields(&mut self);
+        self.close();
+        map
+    }
+
+    /// Sets a field from its key. Returns false if the key is required, and missing or invalid.
+    pub fn read_into<T: FromKey>(&mut self, name: &str, field: &mut T) -> bool {
+        let Some(key) = self.declared.get(name) else { return true };
+        match self.find(name).and_then(|_| T::from_key(self, key)) {
+            Some(value) => *field = value,
+            None => return key.presence != Presence::Required,
+        }
+        true
+    }
+
+    /// Reads the keys of an included table; `None` if the map has none of them.
+    pub fn included<T: FromFields>(&mut self) -> Option<T> {
+        if self.count_written(T::KEYS) == 0 { None } else { T::from_fields(self) }
+    }
+
+    /// Those of these keys that are present, as texts.
+    pub fn texts_of(&mut self, keys: &Keys) -> BTreeMap<String, Text> {
+        keys.supported().filter_map(|key| Some((key.name.to_owned(), self.as_text(key)?))).collect()
+    }
+
+    /// Reads the whole map as texts.
+    pub fn into_texts(mut self) -> TextMap {
+        let texts = Located { value: self.texts_of(self.declared), at: self.at };
+        self.close();
+        texts
+    }
+
+    /// The texts of the map below a key, in the order in which its keys are declared.
+    pub fn flatten<const N: usize>(&mut self, key: &'static str) -> [Option<Text>; N] {
+        let Some(mut inner) = self.inner(key) else { return [const { None }; N] };
+        let mut keys = inner.declared.supported();
+        let texts = std::array::from_fn(|_| inner.as_text(keys.next()?));
+        inner.close();
+        texts
+    }
+
+    /// Checks a value by its declared shape, and returns it as one text. A map has none.
+    pub fn as_text(&mut self, key: &Key) -> Option<Text> {
+        match key.shape {
+            Shape::Expression => self.expression(key.name),
+            Shape::Int => self.int(key.name).map(|int| Text { value: int.value.to_string(), at: int.at }),
+            Shape::List(_) => {
+                let items = self.texts(key.name).into_iter();
+                items.reduce(|all, next| Text { value: format!("{}, {}", all.value, next.value), at: all.at })
+            }
+            Shape::Map(_) => None,
+            _ => self.text(key.name),
+        }
+    }
+
+    /// How many of these keys the map has, even with an empty value.
+    pub fn count_written(&self, keys: &Keys) -> usize {
+        self.entries.iter().filter(|(name, _)| keys.get(name).is_some()).count()
+    }
+
+    pub fn declares(&self, key: &str) -> bool {
+        self.declared.get(key).is_some()
+    }
+
+    pub fn is_map(&self, key: &str) -> bool {
+        self.find(key).is_some_and(|node| matches!(node.kind, NodeKind::Map(_)))
     }
 
     /// The map's source position.
@@ -70,9 +135,9 @@ impl<'a> Fields<'a> {
 
     /// Reports required keys that are missing, and keys that are not declared.
     pub fn close(self) {
-        for key in self.declared.keys {
+        for key in self.declared.supported() {
             debug_assert!(
-                self.requested.contains(&key.name),
+                self.find(key.name).is_none() || self.requested.contains(&key.name),
                 "{} of {} is declared and not read",
                 key.name,
                 self.label
@@ -109,17 +174,11 @@ impl<'a> Fields<'a> {
             self.requested.push(key);
         }
         let node = self.find(key)?;
-        self.found_count += 1;
         (!is_null(node)).then_some(node)
     }
 
     fn find(&self, key: &str) -> Option<&'a Node> {
         self.entries.iter().find(|(name, _)| name == key).map(|(_, node)| node)
-    }
-
-    /// The number of requested keys that were present, even with an empty value.
-    pub fn found_count(&self) -> usize {
-        self.found_count
     }
 
     pub fn report_missing(&self, key: &str) {
@@ -234,14 +293,6 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// A map of texts, or one text, which gets the key `default`.
-    pub fn text_or_map(&mut self, key: &'static str) -> BTreeMap<String, Text> {
-        match self.node(key).map(|node| &node.kind) {
-            Some(NodeKind::Map(_)) => self.expressions(key),
-            _ => self.text(key).map(|text| ("default".to_owned(), text)).into_iter().collect(),
-        }
-    }
-
     /// A map of finite numbers with arbitrary keys.
     pub fn numbers(&mut self, key: &'static str) -> BTreeMap<String, Located<f64>> {
         let entries = self.map(key);
@@ -274,35 +325,15 @@ impl<'a> Fields<'a> {
     /// Opens the map below a key.
     pub fn inner(&mut self, key: &'static str) -> Option<Fields<'a>> {
         let node = self.node(key)?;
-        Fields::open(node, &format!("{key} of {}", self.label), self.declared.inner(key), self.diagnostics)
+        self.open_below(key, node, key)
     }
 
-    /// Opens each value of a map with arbitrary keys.
-    pub fn maps(&mut self, key: &'static str) -> Vec<(String, Fields<'a>)> {
-        let entries = self.map(key);
-        let open = |(name, node): &'a (String, Node)| {
-            let label = format!("{name} in {key} of {}", self.label);
-            Some((name.clone(), Fields::open(node, &label, self.declared.inner(key), self.diagnostics)?))
-        };
-        entries.iter().filter_map(open).collect()
-    }
-
-    /// Reads each item of a list of maps; `item_label` names an item in diagnostics.
-    pub fn nested<T>(
-        &mut self,
-        key: &'static str,
-        item_label: &str,
-        read: impl Fn(&mut Fields<'a>) -> Option<T>,
-    ) -> Vec<T> {
-        let label = format!("{item_label} of {}", self.label);
-        let read_one = |node: &'a Node| {
-            let mut fields = Fields::open(node, &label, self.declared.inner(key), self.diagnostics)?;
-            let result = read(&mut fields);
-            fields.close();
-            result
-        };
-        let items = self.list(key);
-        items.iter().filter_map(read_one).collect()
+    /// Opens one of the maps that a key holds.
+    pub fn open_below<'b>(&self, key: &str, node: &'b Node, label: &str) -> Option<Fields<'b>>
+    where
+        'a: 'b,
+    {
+        Fields::open(node, &format!("{label} of {}", self.label), self.declared.inner(key), self.diagnostics)
     }
 
     /// Converts a node to an untyped value.

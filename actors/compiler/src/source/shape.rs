@@ -65,17 +65,44 @@ impl Shape {
     }
 }
 
-/// The keys of one kind of map, the most important first.
-pub(super) struct Keys {
+/// The keys of one kind of map.
+pub(crate) struct Keys {
     pub(super) description: &'static str,
-    pub(super) keys: &'static [Key],
+    /// What diagnostics call such a map in a list.
+    pub(super) label: &'static str,
+    /// If the first key is an id, the noun that precedes it in diagnostics.
+    pub(super) noun: Option<&'static str>,
+    entries: &'static [Key],
+    included: &'static [&'static Keys],
 }
 
 impl Keys {
+    pub(super) const fn new(description: &'static str, entries: &'static [Key]) -> Keys {
+        Keys { description, label: "", noun: None, entries, included: &[] }
+    }
+
+    pub(super) const fn named(self, noun: &'static str) -> Keys {
+        Keys { label: noun, noun: Some(noun), ..self }
+    }
+
+    pub(super) const fn label(self, label: &'static str) -> Keys {
+        Keys { label, ..self }
+    }
+
+    /// Adds the keys of other tables, which are written in the same map.
+    pub(super) const fn including(self, included: &'static [&'static Keys]) -> Keys {
+        Keys { included, ..self }
+    }
+
+    fn all(&self) -> impl Iterator<Item = &'static Key> {
+        let included = self.included.iter().flat_map(|keys| keys.entries);
+        self.entries.iter().chain(included).filter(|entry| entry.is_key)
+    }
+
     /// See [`super::declarations`]. Nothing is older than its parent.
     pub(super) fn declarations(&self, prefix: &str, parent: ClusterVersion) -> Vec<(String, ClusterVersion)> {
         let mut declarations = Vec::new();
-        for key in self.keys {
+        for key in self.all() {
             let path = format!("{prefix}{}", key.name);
             let since = key.since.max(parent);
             let mut values = BTreeMap::from_iter(key.shape.values().into_iter().map(|value| (value, since)));
@@ -91,11 +118,11 @@ impl Keys {
     }
 
     pub(super) fn supported(&self) -> impl Iterator<Item = &'static Key> {
-        self.keys.iter().filter(|key| key.since.is_supported())
+        self.all().filter(|key| key.since.is_supported())
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&'static Key> {
-        self.keys.iter().find(|key| key.name == name && key.since.is_supported())
+        self.all().find(|key| key.name == name && key.since.is_supported())
     }
 
     /// The keys of the map or maps under the key `name`.
@@ -103,7 +130,7 @@ impl Keys {
         self.get(name).and_then(|key| key.shape.keys()).expect("the reader opens only declared maps")
     }
 
-    pub(super) fn names(&self) -> Vec<&'static str> {
+    pub(crate) fn names(&self) -> Vec<&'static str> {
         self.supported().map(|key| key.name).collect()
     }
 }
@@ -129,16 +156,28 @@ pub(super) struct Key {
     pub(super) default: Option<&'static str>,
     pub(super) min: Option<i64>,
     pub(super) max: Option<i64>,
+    /// False for the entry of a field that no key of its own sets.
+    is_key: bool,
+    /// The section whose ids the value holds.
+    names: Option<&'static str>,
+    /// The section whose ids the keys of its map are.
+    keyed_by: Option<&'static str>,
+    /// The key of its map for which a plain text stands.
+    pub(super) shorthand_for: Option<&'static str>,
     since: ClusterVersion,
     /// The enumerated values that are newer than the key.
     values_since: &'static VersionedNames,
 }
 
 impl Key {
-    pub(super) const fn new(name: &'static str, shape: Shape, description: &'static str) -> Key {
+    pub(super) const fn new(name: &'static str, description: &'static str) -> Key {
         Key {
             name,
-            shape,
+            shape: Shape::Any,
+            is_key: false,
+            names: None,
+            keyed_by: None,
+            shorthand_for: None,
             presence: Presence::Optional,
             description,
             title: None,
@@ -159,6 +198,22 @@ impl Key {
                 findings.require_version(node.at, &format!("{}: {value}", self.name), *since);
             }
         }
+    }
+
+    pub(super) const fn shape(self, shape: Shape) -> Key {
+        Key { shape, is_key: true, ..self }
+    }
+
+    pub(super) const fn names(self, section: &'static str) -> Key {
+        Key { names: Some(section), ..self }
+    }
+
+    pub(super) const fn keyed_by(self, section: &'static str) -> Key {
+        Key { keyed_by: Some(section), ..self }
+    }
+
+    pub(super) const fn shorthand_for(self, key: &'static str) -> Key {
+        Key { shorthand_for: Some(key), ..self }
     }
 
     pub(super) const fn values_since(self, values_since: &'static VersionedNames) -> Key {
@@ -191,6 +246,40 @@ impl Key {
 
     pub(super) const fn max(self, max: i64) -> Key {
         Key { max: Some(max), ..self }
+    }
+}
+
+/// A place in a playbook's document, as the table of keys describes it. A list has the place of its items.
+#[derive(Clone, Copy)]
+pub struct KeyPath {
+    shape: Shape,
+    /// The section whose ids are written here.
+    pub names: Option<&'static str>,
+    /// The section whose ids are the keys of the map here.
+    pub keyed_by: Option<&'static str>,
+}
+
+impl KeyPath {
+    /// A whole file.
+    pub const ROOT: KeyPath = KeyPath::new(Shape::Object(&super::keys::PLAYBOOK));
+
+    const fn new(shape: Shape) -> KeyPath {
+        KeyPath { shape, names: None, keyed_by: None }
+    }
+
+    /// The place below a key; `None` if there is no such key.
+    pub fn join(self, name: &str) -> Option<KeyPath> {
+        match self.shape {
+            Shape::List(inner) | Shape::Either(_, inner) => KeyPath::new(*inner).join(name),
+            Shape::Map(inner) => Some(KeyPath::new(*inner)),
+            Shape::Any | Shape::OpenObject(_) => Some(KeyPath::new(Shape::Any)),
+            Shape::Object(keys) => keys.get(name).map(|key| KeyPath {
+                shape: key.shape,
+                names: key.names,
+                keyed_by: key.keyed_by,
+            }),
+            _ => None,
+        }
     }
 }
 
