@@ -4,6 +4,7 @@
 //! serialised source, so stored playbooks and files share the last stage.
 
 mod context;
+mod references;
 mod vocabulary;
 mod rule_names;
 mod tags;
@@ -269,31 +270,31 @@ fn compile_sections(
     let mut cx = CompileContext::new(source, &dictionary, &declared, &vocabulary, diagnostics);
 
     let audiences = audiences::audiences(source, &mut cx);
-    let tenant = policy::tenant(source, &mut cx);
+    let tenant = policy::tenant(source, cx.section("tenant"));
     let (events, derived) = events::events(source, &mut cx);
-    let life_cycle = stages::life_cycle(source, &events, &mut cx);
+    let life_cycle = stages::life_cycle(source, &events, cx.section("lifecycle"));
     let pauses = stages::pauses(source, &mut cx);
     let fences = policy::fences(source, &mut cx);
     let channels = channels::channels(source, &mut cx);
     let blocklists = addresses::blocklists(source, &mut cx);
-    let default_bases = addresses::default_bases(source, &mut cx);
-    let billing = channels::billing(source, &mut cx);
+    let default_bases = addresses::default_bases(source, cx.section("purposes"));
+    let billing = channels::billing(source, cx.section("billing"));
     let sources = sources::sources(source, &mut cx);
     let folders = folders::folders(source, &mut cx);
     let feeds = channels::feeds(source, &mut cx);
-    let off_limits = channels::off_limits(source, &mut cx);
-    let preferred_channel = channels::preferred(source, &mut cx);
+    let off_limits = channels::off_limits(source, cx.section("off_limits"));
+    let preferred_channel = channels::preferred(source, cx.section("preferred_channel"));
     let calendar = policy::calendar(source, &tenant.zone, &mut cx);
 
     catalogues::check(source, &mut cx);
     let kpis = offers::kpis(source);
     let kpi = offers::kpi(source, &kpis, &mut cx);
-    let fit_rules = extras::fit_rules(source, &mut cx);
+    let fit_rules = extras::fit_rules(source, cx.section("fit"));
     let partners = partners::partners(source, &mut cx);
     let plans = price_plans::price_plans(source, &tenant.currency, &mut cx);
     let use_cases = policy::use_cases(source, &mut cx);
     let aliases = alias_kinds::alias_kinds(source, &mut cx);
-    let web = web::web(source, &events, &mut cx);
+    let web = web::web(source, &events, cx.section("web"));
     let texts = shared_texts::SharedTexts::new(source, &mut cx);
     mails::check_layouts(source, &mut cx);
     let vouchers = vouchers::vouchers(source, &mut cx);
@@ -315,14 +316,14 @@ fn compile_sections(
     let models = models::models(source, &mut cx);
     models::apply_to_offers(&models, &mut offers, &mut affinities);
 
-    let languages = languages::languages(source, &mut cx);
-    let replies = replies::replies(source, &mut cx);
-    let best_hour = times::best_hour(source, &mut cx);
+    let languages = languages::languages(source, cx.section("languages"));
+    let replies = replies::replies(source, cx.section("replies"));
+    let best_hour = times::best_hour(source, cx.section("best_hour"));
     let scope_resolver = policy::ScopeResolver::new(source);
-    let context_weights = policy::context_weights(source, &scope_resolver, &mut cx);
+    let context_weights = policy::context_weights(source, &scope_resolver, cx.section("context_weights"));
     let caps = policy::caps(source, &mut cx);
-    let suppress = policy::suppress(source, &mut cx);
-    let quiet_hours = times::quiet_hours(source, &mut cx);
+    let suppress = policy::suppress(source, cx.section("suppress"));
+    let quiet_hours = times::quiet_hours(source, cx.section("quiet_hours"));
     let holdouts = policy::holdouts(source, &mut cx);
     covariates::check(source, &derived, &mut cx);
     let results = outcomes::results(source, &events, &mut cx);
@@ -354,6 +355,8 @@ fn compile_sections(
     // Each message step keeps its own conditions, since it may outlive this playbook.
     let conditions = std::mem::take(&mut cx.conditions);
     let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
+
+    let references = cx.finish_references(&preferred_channel.order);
 
     journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
@@ -443,6 +446,7 @@ fn compile_sections(
         vocabulary,
         unknown_name_warnings: std::mem::take(&mut diagnostics.tolerated),
         best_hour,
+        references,
         index: OfferIndex::default(),
     };
 
@@ -541,7 +545,7 @@ fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
 }
 
 /// Adds the tags that an offer reads, apart from its affinities.
-pub fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
+fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
     let tag = |id: &str| playbook.tag_numbers.get(id).copied();
     for rule in [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten() {
         tags.extend(rule.reads_tags());

@@ -24,8 +24,6 @@ pub struct AudienceLabel {
     pub title: Option<Name>,
     /// No longer listed as a choice.
     pub archived: bool,
-    /// The audiences that this audience's rule references.
-    pub uses: BTreeSet<Name>,
 }
 
 /// The definition of an audience's members.

@@ -132,6 +132,8 @@ pub struct Journey {
     pub use_case: Option<UseCase>,
     /// An archived journey admits no new customers.
     pub is_archived: bool,
+    /// The items that its steps and exits refer to. A running version looks them up in the active playbook.
+    pub references: Vec<crate::references::Item>,
 }
 
 impl Journey {

@@ -26,6 +26,7 @@ pub mod journeys;
 pub mod extras;
 pub mod price_plans;
 pub mod orders;
+pub mod references;
 pub mod removed_offers;
 pub mod vouchers;
 pub mod use_cases;
@@ -219,6 +220,7 @@ pub struct Playbook {
     pub unknown_name_warnings: Vec<Diagnostic>,
     /// The inverted index of the offers.
     pub index: OfferIndex,
+    pub references: references::References,
 }
 
 /// The result of adding an external catalogue's offers (`compiler::compile::added_offers`).

@@ -18,6 +18,30 @@ pub enum UsedSection {
     Journeys,
     /// Channels.
     Channels,
+    /// Tags.
+    Tags,
+    /// Event types.
+    Events,
+    /// Orders.
+    Orders,
+    /// Shared texts.
+    Texts,
+    /// Layouts.
+    Layouts,
+    /// Outcomes.
+    Outcomes,
+    /// Partners.
+    Partners,
+    /// Price plans.
+    PricePlans,
+    /// Use cases.
+    UseCases,
+    /// Voucher pools.
+    Vouchers,
+    /// Geofences.
+    Fences,
+    /// Calendar entries.
+    Calendar,
 }
 
 /// Selects the items whose uses are listed.
@@ -51,7 +75,7 @@ pub struct ItemUses {
 /// A dependant of an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ItemUser {
-    /// `campaign`, `journey`, `offer`, `audience`, `experiment`, `cap`, `calendar_entry` or `order`.
+    /// `campaign`, the singular of a section such as `pause` or `calendar_entry`, or a section without ids such as `quiet_hours`.
     pub kind: EnumStr,
     /// Its id.
     pub id: Name,

@@ -68,12 +68,18 @@ impl Dependent for CampaignRun {
             UsedSection::Channels if spec.journey.is_none() => {
                 playbook.sending_channels(&spec.channel).cloned().collect()
             }
-            UsedSection::Offers | UsedSection::Channels => Vec::new(),
             UsedSection::Journeys => Vec::from_iter(spec.journey.clone()),
             UsedSection::Audiences => {
                 let rule = audience_rule(spec.audience.as_deref(), spec.segment.as_deref());
                 Vec::from_iter(referenced_audiences(&rule.unwrap_or_default()))
             }
+            UsedSection::Tags => {
+                let rule = audience_rule(spec.audience.as_deref(), spec.segment.as_deref());
+                let rule = rule.and_then(|text| playbook::Rule::compile(&text, &playbook.scope()).ok());
+                let tags = rule.iter().flat_map(playbook::Rule::reads_tags);
+                tags.filter_map(|tag| Some(playbook.tags.get(&tag)?.id.clone())).collect()
+            }
+            _ => Vec::new(),
         }
     }
 

@@ -15,7 +15,6 @@ use crate::compiling::run_blocking;
 use crate::model_warnings::model_warnings;
 use crate::named_drafts::Draft;
 use crate::phases::new_phases;
-use crate::uses::channel_of;
 use crate::{AcceptedPlaybook, Playbooks};
 use compiler::edition::Edition;
 use learning::active::PlaybookState;
@@ -25,6 +24,7 @@ use node_api::uses::{Breakage, ItemUser};
 use node_web::error::Problem;
 use node_web::{Core, dependents, sample};
 use playbook::availability::OfferUse;
+use playbook::channels::PREFERRED;
 use playbook::journeys::{Action, JourneyStep};
 use playbook::{Journey, Name, Playbook, Timestamp};
 use std::sync::Arc;
@@ -165,7 +165,8 @@ fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Ve
             let reason = usage.check_id(&offering.offer, playbook).err()?;
             ("offer_unavailable", format!("offer {} {reason}", offering.offer))
         } else {
-            let channel = channel_of(&step.action)
+            let Action::Message(message) = &step.action else { return None };
+            let channel = Some(message.channel.clone().unwrap_or_else(|| PREFERRED.into()))
                 .filter(|channel| playbook.sending_channels(channel).next().is_none())?;
             ("cannot_send", format!("the playbook can't send by {channel}; add that channel again"))
         };

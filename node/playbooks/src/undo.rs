@@ -9,7 +9,8 @@ use crate::recipes::RECIPES;
 use crate::yaml_edit::YamlFile;
 use compiler::table::is_table_file;
 use node_api::playbook_edit::{EDITS_MAX, ItemEdit};
-use serde_json::{Map, Value as Json, json};
+use playbook::references::References;
+use serde_json::{Map, Value as Json};
 use std::collections::BTreeSet;
 
 const CHANNELS: &str = "channels";
@@ -53,13 +54,14 @@ struct Change {
     after: Option<Json>,
 }
 
-pub fn reverse(history: &History) -> Result<Reversal, UndoError> {
+/// `references` are those of the active version.
+pub fn reverse(history: &History, references: &References) -> Result<Reversal, UndoError> {
     let History { before, published, active } = history;
     let own = changes(before, published);
     if own.iter().filter(|change| change.section != CHANNELS).count() > EDITS_MAX {
         return Err(UndoError::TooLarge);
     }
-    let (kept, reverted) = split_off_used(own, &changes(published, active));
+    let (kept, reverted) = split_off_used(own, &changes(published, active), references);
 
     let active_channels = channels(find_item(active, CHANNELS, CHANNELS).map(|(_, item)| item));
     let mut new_channels = active_channels.clone();
@@ -125,7 +127,7 @@ fn channels(item: Option<Json>) -> Map<String, Json> {
 }
 
 /// Splits a publication's changes into those that later ones use, directly or through each other, and the rest.
-fn split_off_used(own: Vec<Change>, later: &[Change]) -> (Vec<Change>, Vec<Change>) {
+fn split_off_used(own: Vec<Change>, later: &[Change], references: &References) -> (Vec<Change>, Vec<Change>) {
     // A recipe also relies on declarations that it does not name, such as the events that update its attributes.
     let later_recipes = RECIPES.iter().filter(|recipe| {
         let (section, id) = recipe.main_item();
@@ -135,32 +137,27 @@ fn split_off_used(own: Vec<Change>, later: &[Change]) -> (Vec<Change>, Vec<Chang
 
     let (mut kept, mut rest): (Vec<_>, Vec<_>) = own.into_iter().partition(|change| {
         declarations.iter().any(|declared| change.is_declared_in(declared))
-            || later.iter().any(|user| change.is_used_by(user))
+            || change.is_used_by(later, references)
     });
-    while let Some(index) = rest.iter().position(|change| kept.iter().any(|user| change.is_used_by(user))) {
+    while let Some(index) = rest.iter().position(|change| change.is_used_by(&kept, references)) {
         kept.push(rest.remove(index));
     }
     (kept, rest)
 }
 
 impl Change {
-    /// Whether this adds a declaration that the other change names or develops.
-    fn is_used_by(&self, other: &Change) -> bool {
+    /// Whether this adds a declaration that one of the other changes names or develops.
+    fn is_used_by(&self, others: &[Change], references: &References) -> bool {
         let Change { section, id, before, .. } = self;
-        let Some(item) = other.after.as_ref().filter(|_| before.is_none() && section != "journeys") else {
+        if before.is_some() {
             return false;
-        };
-        if other.section == *section && other.id == *id {
-            return section != "offers";
         }
 
-        let text = item.to_string();
-        if section == "tags" {
-            let mut words = text.split(|ch: char| !ch.is_alphanumeric() && !"._".contains(ch));
-            return words.any(|word| word.strip_prefix("t.") == Some(id.as_str()))
-                || text.contains(&json!(id).to_string());
-        }
-        text.contains(&json!(id).to_string()) || text.contains(&format!("'{id}'"))
+        let is_changed = |section: &str, id: &str| {
+            others.iter().any(|other| other.section == section && other.id == id && other.after.is_some())
+        };
+        let is_developed = section != "offers" && section != "journeys" && is_changed(section, id);
+        is_developed || references.users_of(section, id).iter().any(|user| is_changed(user.section, &user.id))
     }
 
     /// Whether this adds or extends one of a recipe's shared declarations.
@@ -197,6 +194,7 @@ mod tests {
     use crate::recipes::{Choices, find};
     use compiler::compile::compile;
     use playbook::Dictionary;
+    use serde_json::json;
 
     const STARTER: &str = include_str!("../../../playbooks/starter/playbook.yaml");
 
@@ -212,7 +210,8 @@ mod tests {
 
     fn undo(versions: [&PlaybookFiles; 3]) -> Result<(PlaybookFiles, Reversal), UndoError> {
         let [before, published, active] = versions.map(Clone::clone);
-        let reversal = reverse(&History { before, published, active })?;
+        let playbook = compile(&active, &Dictionary::default()).unwrap().playbook;
+        let reversal = reverse(&History { before, published, active }, &playbook.references)?;
         let result = apply_all(versions[2].clone(), &reversal.edits).unwrap();
         compile(&result, &Dictionary::default()).map(drop).unwrap();
         Ok((result, reversal))

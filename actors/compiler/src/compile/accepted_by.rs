@@ -5,7 +5,6 @@ use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as RawOffer, Text, extras as raw};
 use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
-use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::extras::AcceptedBy;
@@ -88,10 +87,10 @@ pub fn event_type<'a>(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<(&'a Name, &'a EventType)> {
-    let found = events.get_key_value(event_name.value.as_str());
-    if found.is_none() {
-        let fix = suggest(&event_name.value, events.keys().map(|name| &**name), "declare it under events");
-        cx.error(event_name.at, format!("{label}: unknown event {}", event_name.value), fix);
-    }
-    found
+    events.get_key_value(&cx.resolve(
+        ("events", "event"),
+        event_name,
+        events.keys().map(|name| &**name),
+        label,
+    )?)
 }

@@ -79,7 +79,7 @@ pub fn blocklists(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Blocklist
 }
 
 fn blocklist(raw: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> Option<Blocklist> {
-    let label = format!("blocklist {}", raw.id.value);
+    let label = cx.enter("blocklists", &raw.id.value);
     if is_same_name(&raw.id.value, SUPPRESSION) {
         cx.error(raw.id.at, format!("{label} has the name of the built-in list"), "give it another name");
     }

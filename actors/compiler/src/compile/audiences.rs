@@ -2,10 +2,10 @@
 
 use super::context::CompileContext;
 use crate::source::{Audience as Raw, Source};
-use playbook::TagKind;
 use playbook::audiences::{Audience, AudienceLabel, Audiences, TAG_PREFIX, referenced_audiences};
 use playbook::base::value::Name;
 use playbook::rules::expr::{Expr, Literal};
+use playbook::{Rule, TagKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Limited because sorting audiences by dependency takes quadratic time at worst.
@@ -65,14 +65,13 @@ pub fn labels(source: &Source) -> BTreeMap<Name, AudienceLabel> {
     let label = |raw: &Raw| AudienceLabel {
         title: raw.title.as_ref().map(|title| title.value.as_str().into()),
         archived: raw.archived.as_ref().is_some_and(|archived| archived.value),
-        uses: dependencies(raw),
     };
     source.audiences.iter().map(|raw| (raw.id.value.as_str().into(), label(raw))).collect()
 }
 
 fn audience(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<Audience> {
     let id = &raw.id;
-    let label = format!("audience {}", raw.id.value);
+    let label = cx.enter("audiences", &raw.id.value);
     let is_allowed = |ch: char| ch.is_ascii_alphanumeric() || "_-.".contains(ch);
     if id.value.len() > ID_BYTES_MAX || id.value.starts_with('.') || !id.value.chars().all(is_allowed) {
         let fix = format!("use at most {ID_BYTES_MAX} letters, digits, _, - and ., and no . first");
@@ -81,7 +80,8 @@ fn audience(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<Audience> {
     match (&raw.matches, raw.list) {
         (Some(text), false) => {
             let compiled = Audience::compile(&text.value, cx.scope());
-            cx.ok_or_report(compiled, text, label)
+            let rule = compiled.clone().and_then(|_| Rule::compile(&text.value, cx.scope()));
+            cx.ok_or_report(rule, text, label).and(compiled.ok())
         }
         (None, true) => {
             cx.dictionary().number(&format!("{TAG_PREFIX}{}", id.value), TagKind::Int).map(Audience::List)

@@ -84,7 +84,7 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
     let mut channels = BTreeMap::new();
     let order_channels = channels_for_orders(source);
     for (name, raw) in &source.channels {
-        let label = format!("channel {name}");
+        let label = cx.enter("channels", name);
         if name == PREFERRED {
             let fix = "give it another name: this one is reserved for the customer's preferred channel";
             cx.error(raw.kind.at, format!("{label} has a reserved name"), fix);
@@ -194,7 +194,7 @@ pub fn feeds(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Feed> {
 }
 
 fn feed(raw: &RawFeed, cx: &mut CompileContext<'_>) -> Option<Feed> {
-    let label = format!("feed {}", raw.id.value);
+    let label = cx.enter("feeds", &raw.id.value);
     let kinds = FACT_KINDS.map(|kind| (kind, kind));
     let types = raw.types.iter().filter_map(|kind| cx.keyword(kind, &label, &kinds)).map(Name::from);
     let types: Vec<Name> = types.collect();

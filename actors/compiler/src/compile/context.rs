@@ -1,5 +1,6 @@
 //! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
+use super::references::{ReadsTags, Recorder};
 use super::rule_names::{ContactOrigin, RuleVocabulary};
 use super::times::duration;
 use crate::edition::Edition;
@@ -14,6 +15,7 @@ use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::conditions::Conditions;
 use playbook::placeholder;
+use playbook::rules::expr::Expr;
 use playbook::rules::{RuleError, Scope, parse};
 use playbook::vocabulary::PURPOSES;
 use playbook::{
@@ -42,6 +44,7 @@ pub struct CompileContext<'a> {
     /// The large contents compiled so far.
     pub large_contents: HashMap<u64, Value>,
     pub has_unsubscribe_links: bool,
+    pub recorder: Recorder,
     rule_vocabulary: RuleVocabulary<'a>,
     diagnostics: &'a mut DiagnosticSink,
 }
@@ -73,6 +76,7 @@ impl<'a> CompileContext<'a> {
             conditions: Conditions::new(),
             large_contents: HashMap::new(),
             has_unsubscribe_links: false,
+            recorder: Recorder::default(),
             rule_vocabulary: RuleVocabulary::new(source, vocabulary),
             diagnostics,
         }
@@ -132,7 +136,8 @@ impl<'a> CompileContext<'a> {
 
     /// Resolves a tag, reporting an error if it is not declared.
     pub fn tag(&mut self, id: &Text, label: impl Display) -> Option<&'a Tag> {
-        if let Some(tag) = self.tags.get(id.value.as_str()) {
+        if let Some(tag) = self.find_tag(&id.value) {
+            self.refer("tags", &tag.id);
             return Some(tag);
         }
         if self.diagnostics.is_full() {
@@ -204,7 +209,13 @@ impl<'a> CompileContext<'a> {
 
     /// Reports unknown names in a rule.
     pub fn check_names(&mut self, rule: &Rule, origin: ContactOrigin, at: FilePosition, label: impl Display) {
-        let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
+        if let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) {
+            self.check_names_in(expr, origin, at, &label);
+        }
+    }
+
+    fn check_names_in(&mut self, expr: &Expr, origin: ContactOrigin, at: FilePosition, label: &dyn Display) {
+        self.refer_to_compared_names(expr);
         for error in self.rule_vocabulary.check(expr, origin) {
             self.diagnostics.report_unknown_name(at, format!("{label}: {}", error.message), error.fix);
         }
@@ -314,13 +325,7 @@ impl<'a> CompileContext<'a> {
         };
         let formula = self.ok_or_report(compiled, text, &label)?;
         if !formula.reads_context().is_empty() {
-            for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
-                self.diagnostics.report_unknown_name(
-                    text.at,
-                    format!("{label}: {}", error.message),
-                    error.fix,
-                );
-            }
+            self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
         }
         Some(formula)
     }
@@ -335,9 +340,7 @@ impl<'a> CompileContext<'a> {
         let compiled = Formula::any_type(&text.value, &self.scope.with_data(data));
         let formula = self.ok_or_report(compiled, text, label)?;
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
-        for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
-            self.diagnostics.report_unknown_name(text.at, format!("{label}: {}", error.message), error.fix);
-        }
+        self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
         Some(formula)
     }
 
@@ -351,8 +354,8 @@ impl<'a> CompileContext<'a> {
         self.find_tag(id).map(|tag| tag.number)
     }
 
-    /// Returns the compiled value, or reports its errors.
-    pub fn ok_or_report<T>(
+    /// Returns the compiled value and records what it reads, or reports its errors.
+    pub fn ok_or_report<T: ReadsTags>(
         &mut self,
         compiled: Result<T, Vec<RuleError>>,
         text: &Text,
@@ -362,7 +365,10 @@ impl<'a> CompileContext<'a> {
         self.check_functions(&text.value, at, &label);
         self.check_ordering(&text.value, at, &label);
         match compiled {
-            Ok(compiled) => Some(compiled),
+            Ok(compiled) => {
+                self.refer_to_inputs(&compiled, &text.value);
+                Some(compiled)
+            }
             Err(errors) => {
                 for error in errors {
                     self.error(at, format!("{label}: {}", error.message), error.fix);
@@ -436,10 +442,10 @@ impl<'a> CompileContext<'a> {
     /// The channel's canonical spelling, or `None` if the playbook declares channels and this is not among them.
     pub fn canonical_channel(&mut self, name: &str) -> Option<Name> {
         let vocabulary = self.vocabulary;
-        match vocabulary.channels.find(name) {
-            Some(canonical) => Some(self.intern(canonical)),
-            None => (!vocabulary.channels.is_closed).then(|| self.intern(name)),
-        }
+        let undeclared = (!vocabulary.channels.is_closed).then_some(name);
+        let canonical = vocabulary.channels.find(name).map(|canonical| &**canonical).or(undeclared)?;
+        self.refer("channels", canonical);
+        Some(self.intern(canonical))
     }
 
     /// Resolves a channel, reporting an error if it is unknown.

@@ -8,12 +8,12 @@ use playbook::{Derived, TagKind, TagNumber};
 use std::collections::HashMap;
 
 pub fn check(source: &Source, origins: &HashMap<TagNumber, TagOrigin>, cx: &mut CompileContext<'_>) {
-    let holdouts = source.holdouts.iter().map(|raw| ("holdout", &raw.id, &raw.adjust_by));
-    let experiments = source.experiments.iter().map(|raw| ("experiment", &raw.id, &raw.adjust_by));
+    let holdouts = source.holdouts.iter().map(|raw| ("holdouts", &raw.id, &raw.adjust_by));
+    let experiments = source.experiments.iter().map(|raw| ("experiments", &raw.id, &raw.adjust_by));
     let adjusted = holdouts.chain(experiments).filter_map(|(kind, id, tag)| Some((kind, id, tag.as_ref()?)));
 
     for (position, (kind, id, tag)) in adjusted.enumerate() {
-        let label = format!("{kind} {}: adjust_by", id.value);
+        let label = cx.enter(kind, &id.value) + ": adjust_by";
         check_tag(tag, &label, origins, cx);
 
         if position == ADJUSTED_MAX {
@@ -21,7 +21,7 @@ pub fn check(source: &Source, origins: &HashMap<TagNumber, TagOrigin>, cx: &mut 
             cx.error(tag.at, message, "remove those that have ended");
         }
         // Without outcomes, a journey does not record its first treatment.
-        if kind == "holdout" && source.outcomes.is_empty() {
+        if kind == "holdouts" && source.outcomes.is_empty() {
             cx.error(tag.at, format!("{label} has no outcome to adjust"), "declare one under outcomes");
         }
     }

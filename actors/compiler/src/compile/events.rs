@@ -37,7 +37,7 @@ pub fn events(
         let data = &fields[event.id.value.as_str()];
         let mut updates = Vec::new();
         for raw in &event.updates {
-            let label = format!("event {}", event.id.value);
+            let label = cx.enter("events", &event.id.value);
             let compiler = UpdateCompiler { label, data, fields: &fields, groups: &groups, raw };
             updates.extend(compiler.update(cx, &mut kinds, &mut causes));
         }
@@ -288,6 +288,13 @@ impl<'a> UpdateCompiler<'a> {
             let message = format!("{}: no fence is in the group {}", self.label, group.value);
             cx.error(group.at, message, "declare one under fences, or leave the group out");
         }
+        let group = self.raw.terms.get("fences").map(|group| &group.value);
+        for fence in &cx.source.fences {
+            if group.is_none() || fence.group.as_ref().map(|group| &group.value) == group {
+                cx.refer("fences", &fence.id.value);
+            }
+        }
+
         let mut degrees = |name: &str| {
             let text = self.raw.terms.get(name)?;
             let compiled = Formula::number(&text.value, &cx.scope().with_data(self.data));
@@ -306,6 +313,7 @@ impl<'a> UpdateCompiler<'a> {
         cx: &mut CompileContext<'_>,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<EventChange> {
+        cx.refer("events", &cause.value);
         let Some((event, data)) = self.fields.get_key_value(cause.value.as_str()) else {
             let message = format!("{}: unknown event {}", self.label, cause.value);
             return cx.fail(

@@ -81,7 +81,7 @@ struct ArmScope<'a> {
 }
 
 fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) -> Option<Experiment> {
-    let label = format!("experiment {}", raw.id.value);
+    let label = cx.enter("experiments", &raw.id.value);
     cx.check_unique(raw.arms.iter().map(|arm| &arm.id), &format!("{label}: arm"));
     let ramp_share = match (&raw.share, &raw.ramp) {
         (Some(share), Some(_)) => {
@@ -95,6 +95,10 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
     let until = optional(&raw.until, |text| parse_time(text, DayBound::End, arm_scope.zone, &label, cx))?;
     let segment = optional(&raw.segment, |text| cx.rule_for_all_purposes(text, &label))?;
     let referenced = raw.kpi.iter().chain(&raw.guardrails);
+    referenced
+        .clone()
+        .filter(|kpi| kpi.value != playbook::goals::ACCEPTED)
+        .for_each(|kpi| cx.refer("outcomes", &kpi.value));
     for kpi in referenced.filter(|kpi| !arm_scope.metrics.contains(kpi.value.as_str())) {
         let fix = suggest(
             &kpi.value,
@@ -224,6 +228,7 @@ fn arm(
     let tested = raw.content.iter().chain(raw.variants.iter().flat_map(|variant| &variant.content));
     let tested = tested.filter(|(key, _)| step_purpose(key, arm_scope.source).is_none());
     let referenced = list_offers.chain(tested.map(|(offer, content)| (offer.as_str(), content.at)));
+    referenced.clone().for_each(|(offer, _)| cx.refer("offers", offer));
     for (offer, at) in referenced.filter(|(offer, _)| !offers.contains(offer)) {
         let fix = suggest(offer, offers.iter().copied(), "name an offer of this playbook");
         cx.error(at, format!("{label}: unknown offer {offer}"), fix);
@@ -295,7 +300,10 @@ fn arm_content(
         let offer = arm_scope.source.offers.iter().find(|offer| offer.id.value == *id);
         let purpose = match (offer, step_purpose(id, arm_scope.source)) {
             (Some(offer), _) => cx.purpose_of(offer),
-            (None, Some(purpose)) => cx.canonical_purpose(purpose),
+            (None, Some(purpose)) => {
+                id.match_indices('/').for_each(|(end, _)| cx.refer("journey", &id[..end]));
+                cx.canonical_purpose(purpose)
+            }
             (None, None) => continue,
         };
         let label = format!("{label}, offer {id}");

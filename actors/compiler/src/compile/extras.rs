@@ -56,6 +56,7 @@ pub fn fit_rules(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FitRule> {
     for rule in &source.fit {
         for (name, declared, field) in [(&rule.family, &families, "family"), (&rule.group, &groups, "group")]
         {
+            name.iter().for_each(|name| cx.refer(field, &name.value));
             if let Some(name) = name
                 && !declared.contains(name.value.as_str())
             {
@@ -102,11 +103,9 @@ pub(super) fn use_case(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<UseCase> {
-    let Some(found) = use_cases.iter().find(|use_case| *use_case.id == *id.value) else {
-        let fix =
-            suggest(&id.value, use_cases.iter().map(|use_case| &*use_case.id), "declare it under use_cases");
-        return cx.fail(id.at, format!("{label}: unknown use case {}", id.value), fix);
-    };
+    let id =
+        cx.resolve(("use_cases", "use case"), id, use_cases.iter().map(|use_case| &*use_case.id), label)?;
+    let found = use_cases.iter().find(|use_case| use_case.id == id)?;
     (found.upto_bucket < BUCKETS).then(|| found.clone())
 }
 

@@ -31,7 +31,7 @@ pub fn folders(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FolderSource
 }
 
 fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
-    let label = format!("source {}", raw.id.value);
+    let label = cx.enter("sources", &raw.id.value);
     let kafka_keys = [&raw.brokers, &raw.topic, &raw.group, &raw.dead_letter, &raw.user, &raw.mechanism];
     let kafka_key_positions =
         kafka_keys.into_iter().flatten().map(|text| text.at).chain(raw.tls.as_ref().map(|flag| flag.at));

@@ -156,7 +156,7 @@ fn compile_journey(
     scope: &JourneyScope<'_>,
     cx: &mut CompileContext<'_>,
 ) -> Option<Journey> {
-    let label = format!("journey {}", journey.id.value);
+    let label = cx.enter("journeys", &journey.id.value);
     let ids: Vec<Text> = journey.path.iter().map(|step| step.id.clone()).collect();
     cx.check_unique(&ids, &format!("{label}: step"));
     if journey.path.len() > STEPS_MAX {
@@ -184,8 +184,12 @@ fn compile_journey(
         let message = format!("{} has {} exit conditions", compiler.label, journey.exit_on.len());
         cx.error(first_excess.position.at, message, format!("use at most {EXITS_MAX}; join rules with ||"));
     }
+
+    cx.recorder.trace = Some(Vec::new());
     let exits = Vec::from_iter(journey.exit_on.iter().map(|exit| compiler.exit(exit, cx)));
     let steps: Vec<Option<JourneyStep>> = journey.path.iter().map(|step| compiler.step(step, cx)).collect();
+    let references = cx.recorder.trace.take().unwrap_or_default();
+
     let expected_value = optional(&journey.worth, |text| cx.number_formula(text, &compiler.label));
     let purpose = match &journey.purpose {
         Some(text) => cx.purpose(text, &compiler.label),
@@ -200,6 +204,7 @@ fn compile_journey(
     }
     let steps: Vec<JourneyStep> = steps.into_iter().collect::<Option<_>>()?;
     let compiled = Journey {
+        references,
         saved_event_fields: saved_event_fields(&journey.id.value, &steps, scope.dependencies),
         id: journey.id.value.as_str().into(),
         version: version(journey),
@@ -557,13 +562,17 @@ impl JourneyCompiler<'_, '_> {
 
     fn offer(&self, step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) -> Option<OfferStep> {
         let offer = step.offer.as_ref()?;
+        cx.refer("offers", &offer.value);
         let is_known = self.scope.offers.contains(offer.value.as_str());
         if !is_known {
             let fix = suggest(&offer.value, self.scope.offers.iter().copied(), "name one that is declared");
             cx.error(offer.at, format!("{label}: unknown offer {}", offer.value), fix);
         }
         let send = match &step.send {
-            Some(text) if text.value == PREFERRED => Some(Some(PREFERRED.into())),
+            Some(text) if text.value == PREFERRED => {
+                cx.refer("channels", PREFERRED);
+                Some(Some(PREFERRED.into()))
+            }
             Some(text) => cx.channel(&text.value, text.at, label).map(Some),
             None => Some(None),
         };
@@ -791,6 +800,7 @@ impl JourneyCompiler<'_, '_> {
     }
 
     fn event(&self, text: &Text, cx: &mut CompileContext<'_>) -> Option<&EventType> {
+        cx.refer("events", &text.value);
         let event_type = self.scope.dependencies.events.get(text.value.as_str());
         if event_type.is_none() {
             let fix = suggest(

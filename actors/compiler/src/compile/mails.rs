@@ -57,11 +57,11 @@ pub fn check_layouts(source: &Source, cx: &mut CompileContext<'_>) {
         }
     }
     for (name, channel) in &source.channels {
-        if let Some(id) = channel.server.get("layout")
-            && id.value != BUILTIN
-            && source.layouts.iter().all(|layout| layout.id.value != id.value)
-        {
-            let message = format!("channel {name}: unknown layout {}", id.value);
+        let Some(id) = channel.server.get("layout").filter(|id| id.value != BUILTIN) else { continue };
+        let label = cx.enter("channels", name);
+        cx.refer("layouts", &id.value);
+        if source.layouts.iter().all(|layout| layout.id.value != id.value) {
+            let message = format!("{label}: unknown layout {}", id.value);
             cx.error(id.at, message, "name one of layouts, or write layout: builtin");
         }
     }
@@ -133,6 +133,7 @@ fn replace_with_layout(
     let has_smtp = source.channels.values().any(|channel| channel.kind.value == "smtp");
     let id = content.value.at("layout").and_then(Value::as_text);
     let layout = source.layouts.iter().find(|layout| Some(layout.id.value.as_str()) == id);
+    layout.iter().for_each(|layout| cx.refer("layouts", &layout.id.value));
     if layout.is_some() || id == Some(BUILTIN) {
         if let Some(Value::List(blocks)) = content.value.at("blocks")
             && blocks.iter().any(|block| block.at(rich_text::KEY).is_some())

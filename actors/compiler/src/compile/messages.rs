@@ -30,7 +30,10 @@ pub(super) fn message_contents(
     cx: &mut CompileContext<'_>,
 ) -> Option<MessageContents> {
     let channel = match raw_channel.value.as_str() {
-        PREFERRED => None,
+        PREFERRED => {
+            cx.refer("channels", PREFERRED);
+            None
+        }
         name => Some(cx.channel(name, raw_channel.at, label)?),
     };
     let is_smtp = !SmtpChannels::new(cx.source, std::slice::from_ref(raw_channel)).is_empty();

@@ -33,10 +33,11 @@ pub fn apply_to_offers(models: &[ImportedModel], offers: &mut [Offer], affinitie
 }
 
 fn model(raw: &Model, source: &Source, cx: &mut CompileContext<'_>) -> Option<ImportedModel> {
-    let label = format!("model {}", raw.id.value);
+    let label = cx.enter("models", &raw.id.value);
     let tag = cx.tag(&raw.id, &label)?;
     let since = raw.since.as_ref().map(|since| cx.timestamp(&since.value, since.at));
     let bits = raw.bits.as_ref().map_or(64, |bits| bits.value);
+    raw.offer.iter().for_each(|id| cx.refer("offers", &id.value));
     let offer = raw.offer.as_ref().map(|id| source.offers.iter().find(|offer| offer.id.value == id.value));
     let purpose =
         offer.flatten().map(|offer| offer.purpose.as_ref().map_or("marketing", |purpose| &purpose.value));

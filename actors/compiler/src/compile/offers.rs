@@ -17,6 +17,7 @@ use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
+use playbook::contents::ANY_CHANNEL;
 use playbook::fields::PLAN_FIELDS;
 use playbook::offer::{Offer, OfferKind, PRIOR_DEFAULT, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
@@ -104,15 +105,17 @@ pub fn offers(
     let mut offers = Vec::with_capacity(source.offers.len());
     let mut affinities = Vec::with_capacity(source.offers.len());
     for raw in &source.offers {
+        let label = cx.enter("offers", &raw.id.value);
         let raw = &*dependencies.texts.expand_offer(raw, cx);
         let raw = &*super::mails::apply_offer_layouts(raw, cx);
         let offer = offer(raw, dependencies, &calendar, cx);
         lint_offer_texts(raw, &offer, dependencies.channels, cx);
         offers.push(offer);
-        let label = format!("offer {}", raw.id.value);
         affinities.push(raw.affinity.iter().filter_map(|term| affinity(term, &label, cx)).collect());
     }
-    for example in source.catalogues.iter().flat_map(|catalogue| &catalogue.example) {
+    for catalogue in &source.catalogues {
+        let Some(example) = &catalogue.example else { continue };
+        cx.enter("catalogues", &catalogue.id.value);
         offer(&dependencies.texts.expand_offer(example, cx), dependencies, &calendar, cx);
     }
 
@@ -173,7 +176,12 @@ fn offer(
     }
     super::lasts::exclude_owners(&mut offer, raw, &label, cx);
     if let Some(campaign) = &raw.campaign {
+        cx.refer("calendar", &campaign.value);
         offer.extras.get_or_insert_default().campaign = Some(cx.intern(&campaign.value));
+    }
+    if offer.channels.is_empty() && raw.content.contains_key(ANY_CHANNEL) {
+        let for_customers = dependencies.channels.iter().filter(|(_, channel)| !channel.orders_only);
+        for_customers.for_each(|(id, _)| cx.refer("channels", id));
     }
     partners::check(&mut offer, raw, dependencies.partners, &label, cx);
     partners::check_purposes(&offer, raw, &label, cx);

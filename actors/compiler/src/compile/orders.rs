@@ -10,7 +10,6 @@ use crate::edition::Edition;
 use crate::source::{Order as Raw, Source, Text};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
-use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
@@ -54,7 +53,7 @@ pub fn orders(
         return OrderCatalogue::new();
     }
     let compile = |order: &Raw| {
-        let label = format!("order {}", order.id.value);
+        let label = cx.enter("orders", &order.id.value);
         let to = receiver(order, channels, pools, &label, cx);
         let template =
             template(order, &event_fields(&leading_events(order, source), events), to, texts, &label, cx);
@@ -270,11 +269,7 @@ pub fn resolve(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Name> {
-    if let Some((id, _)) = orders.get_key_value(text.value.as_str()) {
-        return Some(Name::clone(id));
-    }
-    let fix = suggest(&text.value, orders.keys().map(|id| &**id), "declare it under orders");
-    cx.fail(text.at, format!("{label}: unknown order {}", text.value), fix)
+    cx.resolve(("orders", "order"), text, orders.keys().map(|id| &**id), label)
 }
 
 /// Channels used only for orders, never for customer messages.

@@ -57,7 +57,7 @@ pub fn results(
 fn offer_goals(source: &Source, cx: &mut CompileContext<'_>) -> HashMap<Name, Goal> {
     let goals = source.offers.iter().filter_map(|offer| {
         let outcome = offer.extras.as_ref()?.outcome.as_ref()?;
-        let label = format!("offer {}", offer.id.value);
+        let label = cx.enter("offers", &offer.id.value);
         Some((offer.id.value.as_str().into(), goal(outcome, &[], source, &label, cx)?))
     });
     goals.collect()
@@ -69,7 +69,7 @@ fn journey_goals(source: &Source, cx: &mut CompileContext<'_>) -> HashMap<Name, 
         let of_exits = journey.exit_on.iter().filter_map(|exit| exit.goal.as_ref());
         let of_steps = journey.path.iter().filter_map(|step| step.goal.as_ref());
         let own_goals = Vec::from_iter(of_exits.chain(of_steps).map(|goal| goal.value.as_str()));
-        let label = format!("journey {}", journey.id.value);
+        let label = cx.enter("journeys", &journey.id.value);
         Some((journey.id.value.as_str().into(), goal(outcome, &own_goals, source, &label, cx)?))
     });
     goals.collect()
@@ -89,6 +89,7 @@ fn goal(
     if own_goals.contains(&id) {
         Some(Goal::Journey(id.into()))
     } else if outcomes().any(|outcome| outcome == id) {
+        cx.refer("outcomes", id);
         Some(Goal::Outcome(id.into()))
     } else if id == ACCEPTED {
         Some(Goal::Accepted)
@@ -106,7 +107,8 @@ fn segments(source: &Source, cx: &mut CompileContext<'_>) -> Vec<ReportedSegment
         cx.error(first_excess.id.at, message, format!("use at most {SEGMENTS_MAX}"));
     }
     let segment = |raw: &Segment| {
-        let matches = cx.rule_for_all_purposes(&raw.matches, &format!("segment {}", raw.id.value))?;
+        let label = cx.enter("segments", &raw.id.value);
+        let matches = cx.rule_for_all_purposes(&raw.matches, &label)?;
         Some(ReportedSegment { id: raw.id.value.as_str().into(), matches })
     };
     source.segments.iter().filter_map(segment).collect()
@@ -126,7 +128,7 @@ fn outcome(
     events: &HashMap<Name, EventType>,
     cx: &mut CompileContext<'_>,
 ) -> Option<OutcomeDefinition> {
-    let label = format!("outcome {}", raw.id.value);
+    let label = cx.enter("outcomes", &raw.id.value);
     let (on, kind) = event_type(&raw.on, events, &label, cx)?;
     let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, &label))?;
     let mut formula = |text: &Option<Text>| {

@@ -21,7 +21,7 @@ pub fn partners(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Partner> {
     cx.check_unique(source.partners.iter().map(|partner| &partner.id), "partner");
     let mut partners = Vec::new();
     for raw in &source.partners {
-        let label = format!("partner {}", raw.id.value);
+        let label = cx.enter("partners", &raw.id.value);
         let tags = raw.tags.iter().filter_map(|tag| Some(cx.tag(tag, &label)?.number)).collect();
         let audience_min = audience_min(raw.audience_min.as_ref(), &label, cx);
         partners.push(Partner { id: raw.id.value.as_str().into(), tags, audience_min });
@@ -48,6 +48,8 @@ pub fn check(
         cx.error(at, format!("{label}: unknown partner {name}"), fix);
         return;
     };
+    cx.refer("partners", name);
+
     for (tag, at, usage) in tag_reads(offer, raw, cx) {
         if !partner.tags.contains(&tag) {
             let id = cx.dictionary().id(tag).cloned().unwrap_or_default();

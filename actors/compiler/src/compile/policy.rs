@@ -165,6 +165,7 @@ impl<'a> ScopeResolver<'a> {
     /// Resolves a scope given as `[group, family, offer id]`.
     pub fn resolve(&self, names: [&Option<Text>; 3], label: &str, cx: &mut CompileContext<'_>) -> OfferScope {
         for (name, (kind, declared)) in names.iter().zip(&self.0) {
+            name.iter().for_each(|name| cx.refer(kind, &name.value));
             if let Some(name) = name
                 && !declared.contains(name.value.as_str())
             {
@@ -213,7 +214,7 @@ pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
 }
 
 fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
-    let label = format!("cap {}", raw.id.value);
+    let label = cx.enter("caps", &raw.id.value);
     let subject = cap_subject(raw, &label, cx);
     let matches = contact_match(&raw.matches, Protection::Cap, &label, cx);
 
@@ -381,7 +382,7 @@ pub fn calendar(source: &Source, zone: &TimeZone, cx: &mut CompileContext<'_>) -
     let mut entries = Vec::new();
     let mut positions = Vec::new();
     for raw in &source.calendar {
-        let label = format!("calendar entry {}", raw.id.value);
+        let label = cx.enter("calendar", &raw.id.value);
         let from = parse_time(&raw.from, DayBound::Start, zone, &label, cx);
         let to = parse_time(&raw.to, DayBound::End, zone, &label, cx);
         let segment = cx.optional_rule(raw.segment.as_ref(), &label);
@@ -401,6 +402,7 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
     cx.check_unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
     let mut holdouts = Vec::new();
     for raw in &source.holdouts {
+        cx.enter("holdouts", &raw.id.value);
         if groups::RESERVED.contains(&raw.id.value.as_str()) {
             let message = format!(
                 "holdout {} has the name of a group in reports, so it can't be compared",
@@ -443,6 +445,7 @@ fn rule_for_use_case(
         let message = format!("{label} has a match and a use_case");
         return cx.fail(matches.at, message, "keep one of them");
     }
+    cx.refer("use_cases", &use_case.value);
     let belongs = |offer: &&Offer| {
         let id = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
         id.is_some_and(|id| id.value == use_case.value)
@@ -450,8 +453,11 @@ fn rule_for_use_case(
     let quoted = |offer: &Offer| format!("'{}'", offer.id.value.replace('\\', "\\\\").replace('\'', "\\'"));
     let offers: Vec<String> = source.offers.iter().filter(belongs).map(quoted).collect();
     if offers.is_empty() {
-        let mut journey_use_cases = source.journeys.iter().filter_map(|journey| journey.use_case.as_ref());
-        if journey_use_cases.any(|id| id.value == use_case.value) {
+        let mut journeys = source.journeys.iter();
+        if let Some(journey) =
+            journeys.find(|journey| journey.use_case.iter().any(|id| id.value == use_case.value))
+        {
+            cx.refer("journeys", &journey.id.value);
             return Some(Text { value: "false".into(), at: use_case.at });
         }
         let declared = source.use_cases.iter().map(|other| other.id.value.as_str());
@@ -469,7 +475,7 @@ pub fn use_cases(source: &Source, cx: &mut CompileContext<'_>) -> Vec<UseCase> {
     cx.check_unique(source.use_cases.iter().map(|use_case| &use_case.id), "use case");
     let mut use_cases = Vec::with_capacity(source.use_cases.len());
     for raw in &source.use_cases {
-        let label = format!("use case {}", raw.id.value);
+        let label = cx.enter("use_cases", &raw.id.value);
         let Some(stage) = cx.keyword(&raw.stage, &label, &RolloutStage::NAMES) else { continue };
         let (default_share, max_share) = match stage {
             RolloutStage::Draft => (0.0, 0.0),

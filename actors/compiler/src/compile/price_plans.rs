@@ -2,7 +2,6 @@
 
 use super::context::CompileContext;
 use crate::source::{Located, Offer, PlanQuantity, PricePlan as Raw, Source};
-use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::price_plans::{
@@ -54,7 +53,7 @@ pub fn price_plans<'a>(
 }
 
 fn price_plan(raw: &Raw, currency: &Name, cx: &mut CompileContext<'_>) -> Option<PricePlan> {
-    let label = format!("price plan {}", raw.id.value);
+    let label = cx.enter("price_plans", &raw.id.value);
     let unit = &raw.unit;
     if unit.value.is_empty() || unit.value.len() > 32 || unit.value.chars().any(char::is_control) {
         cx.error(
@@ -237,9 +236,6 @@ pub fn resolve(
             cx.error(at, message, format!("leave {key} out: the plan computes it for each customer"));
         }
     }
-    if !plans.declared.contains(plan_id.value.as_str()) {
-        let fix = suggest(&plan_id.value, plans.declared.iter().copied(), "declare it under price_plans");
-        cx.error(plan_id.at, format!("{label}: unknown price plan {}", plan_id.value), fix);
-    }
+    cx.resolve(("price_plans", "price plan"), plan_id, plans.declared.iter().copied(), label)?;
     plans.valid.iter().find(|plan| *plan.id == *plan_id.value).cloned()
 }

@@ -24,6 +24,7 @@ pub fn affinity(
     }
 
     let weight = cx.check_range(&raw.weight, -1000.0, 1000.0, format_args!("{label}: weight"))?;
+    cx.refer("offer", &product.value);
     Some(Affinity::Bought { product: cx.intern(&product.value), weight })
 }
 

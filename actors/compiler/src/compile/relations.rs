@@ -18,9 +18,7 @@ pub fn link(source: &Source, offers: &mut [Offer], cx: &mut CompileContext<'_>) 
     }
     let offer_ids: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
     for (offer, raw) in &related {
-        if !cx.is_errors_only() {
-            check_names(offer, raw, &offer_ids, cx);
-        }
+        check_names(offer, raw, &offer_ids, cx);
         check_contradictions(offer, raw, cx);
     }
     if !report_cycles(&related, cx) {
@@ -31,9 +29,14 @@ pub fn link(source: &Source, offers: &mut [Offer], cx: &mut CompileContext<'_>) 
 /// Products need not be offers, so only likely typos are reported.
 fn check_names(offer: &RawOffer, raw: &Raw, offer_ids: &BTreeSet<&str>, cx: &mut CompileContext<'_>) {
     let lists = [&raw.requires, &raw.excludes, &raw.follows, &raw.components];
-    for name in lists.into_iter().flatten().filter(|name| !offer_ids.contains(name.value.as_str())) {
-        if let Some(suggestion) = nearest(&name.value, offer_ids.iter().copied()) {
-            let message = format!("offer {}: no offer is named {}", offer.id.value, name.value);
+    for name in lists.into_iter().flatten() {
+        let label = cx.enter("offers", &offer.id.value);
+        if offer_ids.contains(name.value.as_str()) {
+            cx.refer("offers", &name.value);
+        } else if !cx.is_errors_only()
+            && let Some(suggestion) = nearest(&name.value, offer_ids.iter().copied())
+        {
+            let message = format!("{label}: no offer is named {}", name.value);
             cx.warning(name.at, message, format!("it counts as a product; did you mean {suggestion}?"));
         }
     }

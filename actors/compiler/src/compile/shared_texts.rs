@@ -31,9 +31,10 @@ impl<'a> SharedTexts<'a> {
             cx.error(text.id.at, message, format!("use at most {KEYS_MAX}"));
         }
         for text in source.texts.iter().filter(is_usable) {
+            let label = cx.enter("texts", &text.id.value);
             for (key, content) in &text.content {
                 if content_key(key, cx).is_none() {
-                    cx.channel(key, content.at, format_args!("text {}", text.id.value));
+                    cx.channel(key, content.at, &label);
                 }
             }
         }
@@ -122,6 +123,7 @@ impl<'a> SharedTexts<'a> {
     ) -> Option<&'a SharedText> {
         let name = content.value.at(TEXT)?.as_text().filter(|_| !self.0.is_empty())?;
         if let Some(text) = self.0.get(name) {
+            cx.refer("texts", name);
             return Some(text);
         }
         let suggestion = nearest(name, self.0.keys().copied());

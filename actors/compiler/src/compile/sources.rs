@@ -6,7 +6,6 @@ use crate::source::http_channel::TextMap;
 use crate::source::{EventSource as Raw, RecordMapping as RawMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::Destination;
-use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
 use playbook::http_channel::Auth;
@@ -44,7 +43,7 @@ pub fn sources(source: &Source, cx: &mut CompileContext<'_>) -> Vec<EventSource>
 }
 
 fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>) -> Option<EventSource> {
-    let label = format!("source {}", raw.id.value);
+    let label = cx.enter("sources", &raw.id.value);
     let at = raw.id.at;
     let kind = cx.keyword(&raw.kind, &label, &[("kafka", ()), (super::folders::KIND, ())]);
     let table_keys =
@@ -291,14 +290,11 @@ fn record_type(
     let text = raw.kind.as_ref()?;
     let mut types_by_value = BTreeMap::new();
     for (value, kind) in &raw.types {
-        if events.contains(kind.value.as_str()) {
-            types_by_value.insert(Name::from(value.as_str()), Name::from(kind.value.as_str()));
-            continue;
-        }
-        let fix = suggest(&kind.value, events.iter().copied(), "declare it under events");
-        cx.error(kind.at, format!("{label}: unknown event type {}", kind.value), fix);
+        let kind = cx.resolve(("events", "event type"), kind, events.iter().copied(), label);
+        types_by_value.extend(kind.map(|kind| (Name::from(value.as_str()), kind)));
     }
     if events.contains(text.value.as_str()) {
+        cx.refer("events", &text.value);
         return Some(RecordType::Fixed(text.value.as_str().into()));
     }
     if let Some(suggestion) = nearest(&text.value, events.iter().copied()) {

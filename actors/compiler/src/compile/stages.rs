@@ -119,7 +119,8 @@ pub fn pauses(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Pause> {
     cx.check_unique(source.pauses.iter().map(|pause| &pause.id), "pause");
     let mut pauses = Vec::new();
     for raw in &source.pauses {
-        let when = cx.rule(&raw.when, format_args!("pause {}", raw.id.value));
+        let label = cx.enter("pauses", &raw.id.value);
+        let when = cx.rule(&raw.when, &label);
         if let Some(service) = raw.purposes.iter().find(|purpose| !needs_consent(&fold_name(&purpose.value)))
         {
             let message = format!("pause {} holds back {}", raw.id.value, service.value);

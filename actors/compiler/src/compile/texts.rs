@@ -266,6 +266,7 @@ fn check_conditions(
                     );
                     cx.advise(at, message, format!("add `!has(t.{id}) ||` to include these customers, or `has(t.{id}) &&` to exclude them"));
                 }
+                cx.refer_to_inputs(&compiled, compiled.text());
                 cx.conditions.insert(rule.into(), compiled);
             }
             Some(Err((message, fix))) => report(syntax, (format!("{label}, {source}: {message}"), fix), cx),

@@ -3,7 +3,6 @@
 use super::context::CompileContext;
 use crate::source::{Source, Text, Voucher as Raw};
 use playbook::base::limits::CONTACT_TTL_MS;
-use playbook::base::nearest::suggest;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Name;
 use playbook::{Adapter, VoucherPool};
@@ -61,9 +60,5 @@ fn compile_pool(pool: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> Vou
 
 /// Resolves an order's reference to a pool.
 pub fn resolve(text: &Text, pools: &PoolCatalogue, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
-    if let Some((id, _)) = pools.get_key_value(text.value.as_str()) {
-        return Some(Name::clone(id));
-    }
-    let fix = suggest(&text.value, pools.keys().map(|id| &**id), "declare it under vouchers");
-    cx.fail(text.at, format!("{label}: unknown voucher pool {}", text.value), fix)
+    cx.resolve(("vouchers", "voucher pool"), text, pools.keys().map(|id| &**id), label)
 }

@@ -21,6 +21,7 @@ pub fn web(source: &Source, events: &HashMap<Name, EventType>, cx: &mut CompileC
             let message = format!("web: event {kind} is reserved and can't be opened to web pages");
             cx.error(event.at, message, "remove it from web.events");
         } else if events.contains_key(kind) {
+            cx.refer("events", kind);
             access.events.insert(kind.into());
         } else {
             let suggestion = nearest(kind, source.events.iter().map(|event| event.id.value.as_str()));

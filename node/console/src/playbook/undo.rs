@@ -33,7 +33,8 @@ pub(super) async fn save_draft(
         published: change::files_of(context, &version.entry.id).await?,
         active: change::files_of(context, &active_id).await?,
     };
-    let reversal = context.core.blocking_pool.run(move || reverse(&history)).await?;
+    let active = context.core.node.require_playbook().map_err(Problem::from)?.playbook;
+    let reversal = context.core.blocking_pool.run(move || reverse(&history, &active.references)).await?;
     let Reversal { edits, kept, other_sections } = reversal.map_err(|error| refusal(error.to_string()))?;
 
     let id = change::new_draft_id(form)?;

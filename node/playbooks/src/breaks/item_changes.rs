@@ -3,12 +3,12 @@
 //! The evidence comes from a sample of customers. The warnings count only the customers in a journey, because a tag may be private.
 
 use super::sections::{Protection, SECTIONS, Section, State};
-use super::tags::{self, TagReaders};
-use crate::uses::names_after_entry;
+use super::tags;
 use engine::state::Customer;
 use node_api::estimate::{bounds, extrapolate};
 use node_api::uses::{Breakage, ItemUser};
 use node_web::dependents::Dependent;
+use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -130,15 +130,16 @@ impl ItemChanges {
         let mut breakages = Vec::new();
         for (section, changes) in &self.sections {
             let users = self.users(section, dependents);
-            let readers =
-                matches!(section.state, State::Tags).then(|| TagReaders::new(&self.active, &self.next));
             let added =
                 Vec::from_iter(changes.iter().filter(|(_, change)| !change.is_loss).map(|(id, _)| id));
 
             let mut found = Vec::new();
             for (id, change) in changes {
                 let item = ItemUser::new(section.kind, id, None);
-                let read_by = readers.as_ref().map_or_else(String::new, |readers| readers.describe(id));
+                let read_by = match section.state {
+                    State::Tags => tags::describe_readers(id, [&self.next, &self.active]),
+                    _ => String::new(),
+                };
                 let users = if change.is_loss { users.get(id) } else { None };
                 let loss = self.describe_loss(section, change, &item, dependents).map(|loss| loss + &read_by);
 
@@ -147,9 +148,7 @@ impl ItemChanges {
                         Protection::Never => false,
                         Protection::Always => true,
                         Protection::IfReplaced => loss.is_some() && self.is_replaced(section, id, &added),
-                        Protection::IfRead => {
-                            users.is_some() || readers.as_ref().is_some_and(|readers| readers.protects(id))
-                        }
+                        Protection::IfRead => users.is_some() || tags::protects(id, &self.active),
                     };
                     let code = if loss.is_some() { "values_hidden" } else { "still_used" };
                     let effects = Vec::from_iter(
@@ -243,6 +242,20 @@ impl ItemChanges {
         let mut offers = added.iter().filter_map(|id| self.next.offer(id));
         offers.any(|offer| offer.title == removed.title || has_content && offer.content == removed.content)
     }
+}
+
+/// The items of a section that a journey version looks up in the active playbook while a customer is in it.
+fn names_after_entry(journey: &Journey, section: &str, playbook: &Playbook) -> Vec<Name> {
+    let mut names = Vec::new();
+    for item in &journey.references {
+        match (item.section, section) {
+            ("channels", "channels") => names.extend(playbook.sending_channels(&item.id).cloned()),
+            ("offers", "orders") => names.extend(playbook.offer(&item.id).and_then(Offer::order).cloned()),
+            _ if item.section == section => names.push(item.id.clone()),
+            _ => {}
+        }
+    }
+    names
 }
 
 fn compare(section: &Section, active: &Playbook, next: &Playbook) -> BTreeMap<Name, Change> {

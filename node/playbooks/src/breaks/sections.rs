@@ -75,7 +75,7 @@ pub(super) enum Protection {
     Always,
     /// If the version also adds an item, which starts without the state.
     IfReplaced,
-    /// If a pause, a cap or a running journey reads the tag.
+    /// If a pause, a cap, quiet hours, a campaign or a running journey reads the tag.
     IfRead,
 }
 

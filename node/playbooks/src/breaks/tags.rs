@@ -1,35 +1,41 @@
 //! Compares two declarations of a tag, and finds what reads it.
 
 use super::item_changes::Change;
-use compiler::compile::collect_offer_tags;
 use engine::state::Customer;
-use playbook::contact_rules::CapSubject;
-use playbook::{Name, Playbook, Tag, TagNumber, TagValue, Timestamp};
-use std::collections::{HashMap, HashSet};
+use playbook::{Playbook, Tag, TagNumber, TagValue, Timestamp};
+use std::collections::HashSet;
 
 /// A whole catalogue may read one tag.
 const READERS_LISTED_MAX: usize = 10;
 
-/// The pauses, caps and offers that read each tag.
-pub(super) struct TagReaders<'a> {
-    active: HashMap<&'a str, Readers<'a>>,
-    next: HashMap<&'a str, Readers<'a>>,
+/// The sections that keep messages from a customer.
+const PROTECTIONS: [&str; 3] = ["pauses", "caps", "quiet_hours"];
+
+/// Whether a protection reads the tag.
+pub(super) fn protects(id: &str, playbook: &Playbook) -> bool {
+    playbook.references.users_of("tags", id).iter().any(|user| PROTECTIONS.contains(&user.section))
 }
 
-impl<'a> TagReaders<'a> {
-    pub fn new(active: &'a Playbook, next: &'a Playbook) -> Self {
-        TagReaders { active: readers_by_tag(active), next: readers_by_tag(next) }
-    }
+/// Lists the protections and offers that read the tag in the first playbook that has any. Empty if there are none.
+pub(super) fn describe_readers(id: &str, playbooks: [&Playbook; 2]) -> String {
+    for playbook in playbooks {
+        let mut readers = playbook.references.users_of("tags", id);
+        readers.retain(|user| PROTECTIONS.contains(&user.section) || user.section == "offers");
+        readers.sort_by_key(|user| user.section != "pauses");
 
-    /// Whether a pause or a cap reads the tag now.
-    pub fn protects(&self, id: &str) -> bool {
-        self.active.get(id).is_some_and(|readers| readers.iter().any(|(kind, _)| *kind != "offer"))
+        let mut names =
+            Vec::from_iter(readers.iter().take(READERS_LISTED_MAX).map(|user| match user.section {
+                "quiet_hours" => "quiet hours".to_owned(),
+                _ => format!("{} {}", user.kind(), user.id),
+            }));
+        if readers.len() > names.len() {
+            names.push(format!("{} more", readers.len() - READERS_LISTED_MAX));
+        }
+        if !names.is_empty() {
+            return format!(" (read by {})", names.join(", "));
+        }
     }
-
-    /// Empty if nothing reads the tag.
-    pub fn describe(&self, id: &str) -> String {
-        self.next.get(id).or_else(|| self.active.get(id)).map_or_else(String::new, list_readers)
-    }
+    String::new()
 }
 
 /// `None` if both declarations read the same stored values.
@@ -89,39 +95,4 @@ fn removed_value(before: &Tag, after: &Tag) -> Option<u16> {
 
 fn consent(tag: &Tag) -> Option<&str> {
     tag.basis.as_ref()?.consent.as_deref()
-}
-
-/// Kinds and ids. Pauses and caps, which protect customers, come first.
-type Readers<'a> = Vec<(&'static str, &'a Name)>;
-
-fn readers_by_tag(playbook: &Playbook) -> HashMap<&str, Readers<'_>> {
-    let pauses = playbook
-        .pauses
-        .iter()
-        .map(|pause| ("pause", &pause.id, pause.when.reads_tags().collect::<HashSet<_>>()));
-    let caps = playbook.caps.iter().map(|cap| {
-        let subject = if let CapSubject::Shared(tag) = cap.subject { Some(tag) } else { None };
-        ("cap", &cap.id, cap.matches.reads_tags().chain(subject).collect::<HashSet<_>>())
-    });
-    let offers = playbook.offers.iter().map(|offer| {
-        let mut tags = HashSet::new();
-        collect_offer_tags(offer, playbook, &mut tags);
-        ("offer", &offer.id, tags)
-    });
-    let mut readers = HashMap::<&str, Readers<'_>>::new();
-    for (kind, id, tags) in pauses.chain(caps).chain(offers) {
-        for tag in tags.iter().filter_map(|number| playbook.tags.get(number)) {
-            readers.entry(&tag.id).or_default().push((kind, id));
-        }
-    }
-    readers
-}
-
-fn list_readers(readers: &Readers<'_>) -> String {
-    let mut names: Vec<String> =
-        readers.iter().take(READERS_LISTED_MAX).map(|(kind, id)| format!("{kind} {id}")).collect();
-    if readers.len() > names.len() {
-        names.push(format!("{} more", readers.len() - READERS_LISTED_MAX));
-    }
-    format!(" (read by {})", names.join(", "))
 }

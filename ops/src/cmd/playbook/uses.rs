@@ -8,7 +8,7 @@ use node_api::uses::{Breakage, DISTURBS_MODEL, NEW_PHASE, UsedSection, UsesAnswe
 
 #[derive(Debug, Args)]
 pub struct UsesArgs {
-    /// offers, audiences, journeys or channels
+    /// A section, such as offers, audiences, journeys, channels or tags
     #[arg(value_parser = parse_section)]
     section: UsedSection,
     /// Only this item [default: all]
