@@ -5,6 +5,7 @@
 //! In the console, the playbook's own attributes and channels can stand in for the shared ones (`dependencies`).
 
 mod dependencies;
+mod references;
 mod shared;
 mod warnings;
 
@@ -223,8 +224,8 @@ impl Recipe {
         choices: &Choices,
     ) -> Result<Plan, RecipeError> {
         let mut declarations = shared::used_by(&document);
-        choices.rename("", &mut document);
-        choices.rename("", &mut declarations);
+        choices.rename(&mut document);
+        choices.rename(&mut declarations);
         let edition = edition(files);
         write_edition_defaults(&mut document, edition);
         write_edition_defaults(&mut declarations, edition);

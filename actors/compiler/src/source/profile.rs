@@ -33,7 +33,7 @@ maps! {
     /// A tag.
     TAG: Tag, named("tag") => finish_tag {
         /// Letters, digits and `_`, a letter first. Rules write `t.<id>`.
-        id: Text = Text, required;
+        id: Text = Text, required, names("tags");
         /// Type of its values.
         kind("type"): Text = OneOf(&["int", "number", "bool", "enum", "string", "time"]), required;
         /// The values of an `enum`.

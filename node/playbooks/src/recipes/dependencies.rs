@@ -1,10 +1,11 @@
 //! The attributes and channels that a recipe needs, and those of a playbook that can stand in for them.
 
 use super::shared::{self, FORMER_CUSTOMER_PAUSE, LEFT_TAG};
-use super::{RECIPES, SHARED, elements, existing_item, pairs, parse};
+use super::{RECIPES, SHARED, elements, existing_item, pairs, parse, references};
 use crate::PlaybookFiles;
 use crate::edits::items_in_matching_files;
 use crate::traffic::Traffic;
+use compiler::source::KeyPath;
 use node_api::value::plain_text;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,40 +47,9 @@ impl Choices {
         substitute.map_or(id, String::as_str).to_owned()
     }
 
-    /// Replaces the ids throughout a recipe or its declarations. `key` is the key that holds the value.
-    pub(super) fn rename(&self, key: &str, value: &mut Json) {
-        match value {
-            Json::Object(fields) => {
-                let section = if key == "set_tag" { TAGS } else { CHANNELS };
-                for (name, mut inner) in std::mem::take(fields) {
-                    self.rename(if key == TAGS && name == "id" { "tag" } else { &name }, &mut inner);
-                    fields.insert(self.substitute(section, &name), inner);
-                }
-            }
-            Json::Array(items) => items.iter_mut().for_each(|item| self.rename(key, item)),
-            Json::String(text) => {
-                *text = match key {
-                    "tag" => self.substitute(TAGS, text),
-                    "channel" | "channels" | "send" | "order" | "to" if !text.starts_with("t.") => {
-                        self.substitute(CHANNELS, text)
-                    }
-                    _ => self.rename_in_rule(text),
-                };
-            }
-            _ => {}
-        }
-    }
-
-    /// Replaces each `t.ID` in a rule or a text.
-    fn rename_in_rule(&self, text: &str) -> String {
-        let rename = |part: &str| {
-            let word = part.trim_end_matches(shared::ends_word);
-            match word.strip_prefix("t.") {
-                Some(id) => format!("t.{}{}", self.substitute(TAGS, id), &part[word.len()..]),
-                None => part.to_owned(),
-            }
-        };
-        text.split_inclusive(shared::ends_word).map(rename).collect()
+    /// Replaces the ids throughout a recipe or its declarations.
+    pub(super) fn rename(&self, document: &mut Json) {
+        references::rename(document, KeyPath::ROOT, &mut |section, id| self.substitute(section, id));
     }
 }
 
@@ -96,7 +66,7 @@ pub(super) fn find(recipe: &Json, files: &PlaybookFiles) -> Vec<Dependency> {
         missing[CHANNELS][&channel.id] = declarations[CHANNELS][&channel.id].clone();
     }
     let mut references = BTreeSet::new();
-    shared::collect_references("", &json!([recipe, missing]), &mut references);
+    references::collect(&json!([recipe, missing]), &mut references);
 
     let mut dependencies = find_tags(&declarations, files);
     dependencies.extend(channels);

@@ -2,13 +2,13 @@
 //!
 //! A declaration that the playbook already has stays as it is, if the recipe can work with it. An event only gains updates.
 
+use super::references::{self, OWNS, References, WORDS, ends_word};
 use super::{Plan, RecipeError, SHARED, elements, existing_item, pairs, parse};
 use crate::PlaybookFiles;
 use node_api::playbook_edit::ItemEdit;
 use node_api::value::plain_text;
 use playbook::replies::REPLY_EVENT;
 use serde_json::{Value as Json, json};
-use std::collections::BTreeSet;
 
 /// The sections whose items are added unless the playbook has their ids.
 const ITEM_SECTIONS: [&str; 4] = ["tags", "orders", "texts", "pauses"];
@@ -16,21 +16,16 @@ const ITEM_SECTIONS: [&str; 4] = ["tags", "orders", "texts", "pauses"];
 pub(super) const FORMER_CUSTOMER_PAUSE: &str = "former-customer";
 /// The tag of that pause. It may be imported instead, so a recipe does not need the events that update it.
 pub(super) const LEFT_TAG: &str = "has_left";
-/// A rule with this function needs the events that update the owned products.
-const OWNS: &str = "owns";
-
-/// Pairs of section and id.
-type References = BTreeSet<(&'static str, String)>;
 
 /// The part of `shared.yaml` that a recipe refers to, directly or through other declarations.
 pub(super) fn used_by(recipe: &Json) -> Json {
     let shared = parse(SHARED);
     let mut references = References::from([("pauses", FORMER_CUSTOMER_PAUSE.to_owned())]);
-    collect_references("", recipe, &mut references);
+    references::collect(recipe, &mut references);
     loop {
         let count = references.len();
         let used = select(&shared, &references);
-        collect_references("", &used, &mut references);
+        references::collect(&used, &mut references);
         if references.len() == count {
             return used;
         }
@@ -64,54 +59,6 @@ pub(super) fn merge(
     Ok(())
 }
 
-/// Collects everything that could name a declaration. `key` is the key that holds the value.
-pub(super) fn collect_references(key: &str, value: &Json, references: &mut References) {
-    match value {
-        Json::Object(tags) if key == "set_tag" => {
-            references.extend(tags.keys().map(|id| ("tags", id.clone())));
-        }
-        Json::Object(fields) => {
-            if key == "content" {
-                references.extend(fields.keys().map(|id| ("channels", id.clone())));
-            } else if key == "answers" {
-                // Later steps read the answer from this event.
-                references.insert(("events", REPLY_EVENT.to_owned()));
-            }
-            fields.iter().for_each(|(key, value)| collect_references(key, value, references));
-        }
-        Json::Array(items) => items.iter().for_each(|item| collect_references(key, item, references)),
-        Json::String(_) if key == "lasts" => references.extend([("functions", OWNS.to_owned())]),
-        Json::String(text) => {
-            let sections: &[&'static str] = match key {
-                "on" | "event" | "reversed_by" => &["events"],
-                "order" | "on_reversal" => &["orders"],
-                "channel" | "channels" | "to" | "send" => &["channels"],
-                "tag" => &["tags"],
-                "text" => &["texts"],
-                _ => &[],
-            };
-            references.extend(sections.iter().map(|section| (*section, text.clone())));
-            for word in words(text) {
-                references.extend(match word {
-                    "YES" => Some(("replies", String::new())),
-                    OWNS => Some(("functions", OWNS.to_owned())),
-                    _ => word.strip_prefix("t.").map(|tag| ("tags", tag.to_owned())),
-                });
-            }
-        }
-        _ => {}
-    }
-}
-
-/// The names in a rule or text, such as `t.balance`.
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(ends_word)
-}
-
-pub(super) fn ends_word(ch: char) -> bool {
-    !ch.is_alphanumeric() && !"._".contains(ch)
-}
-
 /// The referenced declarations, and the events that update a referenced tag, each with only those updates.
 fn select(shared: &Json, references: &References) -> Json {
     let is_used = |section: &'static str, id: &Json| references.contains(&(section, plain_text(id)));
@@ -122,7 +69,7 @@ fn select(shared: &Json, references: &References) -> Json {
     }
     let is_used_update = |update: &&Json| match update.get("tag") {
         Some(tag) => is_used("tags", tag),
-        None => is_used("functions", &json!(OWNS)),
+        None => is_used(WORDS, &json!(OWNS)),
     };
     let select_event = |event: &Json| {
         let updates = Vec::from_iter(elements(&event["updates"]).filter(is_used_update).cloned());
@@ -141,7 +88,7 @@ fn select(shared: &Json, references: &References) -> Json {
     for (id, channel) in pairs(&shared["channels"]).filter(|(id, _)| is_used("channels", &json!(id))) {
         used["channels"][id] = channel.clone();
     }
-    if references.iter().any(|(section, _)| *section == "replies") {
+    if is_used(WORDS, &json!("YES")) {
         used["replies"] = shared["replies"].clone();
     }
     used
@@ -188,7 +135,7 @@ fn merge_event(
     for (field, kind) in pairs(&event["data"]) {
         let is_field =
             |word: &str| matches!(word.split_once('.'), Some(("data" | "event", name)) if name == field);
-        if words(&readers).any(is_field) {
+        if readers.split(ends_word).any(is_field) {
             check_type(&format!("the field {field} of the event {id}"), &existing["data"][field], kind)?;
         }
     }
