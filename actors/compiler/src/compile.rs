@@ -126,7 +126,6 @@ fn compile_with(
     let sink = RefCell::new(sink);
     let source = source::read_files(&nodes, files, &sink);
     let has_catalogues = !source.catalogues.is_empty();
-    drop(nodes);
     let mut sink = sink.into_inner();
     let lowered = lower(source, dictionary, &mut sink);
     let advice = if sink.has_errors() { Vec::new() } else { sink.advice };
@@ -141,6 +140,7 @@ fn compile_with(
     if has_catalogues {
         catalogues::drop_repetitions(&mut diagnostics);
     }
+    text::paths::locate(&mut diagnostics, files, &nodes);
 
     match lowered {
         Some((playbook, canonical))
@@ -180,7 +180,7 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
 pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook, Vec<Diagnostic>> {
     let mut diagnostics = DiagnosticSink::lenient();
     diagnostics.add_file("canonical form");
-    let at = FilePosition { file: 0, line: 1 };
+    let at = FilePosition::START;
     let source: Option<Source> = match msgpack::from_slice(bytes) {
         Ok(source) if bytes.len() <= CANONICAL_BYTES_MAX => Some(source),
         Ok(_) => {
@@ -234,12 +234,11 @@ fn lower(
     diagnostics: &mut DiagnosticSink,
 ) -> Option<(Playbook, Arc<[u8]>)> {
     source.sort();
-    let start_of_file = FilePosition { file: 0, line: 1 };
     if source.tags.is_empty() {
-        diagnostics.error(start_of_file, "the playbook declares no tags", "add a section `tags:`");
+        diagnostics.error(FilePosition::START, "the playbook declares no tags", "add a section `tags:`");
     }
     if source.offers.is_empty() && source.catalogues.is_empty() {
-        diagnostics.error(start_of_file, "the playbook has no offers", "add a section `offers:`");
+        diagnostics.error(FilePosition::START, "the playbook has no offers", "add a section `offers:`");
     }
     let dictionary = tags::dictionary(&source, dictionary, diagnostics)?;
     // Serialising and hashing a large catalogue is slow, so it runs in parallel with compilation.
@@ -253,7 +252,11 @@ fn lower(
         let (id, canonical) = serialiser.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         if canonical.len() > CANONICAL_BYTES_MAX {
             // It could be stored, but not loaded again.
-            diagnostics.error(start_of_file, "the playbook is too large", "split it across several tenants");
+            diagnostics.error(
+                FilePosition::START,
+                "the playbook is too large",
+                "split it across several tenants",
+            );
         }
         Some((Playbook { id, ..playbook }, canonical))
     })

@@ -77,7 +77,7 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     let mut resolver = Resolver::default();
     #[cfg(feature = "test-util")]
     if Edition::from_source(source) >= Edition::TEST {
-        resolver.set_default(&mut source.family_max, 1, FilePosition { file: 0, line: 1 }, "family_max");
+        resolver.set_default(&mut source.family_max, 1, FilePosition::START, "family_max");
     }
     if Edition::from_source(source) >= Edition::SECOND {
         resolve_sales_defaults(source, &mut resolver);

@@ -2,20 +2,21 @@
 //!
 //! Input is untrusted, so size, depth and repetition are bounded. YAML aliases are rejected before the parser can expand them.
 
+mod sink;
 mod yaml;
+pub mod offer_list;
+pub(crate) mod paths;
 
 pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_correction};
+pub(crate) use sink::VersionLimit;
+pub use sink::{DIAGNOSTICS_MAX, DiagnosticSink};
 pub use yaml::resolve_plain_scalar as plain_scalar;
 
 use crate::parallel::map_split_at;
 use crate::table::is_table_file;
-use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts, is_invisible};
+use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
-use playbook::diagnostic::{Diagnostic, Severity};
-use playbook::rules::RuleError;
-use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::collections::HashSet;
 
 /// About 14,000 offers with thirty affinities each. A larger catalogue is spread over files.
 pub const FILE_BYTES_MAX: usize = 32 << 20;
@@ -28,6 +29,9 @@ const INDENT_MAX: usize = 256;
 /// Only this prefix of an anchor's name is compared, which bounds the work on text full of `&` and `*`.
 const ANCHOR_PREFIX_BYTES: usize = 64;
 
+/// The code of the only error that keeps a new file from being read, but not a stored one.
+pub(crate) const EDITOR_ARTIFACT: &str = "editor_artifact";
+
 /// A source position in a playbook's files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePosition {
@@ -35,6 +39,23 @@ pub struct FilePosition {
     pub file: u32,
     /// Line, counted from 1.
     pub line: u32,
+    /// See [`playbook::Diagnostic::column`].
+    pub column: u32,
+}
+
+impl FilePosition {
+    /// For what concerns the whole playbook.
+    pub(crate) const START: FilePosition = FilePosition::line(0, 1);
+
+    pub(crate) const fn line(file: u32, line: u32) -> FilePosition {
+        FilePosition { file, line, column: 0 }
+    }
+}
+
+/// The index of each file in positions. Tables have a range of their own, so that a file added at the end moves no other.
+pub(crate) fn file_indexes(files: &[(String, String)]) -> impl Iterator<Item = u32> {
+    let mut counters = [0.., 1 << 31..];
+    files.iter().filter_map(move |(name, _)| counters[usize::from(is_table_file(name))].next())
 }
 
 /// A parsed value with its source position.
@@ -134,238 +155,6 @@ impl Node {
     }
 }
 
-/// Escapes invisible characters and terminal control characters.
-fn escape_invisible(text: String) -> String {
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
-        return text;
-    }
-    let mut escaped = String::with_capacity(text.len());
-    for ch in text.chars() {
-        // Joiners, fillers and variation selectors are valid in prose, so no check rejects them.
-        let is_format =
-            matches!(ch, '\u{61c}' | '\u{200c}' | '\u{200d}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}');
-        let is_blank = ch.is_control() || ch.is_whitespace() && ch != ' ';
-        if is_invisible(ch) || is_format || is_blank && ch != '\n' {
-            escaped += &format!("<U+{:04X}>", u32::from(ch));
-        } else {
-            escaped.push(ch);
-        }
-    }
-    escaped
-}
-
-/// The newest cluster version whose keys, values, functions and filters the input may use.
-#[derive(Clone, Debug, Default)]
-pub(crate) enum VersionLimit {
-    /// For new input, which every node must be able to compile.
-    #[default]
-    Active,
-    /// For stored input: the node that accepted it may have learned of a new version first.
-    Supported,
-    /// A version for each line of one file. The other files are stored input.
-    PerLine { file: u32, versions: Arc<[ClusterVersion]> },
-}
-
-/// Collects diagnostics.
-#[derive(Clone, Debug, Default)]
-pub struct DiagnosticSink {
-    files: Vec<String>,
-    /// The names of the columns that are registered like files, by index.
-    columns: BTreeMap<u32, String>,
-    /// Errors and warnings in the order they were found.
-    pub reported: Vec<Diagnostic>,
-    /// The severity of unknown names.
-    unknown_name_severity: Severity,
-    /// Unknown names that were reported as warnings.
-    pub tolerated: Vec<Diagnostic>,
-    error_count: usize,
-    version_limit: VersionLimit,
-    /// Whether to keep all errors and skip advice.
-    is_errors_only: bool,
-    /// Suggestions, reported only if there are no errors.
-    pub advice: Vec<Diagnostic>,
-}
-
-/// Maximum errors, and maximum warnings, that are listed. Further ones are rarely independent.
-const DIAGNOSTICS_MAX: usize = 1000;
-
-impl DiagnosticSink {
-    /// For a stored playbook, which must still load: unknown names are only warnings.
-    pub fn lenient() -> DiagnosticSink {
-        DiagnosticSink {
-            unknown_name_severity: Severity::Warning,
-            version_limit: VersionLimit::Supported,
-            ..DiagnosticSink::default()
-        }
-    }
-
-    pub(crate) fn with_limit(self, version_limit: VersionLimit) -> DiagnosticSink {
-        DiagnosticSink { version_limit, ..self }
-    }
-
-    pub(crate) fn allowed_version(&self, at: FilePosition) -> ClusterVersion {
-        match &self.version_limit {
-            VersionLimit::Active => ClusterVersion::active(),
-            VersionLimit::PerLine { file, versions } if *file == at.file => versions[at.line as usize],
-            VersionLimit::Supported | VersionLimit::PerLine { .. } => ClusterVersion::supported(),
-        }
-    }
-
-    /// Reports a feature that is too new for this input.
-    pub(crate) fn require_version(&mut self, at: FilePosition, feature: &str, since: ClusterVersion) {
-        if since > self.allowed_version(at) {
-            let RuleError { message, fix } = RuleError::needs_version(feature, since);
-            self.error(at, message, fix);
-        }
-    }
-
-    /// Adds an error for a new playbook, or a warning for a stored one.
-    pub(crate) fn error_unless_stored(&mut self, at: FilePosition, what: String, fix: String) {
-        self.push(self.unknown_name_severity, at, what, fix);
-    }
-
-    /// For callers that filter out invalid items: keeps all errors and skips advice.
-    #[must_use]
-    pub fn errors_only(self, files: &[&str]) -> DiagnosticSink {
-        DiagnosticSink {
-            files: files.iter().map(|name| (*name).to_owned()).collect(),
-            is_errors_only: true,
-            ..self
-        }
-    }
-
-    /// Whether only errors are of interest.
-    pub fn is_errors_only(&self) -> bool {
-        self.is_errors_only
-    }
-
-    /// Registers a file and returns its index, for use in positions.
-    pub fn add_file(&mut self, name: &str) -> u32 {
-        self.files.push(name.to_owned());
-        u32::try_from(self.files.len() - 1).unwrap_or(u32::MAX)
-    }
-
-    /// Like [`Self::add_file`], for positions in one column of a table.
-    pub(crate) fn add_column(&mut self, file: &str, column: &str) -> u32 {
-        let index = self.add_file(file);
-        self.columns.insert(index, column.to_owned());
-        index
-    }
-
-    /// Adds an error.
-    pub fn error(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
-        self.push(Severity::Error, at, message.into(), fix.into());
-    }
-
-    /// Adds an error that reveals whether a tag exists, or which values it has.
-    pub fn tag_error(&mut self, at: FilePosition, tag: &str, message: String, fix: String) {
-        let diagnostic = self.diagnostic(Severity::Error, at, message, fix);
-        self.record(Diagnostic { tag: Some(tag.to_owned()), ..diagnostic });
-    }
-
-    /// Reports a duplicate, with the other position if it is in another file.
-    pub fn report_duplicate(&mut self, subject: &str, at: FilePosition, other: FilePosition) {
-        let elsewhere = match self.files.get(other.file as usize).filter(|_| other.file != at.file) {
-            Some(file) => format!(", also in {file}:{}", other.line),
-            None => String::new(),
-        };
-        self.error(at, format!("{subject} is defined twice{elsewhere}"), "rename or remove one of them");
-    }
-
-    /// Adds a warning.
-    pub fn warning(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
-        self.push(Severity::Warning, at, message.into(), fix.into());
-    }
-
-    /// Adds a suggestion.
-    pub fn advise(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
-        let advice = self.diagnostic(Severity::Warning, at, message.into(), fix.into());
-        if !self.is_advice_limit_reached() {
-            self.advice.push(advice);
-        }
-    }
-
-    /// Reports an unknown name, which keeps its rule or offer from working as intended.
-    pub fn report_unknown_name(
-        &mut self,
-        at: FilePosition,
-        message: impl Into<String>,
-        fix: impl Into<String>,
-    ) {
-        let diagnostic = self.diagnostic(self.unknown_name_severity, at, message.into(), fix.into());
-        if diagnostic.severity == Severity::Warning && self.tolerated.len() < DIAGNOSTICS_MAX {
-            self.tolerated.push(diagnostic.clone());
-        }
-        self.record(diagnostic);
-    }
-
-    /// An empty collector for the same files, to check a part of them separately.
-    pub fn fork(&self) -> DiagnosticSink {
-        let is_errors_only = self.is_errors_only;
-        let unknown_name_severity = self.unknown_name_severity;
-        DiagnosticSink {
-            files: self.files.clone(),
-            columns: self.columns.clone(),
-            is_errors_only,
-            unknown_name_severity,
-            ..DiagnosticSink::default()
-        }
-        .with_limit(self.version_limit.clone())
-    }
-
-    /// Merges separately collected diagnostics.
-    pub fn merge(&mut self, diagnostics: Vec<Diagnostic>) {
-        diagnostics.into_iter().for_each(|diagnostic| self.record(diagnostic));
-    }
-
-    /// Whether there is an error.
-    pub fn has_errors(&self) -> bool {
-        self.error_count > 0
-    }
-
-    /// Whether the error limit is reached, so that expensive checks can be skipped.
-    pub fn is_full(&self) -> bool {
-        self.error_count >= DIAGNOSTICS_MAX && !self.is_errors_only
-    }
-
-    /// Whether further advice would be discarded.
-    pub fn is_advice_limit_reached(&self) -> bool {
-        self.is_errors_only || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
-    }
-
-    fn push(&mut self, severity: Severity, at: FilePosition, message: String, fix: String) {
-        let diagnostic = self.diagnostic(severity, at, message, fix);
-        self.record(diagnostic);
-    }
-
-    fn diagnostic(&self, severity: Severity, at: FilePosition, message: String, fix: String) -> Diagnostic {
-        let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
-        let message = match self.columns.get(&at.file) {
-            Some(column) => format!("column {column}: {message}"),
-            None => message,
-        };
-        Diagnostic {
-            severity,
-            file,
-            line: at.line as usize,
-            message: escape_invisible(message),
-            fix: escape_invisible(fix),
-            tag: None,
-        }
-    }
-
-    /// Warnings never displace errors.
-    fn record(&mut self, diagnostic: Diagnostic) {
-        let is_error = diagnostic.severity == Severity::Error;
-        let count = if is_error { self.error_count } else { self.reported.len() - self.error_count };
-        let has_room = count < DIAGNOSTICS_MAX || is_error && self.is_errors_only;
-        if has_room {
-            self.error_count += usize::from(is_error);
-            self.reported.push(diagnostic);
-        }
-    }
-}
-
 /// Parses files given as (name, text). Nodes and diagnostics are in file order, even when parsed in parallel. A malformed file
 /// does not stop the others. Tables are skipped.
 pub fn read_all(files: &[(String, String)], diagnostics: &mut DiagnosticSink) -> Vec<Node> {
@@ -408,17 +197,18 @@ fn split_index(files: &[(u32, &str)]) -> usize {
 fn read(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node> {
     let bounds = check_limits(text);
     if let Err((line, message, fix)) = bounds {
-        diagnostics.error(FilePosition { file, line }, message, fix);
+        diagnostics.error_with("syntax", FilePosition::line(file, line), message, fix);
         return None;
     }
     if let Some(EditorArtifact { line, message, fix }) = find_editor_artifacts(text) {
         // Only a warning for a stored playbook, which was once accepted and must still load.
-        diagnostics.report_unknown_name(
-            FilePosition { file, line: u32::try_from(line).unwrap_or(u32::MAX) },
+        diagnostics.report_tolerated(
+            EDITOR_ARTIFACT,
+            FilePosition::line(file, u32::try_from(line).unwrap_or(u32::MAX)),
             message,
             fix,
         );
-        if diagnostics.unknown_name_severity == Severity::Error {
+        if diagnostics.is_strict() {
             return None;
         }
     }

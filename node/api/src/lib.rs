@@ -89,6 +89,7 @@ pub mod proposal;
 pub mod preflight;
 pub mod impact;
 pub mod uses;
+pub mod causes;
 pub mod campaign;
 pub mod campaign_draft;
 pub mod campaign_check;

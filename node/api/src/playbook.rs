@@ -202,12 +202,20 @@ pub struct MistakeAnswer {
     pub what: String,
     /// The suggested fix.
     pub fix: String,
-    /// In the response to an edit: the path within an edited item, such as `offers.data-m.price`.
+    /// The keys that lead to the value, such as `offers.data-m.price`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
     /// See [`Diagnostic::tag`].
     #[serde(skip)]
     pub tag: Option<String>,
+    /// Its cause, such as `unknown_key` or `no_value`.
+    // Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub code: String,
+    /// `SECTION/ID`, or only a section whose entries have no ids. Omitted if it concerns a whole file.
+    // Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub item: Option<String>,
 }
 
 impl MistakeAnswer {
@@ -223,7 +231,9 @@ impl MistakeAnswer {
             line: diagnostic.line,
             what: diagnostic.message.clone(),
             fix: diagnostic.fix.clone(),
-            path: None,
+            path: diagnostic.path.clone(),
+            code: diagnostic.code.clone(),
+            item: diagnostic.item.clone(),
             tag: diagnostic.tag.clone(),
         }
     }

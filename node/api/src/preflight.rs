@@ -216,6 +216,10 @@ pub struct FindingAnswer {
     pub offer: Option<Name>,
     /// The finding, with advice.
     pub text: String,
+    /// In a list that is cut: how many findings have this severity and code.
+    // Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<usize>,
 }
 
 /// The preflight counts of one offer.
@@ -247,6 +251,7 @@ impl FindingAnswer {
     /// Converts a finding to its API form.
     pub fn from_finding(finding: &Finding) -> Self {
         FindingAnswer {
+            total: None,
             severity: finding.severity.as_str().into(),
             code: finding.code.into(),
             offer: finding.offer.clone(),

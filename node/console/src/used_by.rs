@@ -8,6 +8,7 @@ use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Tone};
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
+use node_api::causes::by_cause;
 use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 /// The maximum number of references listed for one item.
@@ -48,19 +49,20 @@ pub(crate) fn list(uses: &ItemUses) -> Markup {
 
 /// Warnings about the items that a change would break, shown at the top of a review.
 pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
-    let (side_effects, breakages): (Vec<_>, Vec<_>) =
-        breakages.iter().partition(|breakage| [NEW_PHASE, DISTURBS_MODEL].contains(&&*breakage.code));
+    let (side_effects, breakages): (Vec<_>, Vec<_>) = by_cause(breakages)
+        .into_iter()
+        .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL].contains(&&*breakage.code));
     html! {
-        @for breakage in side_effects {
-            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) "." }))
+        @for (breakage, others) in side_effects {
+            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) (others) "." }))
         }
         @if !breakages.is_empty() {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }
-                ul { @for breakage in breakages {
+                ul { @for (breakage, others) in breakages {
                     li {
                         @if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " }
-                        (capitalize(&humanize(&breakage.kind))) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) "."
+                        (capitalize(&humanize(&breakage.kind))) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) (others) "."
                     }
                 } }
             }))

@@ -8,6 +8,7 @@ use crate::catalogue_versions::authored_id;
 use crate::preflight::{
     CUSTOMERS_PER_SECOND, FailureThresholds, ScanBudget, as_if_active, scan, to_response,
 };
+use node_api::causes::by_cause;
 use node_api::preflight::PreflightAnswer;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
@@ -25,8 +26,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const OFFER_CHECKS_MAX: u64 = 10_000_000;
 const SAMPLE_MIN: u64 = 100;
 const SAMPLE_MAX: u64 = 10_000;
-/// Maximum findings logged, most severe first.
-const LOGGED_FINDINGS_MAX: usize = 20;
 
 pub(crate) fn job() -> Job {
     Job::periodic("activation_preflight", POLL_INTERVAL).watching(KEY)
@@ -84,16 +83,14 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
         Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
     let completed = PreflightAnswer { playbook: requested.playbook, ..to_response(&task) };
     if let Some(report) = &completed.report {
-        let should_log = |code: &str| code != "no_customers";
-        for finding in report
+        let problems = report
             .findings
             .iter()
-            .filter(|finding| finding.severity != "note" && should_log(&finding.code))
-            .take(LOGGED_FINDINGS_MAX)
-        {
+            .filter(|finding| finding.severity != "note" && finding.code != "no_customers");
+        for (finding, others) in by_cause(problems) {
             let playbook = &*completed.playbook;
             let offer = finding.offer.as_deref();
-            warn!(playbook, offer, code = %finding.code, finding = finding.text, "the preflight found a problem in the active playbook");
+            warn!(playbook, offer, code = %finding.code, finding = format!("{}{others}", finding.text), "the preflight found a problem in the active playbook");
         }
     }
     // Fails if a later activation has replaced the request. The next pass runs that one.

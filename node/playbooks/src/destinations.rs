@@ -65,15 +65,14 @@ impl DestinationPolicy {
                     } else {
                         (Severity::Error, "")
                     };
-                let (file, line) = locate(destination, files);
-                Diagnostic {
+                let message = format!("{owner}: {target} {message}{suffix}");
+                Diagnostic::new(
                     severity,
-                    file,
-                    line,
-                    message: format!("{owner}: {target} {message}{suffix}"),
-                    fix: fix.to_owned(),
-                    tag: None,
-                }
+                    "forbidden_destination",
+                    locate(destination, files),
+                    message,
+                    fix.to_owned(),
+                )
             };
         violations.into_iter().map(diagnostic).collect()
     }
@@ -90,16 +89,10 @@ impl Playbooks {
     /// Warns of unsubscribe links that this node can't sign.
     pub(crate) fn check_links(&self, next: &Playbook, files: &PlaybookFiles) -> Option<Diagnostic> {
         self.policy.as_ref().filter(|_| next.has_unsubscribe_links && next.links_url().is_none())?;
-        let (file, line) = crate::find_line(files, "unsubscribe_url");
+        let at = crate::find_line(files, "unsubscribe_url");
         let message = "messages with an unsubscribe link are not sent".to_owned();
-        Some(Diagnostic {
-            severity: Severity::Warning,
-            file,
-            line,
-            message,
-            fix: "set tenant.links_url, or the node option links_url".to_owned(),
-            tag: None,
-        })
+        let fix = "set tenant.links_url, or the node option links_url".to_owned();
+        Some(Diagnostic::new(Severity::Warning, "no_links_url", at, message, fix))
     }
 
     /// Refuses a new mapping that reads an opt-out as a grant, and returns the warnings.

@@ -12,7 +12,6 @@ use crate::yaml_edit::{YamlFile, may_have_key, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, catalogue_versions::authored_id};
 use compiler::table::is_table_file;
 use node_api::limits::elide_middle;
-use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EDITS_MAX, EditAction, ItemChange, ItemEdit, check_edits};
 use node_api::value::plain_text;
 use node_web::Core;
@@ -26,8 +25,6 @@ use std::sync::LazyLock;
 const ITEM_CHANGES_MAX: usize = 100;
 /// More than a draft holds, so that a longer change is never taken for a whole one, and few enough to leave room for other items.
 const ROW_CHANGES_MAX: usize = EDITS_MAX + 1;
-/// Maximum diagnostics per file that get a path within an item.
-const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
 const WHOLE_SECTIONS: [&str; 13] = [
@@ -80,10 +77,7 @@ pub(crate) struct EditedFiles {
 /// Compiles the active playbook with edits, and stores nothing.
 pub async fn try_edits(core: &Core, edits: &[ItemEdit]) -> Result<AcceptedPlaybook, Problem> {
     let files = edit_files(core, edits, None).await?.after;
-    match core.state::<Playbooks>().check_with_catalogue(files.clone()).await {
-        Ok(accepted) => Ok(accepted),
-        Err(error) => Err(locate_problem(core, error.into(), files, edits).await),
-    }
+    Ok(core.state::<Playbooks>().check_with_catalogue(files).await?)
 }
 
 /// Applies edits to the files of the active playbook. `base_id` is the version that the edits were made against.
@@ -468,53 +462,6 @@ fn find_price_mentions(price: f64, offer: &Json, files: &PlaybookFiles) -> Vec<S
         }
     }
     paths
-}
-
-/// Sets each diagnostic's path within the edited items.
-pub(crate) fn locate_diagnostics(
-    diagnostics: &mut [MistakeAnswer],
-    files: &PlaybookFiles,
-    edits: &[ItemEdit],
-) {
-    let is_edited = |text: &str| edits.iter().any(|edit| text.contains(&edit.id));
-    for (name, text) in files.iter().filter(|(name, text)| !is_table_file(name) && is_edited(text)) {
-        let mut in_file = diagnostics
-            .iter_mut()
-            .filter(|diagnostic| diagnostic.file == *name)
-            .take(LOCATED_DIAGNOSTICS_MAX)
-            .peekable();
-        let Some(file) = in_file.peek().and_then(|_| YamlFile::parse(text)) else { continue };
-        let document = file.to_json();
-        for diagnostic in in_file {
-            let mut path = file.path_at(diagnostic.line);
-            let [section, item_key, ..] = &mut path[..] else { continue };
-            let item = item_key.parse::<usize>().ok().and_then(|index| document[&*section].get(index));
-            *item_key =
-                item.map(|item| plain_text(item.get("id").unwrap_or(&item["type"]))).unwrap_or_default();
-            if edits.iter().any(|edit| edit.section == *section && edit.id == *item_key) {
-                diagnostic.path = Some(path.join("."));
-            }
-        }
-    }
-}
-
-/// Applies [`locate_diagnostics`] to the diagnostics of an error response.
-pub(crate) async fn locate_problem(
-    core: &Core,
-    problem: Problem,
-    files: PlaybookFiles,
-    edits: &[ItemEdit],
-) -> Problem {
-    let mut diagnostics = problem.to_document().mistakes;
-    let edits = edits.to_vec();
-    if diagnostics.is_empty() {
-        return problem;
-    }
-    let located = core.blocking_pool.run(move || {
-        locate_diagnostics(&mut diagnostics, &files, &edits);
-        diagnostics
-    });
-    located.await.map_or_else(|failure| failure, |diagnostics| problem.with_diagnostics(diagnostics))
 }
 
 #[cfg(test)]

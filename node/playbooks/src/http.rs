@@ -99,9 +99,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/active/uses", "listPlaybookUses", SeePlaybooks, uses::list)
         .partial()
-        .summary(
-            "List what uses each offer, audience, journey or channel. Campaigns need the right `report`.",
-        )
+        .summary("List what uses each item of a section. Campaigns need the right `report`.")
         .errors(&[400, 503]),
     route!(Get, "/v1/playbooks/scheduled", "listScheduledPlaybooks", SeePlaybooks, playbooks::scheduled)
         .summary("List scheduled activations.")

@@ -26,15 +26,8 @@ pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles
     ];
     let (window_ms, key) = windows.into_iter().max()?;
     let days = Some(window_ms? / DAY_MS + 1).filter(|days| *days > i64::from(inputs_days))?;
-    let (file, line) = find_line(files, key);
-    Some(Diagnostic {
-        severity: Severity::Warning,
-        file,
-        line,
-        message: format!(
-            "`{key}` learns from decisions of {days} days, but their inputs expire after {inputs_days}"
-        ),
-        fix: format!("raise the node option decision_inputs_days to {days}, or shorten the window"),
-        tag: None,
-    })
+    let message =
+        format!("`{key}` learns from decisions of {days} days, but their inputs expire after {inputs_days}");
+    let fix = format!("raise the node option decision_inputs_days to {days}, or shorten the window");
+    Some(Diagnostic::new(Severity::Warning, "inputs_expire", find_line(files, key), message, fix))
 }

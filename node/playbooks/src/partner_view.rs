@@ -101,6 +101,18 @@ impl PartnerView<'_> {
         for diagnostic in &mut diagnostics {
             let tag = diagnostic.tag.take();
             self.redact(&mut diagnostic.what, &mut diagnostic.fix, tag.as_deref(), &input_words);
+
+            // Neither the check that failed nor its place may tell a private tag from an unknown one.
+            let is_about_tag = diagnostic.what == self.unreadable_tag().0;
+            if is_about_tag {
+                "unreadable_tag".clone_into(&mut diagnostic.code);
+            }
+            let offer = diagnostic.item.as_deref().and_then(|item| item.strip_prefix("offers/"));
+            let is_own = offer.is_some_and(|id| self.owns(id) || self.playbook.offer(id).is_none());
+            if is_about_tag || !is_own {
+                diagnostic.item = None;
+                diagnostic.path = None;
+            }
         }
         diagnostics.dedup();
         diagnostics

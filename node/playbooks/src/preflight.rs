@@ -8,6 +8,7 @@ use engine::forecast::preflight::{Extent, Finding, FindingSeverity, Preflight, P
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
 use learning::active::PlaybookState;
+use node_api::causes::EXAMPLES_MAX;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightReport, TagGroupsAnswer,
     UnderservedAnswer,
@@ -250,7 +251,7 @@ fn report(
             "there are {finding_count} findings and {offer_count} offers, and the report lists at most {LIST_LEN_MAX} of each"
         );
         let note = Finding { severity: FindingSeverity::Note, code: "lists_cut", offer: None, text };
-        report.findings.insert(finding_count.min(LIST_LEN_MAX - 1), note);
+        report.findings.push(note);
     }
 
     PreflightReport {
@@ -260,7 +261,7 @@ fn report(
         empty_decisions: report.empty_decisions,
         decision_us_mean: mean,
         decision_us_max: stats.decision_us_max,
-        findings: report.findings.iter().take(LIST_LEN_MAX).map(FindingAnswer::from_finding).collect(),
+        findings: list_findings(&report.findings),
         offers: report
             .offers
             .iter()
@@ -276,6 +277,29 @@ fn report(
         underserved: UnderservedAnswer::from_report(&report.coverage),
         bias: report.coverage.tags.iter().map(TagGroupsAnswer::from_groups).collect(),
     }
+}
+
+/// The first findings, and examples of every other cause.
+fn list_findings(findings: &[Finding]) -> Vec<FindingAnswer> {
+    let mut totals = BTreeMap::<_, usize>::new();
+    let mut examples = Vec::new();
+    for finding in findings {
+        let total = totals.entry((finding.severity, finding.code)).or_default();
+        *total += 1;
+        examples.push(*total <= EXAMPLES_MAX);
+    }
+
+    let is_cut = findings.len() > LIST_LEN_MAX;
+    let mut room = LIST_LEN_MAX - examples.iter().filter(|is_example| **is_example).count();
+    let mut listed = Vec::new();
+    for (finding, is_example) in findings.iter().zip(examples) {
+        if is_example || room > 0 {
+            room -= usize::from(!is_example);
+            let total = is_cut.then(|| totals[&(finding.severity, finding.code)]);
+            listed.push(FindingAnswer { total, ..FindingAnswer::from_finding(finding) });
+        }
+    }
+    listed
 }
 
 /// Evaluates one customer and counts the results. An unreadable customer is counted for the operator's attention, and the scan continues.

@@ -44,13 +44,17 @@ impl Playbooks {
 
 impl LongText {
     fn diagnostic(&self, files: &PlaybookFiles) -> Diagnostic {
-        let (file, line) = crate::find_line(files, &format!("id: {}", self.id));
+        let at = crate::find_line(files, &format!("id: {}", self.id));
         let message =
             format!("{} {} has a text or content of {} bytes", self.kind, self.id, self.bytes.len());
         let fix = format!(
             "shorten it to {TEXT_BYTES_MAX} bytes, for example by linking images instead of embedding them"
         );
-        Diagnostic { severity: Severity::Error, file, line, message, fix, tag: None }
+        Diagnostic {
+            item: Some(format!("{}s/{}", self.kind, self.id)),
+            path: Some(format!("{}s.{}", self.kind, self.id)),
+            ..Diagnostic::new(Severity::Error, "long_text", at, message, fix)
+        }
     }
 }
 

@@ -132,22 +132,6 @@ impl<'a> YamlFile<'a> {
         YamlFile::parse(&text)?.root.equals(target).then_some(text)
     }
 
-    /// The path of keys and list indices to the value on a line, as far as it is unambiguous.
-    pub(crate) fn path_at(&self, line: usize) -> Vec<String> {
-        let start: usize = self.text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum();
-        let end = self.line_end(start);
-        let mut node = &self.root;
-        let mut path = Vec::new();
-        loop {
-            let is_on_line =
-                |(_, child): &(usize, &Child)| child.start() <= end && child.value.span.end > start;
-            let mut on_line = node.children.iter().enumerate().filter(is_on_line);
-            let (Some((index, child)), None) = (on_line.next(), on_line.next()) else { return path };
-            path.push(child.key.as_ref().map_or_else(|| index.to_string(), |(key, _)| key.clone()));
-            node = &child.value;
-        }
-    }
-
     /// Edits a collection member by member. Returns false, leaving `out` unchanged, if it has to be replaced as a whole.
     fn patch(&self, node: &Node, target: &Json, out: &mut Replacements) -> bool {
         let children = &node.children;
@@ -571,12 +555,6 @@ caps: []
         let target = json!({"offers": [{"id": "a", "title": "x"}, {"id": "b"}], "caps": []});
         let text = YamlFile::parse(r#"{"offers": [{"id": "a"}]}"#).unwrap().rewrite(&target).unwrap();
         assert_eq!(serde_json::from_str::<Json>(&text).unwrap(), target);
-    }
-
-    #[test]
-    fn line_number_maps_to_its_path() {
-        let path = |line| YamlFile::parse(FILE).unwrap().path_at(line).join(".");
-        assert_eq!([3, 7, 13].map(path), ["offers.0", "offers.1.price", "offers.1.content.sms.text"]);
     }
 
     #[test]

@@ -132,14 +132,12 @@ impl Source<'_> {
     ) -> Diagnostic {
         let find_line = |text: &str| text.lines().position(|line| line.contains(self.address));
         let location = files.iter().find_map(|(name, text)| Some((name.clone(), find_line(text)? + 1)));
-        let (file, line) = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
+        let at = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
+        let message = format!("mapping of source {}: {problem}", self.id);
         Diagnostic {
-            severity,
-            file,
-            line,
-            message: format!("mapping of source {}: {problem}", self.id),
-            fix,
-            tag: None,
+            item: Some(format!("sources/{}", self.id)),
+            path: Some(format!("sources.{}.mapping", self.id)),
+            ..Diagnostic::new(severity, "mapping", at, message, fix)
         }
     }
 }

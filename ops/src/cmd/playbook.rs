@@ -16,6 +16,7 @@ use compiler::compile::{self, CompiledPlaybook};
 use compiler::edition::Edition;
 use diff::Changes;
 use files::Files;
+use node_api::causes::by_cause;
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::playbook::{
     ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookSummary,
@@ -215,7 +216,7 @@ fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Resul
             "ignored": ignored, "edition_changes": changes,
         })),
         OutputFormat::Text => {
-            diagnostics.iter().for_each(|diagnostic| print(diagnostic));
+            print_compiled(&diagnostics);
             if let Some((edition, changes)) = edition.zip(changes) {
                 print_edition_changes(edition, &changes);
             }
@@ -242,6 +243,21 @@ fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Resul
             Err(Failure::AlreadyPrinted)
         }
     }
+}
+
+fn print_compiled(diagnostics: &[Diagnostic]) {
+    let diagnostics = Vec::from_iter(diagnostics.iter().map(MistakeAnswer::from_diagnostic));
+    format_diagnostics(&diagnostics).for_each(|line| print(&line));
+}
+
+/// A line for each error, and for each cause of warnings.
+fn format_diagnostics(diagnostics: &[MistakeAnswer]) -> impl Iterator<Item = String> {
+    by_cause(diagnostics).into_iter().map(
+        |(MistakeAnswer { severity, file, line, what, fix, .. }, others)| {
+            let prefix = if *severity == "warning" { "warning: " } else { "" };
+            format!("{file}:{line}: {prefix}{what}; {fix}{}", others.show())
+        },
+    )
 }
 
 fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
@@ -295,7 +311,7 @@ fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
 /// Compares the files with the node's active playbook.
 fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
     let compiled = compile_as_node(files, client)?.map_err(|diagnostics| {
-        diagnostics.iter().for_each(|diagnostic| print(diagnostic));
+        print_compiled(&diagnostics);
         print_status(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
         Failure::AlreadyPrinted
     })?;
@@ -349,6 +365,7 @@ fn apply(
         Some(at) => format!("will be active from {}{condition}", at.show()),
     };
     outcome.print(format, &format!("playbook {} {state}", outcome.id));
+    format_diagnostics(&outcome.warnings).for_each(|line| print_status(&line));
     uses::warn_of_breakages(&outcome.breaks);
     warn_of_scheduled(&outcome.scheduled);
     Ok(())
@@ -393,12 +410,7 @@ pub fn request_files(files: &Files) -> Vec<PlaybookFile> {
 pub fn print_diagnostics(error: CallError) -> Failure {
     match error {
         CallError::Refused(problem) if !problem.mistakes.is_empty() => {
-            for MistakeAnswer { severity, file, line, what: message, fix, .. } in
-                problem.mistakes.iter().cloned()
-            {
-                let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
-                print(&Diagnostic { severity, file, line, message, fix, tag: None });
-            }
+            format_diagnostics(&problem.mistakes).for_each(|line| print(&line));
             print_status(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted
         }

@@ -20,7 +20,12 @@ pub fn accepted_by(
 ) -> Option<Box<AcceptedBy>> {
     let raw = extras.accepted_by.as_ref()?;
     if let Some(time) = extras.answer_within.values().next() {
-        cx.warning(time.at, format!("{label}: accepted_by.within replaces answer_within"), "remove it");
+        cx.warning(
+            "unused_answer_within",
+            time.at,
+            format!("{label}: accepted_by.within replaces answer_within"),
+            "remove it",
+        );
     }
     let label = format!("{label}, accepted_by");
     let within_ms = cx.duration(&raw.within, &label)?;

@@ -29,7 +29,7 @@ pub struct AddedOffer {
 
 /// The position that all nodes of the added offer at this index must have.
 pub fn position_of(index: usize) -> FilePosition {
-    FilePosition { file: ADDED, line: u32::try_from(index).unwrap_or(u32::MAX) }
+    FilePosition::line(ADDED, u32::try_from(index).unwrap_or(u32::MAX))
 }
 
 /// The playbook, without an id, with those of the offers that fit.
@@ -56,8 +56,8 @@ pub fn compile_with_added(
         filter.reject_invalid(&diagnostics);
         // For example a cycle of relations, which may be reported at one of the playbook's own offers.
         for diagnostic in errors(&diagnostics) {
-            let mentioned: HashSet<&str> = diagnostic.message.split([' ', ':', ',']).collect();
-            filter.reject_if(|id| mentioned.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
+            let involved: HashSet<&str> = diagnostic.offers.iter().map(String::as_str).collect();
+            filter.reject_if(|id| involved.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
         }
     }
     Err(diagnostics)

@@ -44,7 +44,7 @@ pub fn warn_of_unshared_opt_outs(source: &Source, playbook: &Playbook, diagnosti
         let message = format!(
             "channel {name} sends to the address of {other}, but opt-outs from {other} do not cover it"
         );
-        diagnostics.warning(raw.kind.at, message, fix);
+        diagnostics.warning("unshared_opt_outs", raw.kind.at, message, fix);
     }
 }
 

@@ -33,7 +33,12 @@ pub fn check_exclusive(entries: &[CalendarEntry], positions: &[FilePosition], cx
                  offers of both",
                 entry.id, other.id
             );
-            cx.advise(*at, message, "change the dates, or let their segments exclude each other");
+            cx.advise(
+                "calendar_overlap",
+                *at,
+                message,
+                "change the dates, or let their segments exclude each other",
+            );
         }
     }
 }

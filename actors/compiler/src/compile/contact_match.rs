@@ -62,7 +62,12 @@ fn warn_of_unknown_origin(
                 "{label}: before edition 3, c.{name} is only a field of the request's context, so the rule can \
                  withhold the messages of every journey{consequence}"
             );
-            cx.warning(at, message, "set edition: 3, or select the messages by c.offer");
+            cx.warning(
+                "origin_needs_edition",
+                at,
+                message,
+                "set edition: 3, or select the messages by c.offer",
+            );
         }
     }
 }
@@ -81,7 +86,13 @@ fn check_fields(rule: &Rule, at: FilePosition, label: &str, cx: &mut CompileCont
             None => continue,
         };
         let fix = format!("{hint} A field of your own context needs another name, such as c.session.{path}");
-        cx.error_since(Edition::THIRD, at, format!("{label}: a contact has no c.{path}"), fix);
+        cx.error_since(
+            Edition::THIRD,
+            "unknown_field",
+            at,
+            format!("{label}: a contact has no c.{path}"),
+            fix,
+        );
     }
 }
 

@@ -46,7 +46,7 @@ pub struct CompileContext<'a> {
     pub has_unsubscribe_links: bool,
     pub recorder: Recorder,
     rule_vocabulary: RuleVocabulary<'a>,
-    diagnostics: &'a mut DiagnosticSink,
+    pub diagnostics: &'a mut DiagnosticSink,
 }
 
 impl<'a> CompileContext<'a> {
@@ -98,6 +98,11 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.error(at, message, fix);
     }
 
+    /// Reports a reference to nothing.
+    pub fn unresolved(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
+        self.diagnostics.error_with("unknown_name", at, message, fix);
+    }
+
     /// Reports an error and returns `None`.
     pub fn fail<T>(
         &mut self,
@@ -109,16 +114,22 @@ impl<'a> CompileContext<'a> {
         None
     }
 
-    pub fn warning(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
-        self.diagnostics.warning(at, message, fix);
+    pub fn warning(
+        &mut self,
+        code: &str,
+        at: FilePosition,
+        message: impl Into<String>,
+        fix: impl Into<String>,
+    ) {
+        self.diagnostics.warning(code, at, message, fix);
     }
 
     /// Reports an error from `edition` on. It is a warning in earlier editions, and in a stored playbook.
-    pub fn error_since(&mut self, edition: Edition, at: FilePosition, what: String, fix: String) {
+    pub fn error_since(&mut self, edition: Edition, code: &str, at: FilePosition, what: String, fix: String) {
         if Edition::from_source(self.source) >= edition {
-            self.diagnostics.error_unless_stored(at, what, fix);
+            self.diagnostics.error_unless_stored(code, at, what, fix);
         } else {
-            self.warning(at, what, fix);
+            self.warning(code, at, what, fix);
         }
     }
 
@@ -126,8 +137,14 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.require_version(at, feature, since);
     }
 
-    pub fn advise(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
-        self.diagnostics.advise(at, message, fix);
+    pub fn advise(
+        &mut self,
+        code: &str,
+        at: FilePosition,
+        message: impl Into<String>,
+        fix: impl Into<String>,
+    ) {
+        self.diagnostics.advise(code, at, message, fix);
     }
 
     pub fn tag_error(&mut self, at: FilePosition, tag: &str, message: String, fix: String) {
@@ -217,7 +234,12 @@ impl<'a> CompileContext<'a> {
     fn check_names_in(&mut self, expr: &Expr, origin: ContactOrigin, at: FilePosition, label: &dyn Display) {
         self.refer_to_compared_names(expr);
         for error in self.rule_vocabulary.check(expr, origin) {
-            self.diagnostics.report_unknown_name(at, format!("{label}: {}", error.message), error.fix);
+            self.diagnostics.report_tolerated(
+                "unknown_name",
+                at,
+                format!("{label}: {}", error.message),
+                error.fix,
+            );
         }
     }
 
@@ -228,7 +250,7 @@ impl<'a> CompileContext<'a> {
         message: impl Into<String>,
         fix: impl Into<String>,
     ) {
-        self.diagnostics.report_unknown_name(at, message, fix);
+        self.diagnostics.report_tolerated("unknown_name", at, message, fix);
     }
 
     /// Resolves a purpose and reports likely typos, which would bypass consent and caps.
@@ -371,7 +393,12 @@ impl<'a> CompileContext<'a> {
             }
             Err(errors) => {
                 for error in errors {
-                    self.error(at, format!("{label}: {}", error.message), error.fix);
+                    self.diagnostics.error_with(
+                        "invalid_rule",
+                        at,
+                        format!("{label}: {}", error.message),
+                        error.fix,
+                    );
                 }
                 None
             }
@@ -381,7 +408,12 @@ impl<'a> CompileContext<'a> {
     /// Reports a function that is too new for the cluster.
     pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = parse::check_version(rule, self.diagnostics.allowed_version(at)) {
-            self.error(at, format!("{about}: {}", fault.message), fault.fix);
+            self.diagnostics.error_with(
+                "needs_version",
+                at,
+                format!("{about}: {}", fault.message),
+                fault.fix,
+            );
         }
     }
 
@@ -392,7 +424,7 @@ impl<'a> CompileContext<'a> {
                 "{about}: '{text}' is ordered as a text, so '10' is below '9' and '5.10' is below '5.9'"
             );
             let fix = "compare numbers, as in number(x) >= 10; for a version, compare its build number or list the versions with `in`";
-            self.advise(at, message, fix);
+            self.advise("ordered_text", at, message, fix);
         }
     }
 
@@ -412,7 +444,12 @@ impl<'a> CompileContext<'a> {
     /// Reports a filter that is too new for the cluster.
     pub fn check_filters(&mut self, text: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = placeholder::check_version(text, self.diagnostics.allowed_version(at)) {
-            self.error(at, format!("{about}: {}", fault.message), fault.fix);
+            self.diagnostics.error_with(
+                "needs_version",
+                at,
+                format!("{about}: {}", fault.message),
+                fault.fix,
+            );
         }
     }
 
@@ -454,7 +491,7 @@ impl<'a> CompileContext<'a> {
             return Some(canonical);
         }
         let fix = suggest(name, self.vocabulary.channels.iter(), "declare it under channels");
-        self.error(at, format!("{label}: unknown channel {name}"), fix);
+        self.unresolved(at, format!("{label}: unknown channel {name}"), fix);
         None
     }
 

@@ -21,7 +21,12 @@ pub fn edition_changes(files: &[(String, String)], target: Edition) -> Vec<Diagn
     source.edition = Some(Located { value: target.0, at: FilePosition::default() });
     let mut changes = findings.fork();
     for default in edition::resolve_defaults(&mut source) {
-        changes.warning(default.at, default.description, "set the key to keep the current behaviour");
+        changes.warning(
+            "new_default",
+            default.at,
+            default.description,
+            "set the key to keep the current behaviour",
+        );
     }
 
     let cap_texts = source.caps.iter().map(|cap| cap.matches.clone());
@@ -34,7 +39,12 @@ pub fn edition_changes(files: &[(String, String)], target: Edition) -> Vec<Diagn
         for text in texts {
             if rules.clone().any(|rule| rule.reads_origin() && rule.text() == text.value) {
                 let message = "c.journey and c.campaign are the contact's journey and campaign run";
-                changes.warning(text.at, message, "to keep reading the request's context, rename its field");
+                changes.warning(
+                    "new_default",
+                    text.at,
+                    message,
+                    "to keep reading the request's context, rename its field",
+                );
             }
         }
     }

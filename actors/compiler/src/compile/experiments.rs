@@ -62,7 +62,12 @@ fn lint_unreachable_experiments(source: &Source, experiments: &[Experiment], cx:
     for raw in later {
         let message =
             format!("experiment {} gets no customers: {} takes all customers", raw.id.value, first.id);
-        cx.warning(raw.id.at, message, format!("give {} a share below 1, or a segment", first.id));
+        cx.warning(
+            "experiment_shadowed",
+            raw.id.at,
+            message,
+            format!("give {} a share below 1, or a segment", first.id),
+        );
     }
 }
 
@@ -105,7 +110,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
             arm_scope.metrics.iter().copied(),
             &format!("name one of {}", Vec::from_iter(arm_scope.metrics.iter().copied()).join(", ")),
         );
-        cx.error(kpi.at, format!("{label}: unknown outcome {}", kpi.value), fix);
+        cx.unresolved(kpi.at, format!("{label}: unknown outcome {}", kpi.value), fix);
     }
     let mut arms = Vec::new();
     let mut shares = 0.0;
@@ -231,7 +236,7 @@ fn arm(
     referenced.clone().for_each(|(offer, _)| cx.refer("offers", offer));
     for (offer, at) in referenced.filter(|(offer, _)| !offers.contains(offer)) {
         let fix = suggest(offer, offers.iter().copied(), "name an offer of this playbook");
-        cx.error(at, format!("{label}: unknown offer {offer}"), fix);
+        cx.unresolved(at, format!("{label}: unknown offer {offer}"), fix);
     }
     if let Some(first_excess) = raw.list.get(LIST_MAX) {
         let message = format!("{label}: the list has {} offers", raw.list.len());

@@ -276,7 +276,12 @@ impl Compiler<'_, '_> {
         let Some(prefix) = first_item.filter(|_| !raw.value.contains_key("each")) else { return mapping };
         let list = prefix.replace(".0.", ".").trim_end_matches('.').to_owned();
         let message = format!("{}: the mapping names only the first item of {list}", self.label);
-        self.cx.warning(raw.at, message, format!("add each: {list}, and make the paths relative to an item"));
+        self.cx.warning(
+            "first_item_only",
+            raw.at,
+            message,
+            format!("add each: {list}, and make the paths relative to an item"),
+        );
         if paths.iter().all(|path| path.value.starts_with(&prefix) && !path.value.contains('|')) {
             for path in &mut paths {
                 path.value.replace_range(..prefix.len(), "");

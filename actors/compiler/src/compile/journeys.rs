@@ -110,7 +110,12 @@ fn report_unused_offers(source: &Source, journeys: &[Journey], cx: &mut CompileC
             journey_only.filter(|journey_only| journey_only.value && !is_offered(&offer.id.value))
         {
             let message = format!("offer {} is for journeys only, and none offers it", offer.id.value);
-            cx.warning(journey_only.at, message, "add a step with offer, or leave journey_only out");
+            cx.warning(
+                "unused_offer",
+                journey_only.at,
+                message,
+                "add a step with offer, or leave journey_only out",
+            );
         }
         let campaign_only = offer.extras.as_ref().and_then(|extras| extras.campaign_only.as_ref());
         let is_for_journeys = || journey_only.is_some_and(|flag| flag.value) || is_offered(&offer.id.value);
@@ -431,7 +436,7 @@ impl JourneyCompiler<'_, '_> {
         }
         if condition.is_some() && !always_ends && timeout_ms.is_none() {
             let fix = "add timeout: 30d and else: STEP";
-            cx.warning(wait.position.at, format!("{label} may wait for ever"), fix);
+            cx.warning("endless_wait", wait.position.at, format!("{label} may wait for ever"), fix);
         }
         let before_ms = optional(&wait.before, |text| cx.duration(text, label))?;
         let after_ms = optional(&wait.after, |text| cx.duration(text, label))?;
@@ -449,7 +454,12 @@ impl JourneyCompiler<'_, '_> {
         {
             let message =
                 format!("{label}: unless a tag changes, its rule on time is evaluated only once a day");
-            cx.advise(wait.position.at, message, "for an exact time, write {until: t.DATE, before: 3h}");
+            cx.advise(
+                "inexact_wait",
+                wait.position.at,
+                message,
+                "for an exact time, write {until: t.DATE, before: 3h}",
+            );
         }
         let then = self.next_step(step, label, cx);
         let otherwise = match (&step.otherwise, timeout_ms) {
@@ -552,6 +562,7 @@ impl JourneyCompiler<'_, '_> {
         if let Some(default_from_end) = branches.iter().rev().skip(1).position(|(when, _)| when.is_none()) {
             let branch = &step.branch[branches.len() - 1 - default_from_end];
             cx.warning(
+                "unreachable_branch",
                 branch.then.at,
                 format!("{label}: this branch is unreachable"),
                 "put the one without when last",
@@ -566,7 +577,7 @@ impl JourneyCompiler<'_, '_> {
         let is_known = self.scope.offers.contains(offer.value.as_str());
         if !is_known {
             let fix = suggest(&offer.value, self.scope.offers.iter().copied(), "name one that is declared");
-            cx.error(offer.at, format!("{label}: unknown offer {}", offer.value), fix);
+            cx.unresolved(offer.at, format!("{label}: unknown offer {}", offer.value), fix);
         }
         let send = match &step.send {
             Some(text) if text.value == PREFERRED => {
@@ -619,7 +630,12 @@ impl JourneyCompiler<'_, '_> {
     ) -> Option<NoResponseTransition> {
         let Some(raw) = &step.on_ignore else {
             let fix = "add on_ignore: {after: 14d, then: STEP}; as it is, the journey ends after 90 days";
-            cx.warning(at, format!("{label} has no next step for customers who do not respond"), fix);
+            cx.warning(
+                "no_step_after_silence",
+                at,
+                format!("{label} has no next step for customers who do not respond"),
+                fix,
+            );
             return Some(NoResponseTransition {
                 after_ms: RESPONSE_TIMEOUT_MS,
                 counts_from_sending: false,
@@ -700,7 +716,12 @@ impl JourneyCompiler<'_, '_> {
             None => {
                 let fix =
                     "add else: STEP, which tells the customer about the failure; as it is, the journey ends";
-                cx.advise(step.id.at, format!("{label} has no next step for a failure"), fix);
+                cx.advise(
+                    "no_step_after_failure",
+                    step.id.at,
+                    format!("{label} has no next step for a failure"),
+                    fix,
+                );
                 None
             }
         };
@@ -735,6 +756,7 @@ impl JourneyCompiler<'_, '_> {
         if let Some(text) = value.value.as_text().filter(|text| looks_like_formula(text)) {
             let fix = "set_tag takes literal values; store a reply with `tag` in its answer, and an event's field with the event's updates";
             cx.warning(
+                "formula_as_literal",
                 value.at,
                 format!("{label}: {text} looks like a formula, but tag {id} would store that text"),
                 fix,
@@ -794,7 +816,7 @@ impl JourneyCompiler<'_, '_> {
                 self.steps.iter().copied().chain(["end"]),
                 "name one of its steps, or end",
             );
-            cx.error(text.at, format!("{}: unknown step {}", self.label, text.value), fix);
+            cx.unresolved(text.at, format!("{}: unknown step {}", self.label, text.value), fix);
         }
         index.map(Some)
     }
@@ -808,7 +830,7 @@ impl JourneyCompiler<'_, '_> {
                 self.scope.dependencies.events.keys().map(|name| &**name),
                 "name one that is declared",
             );
-            cx.error(text.at, format!("{}: unknown event {}", self.label, text.value), fix);
+            cx.unresolved(text.at, format!("{}: unknown event {}", self.label, text.value), fix);
         }
         event_type
     }

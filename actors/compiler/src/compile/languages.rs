@@ -84,6 +84,7 @@ pub fn check_language(language: &Text, cx: &mut CompileContext<'_>) {
         let message =
             format!("the language {} is not known, so it gets English numbers and months", language.value);
         cx.advise(
+            "unknown_language",
             language.at,
             message,
             "write a code such as de or pt-BR, or set its formats in languages.words",
@@ -113,7 +114,12 @@ fn warn_of_unused_translations(source: &Source, cx: &mut CompileContext<'_>) {
     });
     for (noun, id, language) in offers.chain(journeys).chain(orders) {
         let message = format!("{noun} {} has translations, but no tag holds a customer's language", id.value);
-        cx.advise(language.at, message, "set languages.tag, in the console under Settings, General");
+        cx.advise(
+            "no_language_tag",
+            language.at,
+            message,
+            "set languages.tag, in the console under Settings, General",
+        );
     }
 }
 

@@ -51,5 +51,5 @@ pub fn advise(source: &Source, offers: &[Offer], cx: &mut CompileContext<'_>) {
         count => format!(" (and {count} more)"),
     };
     let message = format!("offer {}{others} excludes its owners, but a sale makes no owner", first.id.value);
-    cx.advise(first.id.at, message, "add lasts: forever, or a duration such as lasts: 30d");
+    cx.advise("no_lasts", first.id.at, message, "add lasts: forever, or a duration such as lasts: 30d");
 }

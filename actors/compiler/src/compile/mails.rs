@@ -83,7 +83,7 @@ pub fn apply_offer_layouts<'a>(offer: &'a Offer, cx: &mut CompileContext<'_>) ->
         && needs_consent(&purpose)
     {
         let message = format!("offer {id}: {channel} sends only its title, with no unsubscribe link");
-        cx.advise(offer.id.at, message, "write an e-mail for it, or list the offer's channels");
+        cx.advise("no_email", offer.id.at, message, "write an e-mail for it, or list the offer's channels");
     }
     let mut output = offer.clone();
     let variants = output.extras.iter_mut().flat_map(|extras| &mut extras.variants);
@@ -119,7 +119,12 @@ pub fn apply_layout(
     collect_texts(html.unwrap_or(&content.value), &mut texts);
     if !texts.into_iter().flat_map(placeholders).any(|slot| LINK_PLACEHOLDERS.contains(&slot.name)) {
         let message = format!("{label}: this marketing e-mail has no unsubscribe link");
-        cx.advise(content.at, message, "add {{ unsubscribe_url }}, or a subject and a layout");
+        cx.advise(
+            "no_unsubscribe_link",
+            content.at,
+            message,
+            "add {{ unsubscribe_url }}, or a subject and a layout",
+        );
     }
 }
 

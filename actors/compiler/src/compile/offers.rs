@@ -41,8 +41,7 @@ pub fn kpis(source: &Source) -> BTreeMap<&str, usize> {
 /// Resolves the active KPI. At least one offer must have a value in it; each offer without one gets a warning.
 pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, cx: &mut CompileContext<'_>) -> Name {
     let keys: BTreeSet<&str> = kpis.keys().copied().collect();
-    let raw =
-        source.kpi.clone().unwrap_or(Text { value: "clv".into(), at: FilePosition { file: 0, line: 1 } });
+    let raw = source.kpi.clone().unwrap_or(Text { value: "clv".into(), at: FilePosition::START });
     let active = raw.value.as_str();
     if !keys.is_empty() && !keys.contains(active) {
         let fix = match nearest(active, keys.iter().copied()) {
@@ -57,7 +56,7 @@ pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, cx: &mut CompileContex
     }
     for offer in source.offers.iter().filter(|offer| !offer.value.contains_key(active)) {
         let message = format!("offer {} has no value in the active KPI {active}", offer.id.value);
-        cx.warning(offer.id.at, message, "it counts as worth 0: add the value");
+        cx.warning("no_value", offer.id.at, message, "it counts as worth 0: add the value");
     }
     active.into()
 }
@@ -139,7 +138,7 @@ fn offer(
         && !calendar.contains(campaign.value.as_str())
     {
         let message = format!("{label}: no calendar entry is named {}", campaign.value);
-        cx.warning(campaign.at, message, "add it to the calendar, or correct the name");
+        cx.warning("unknown_campaign", campaign.at, message, "add it to the calendar, or correct the name");
     }
     check_templates(&raw.content, placeholder_scope(raw), &label, cx);
     raw.title.iter().filter(|_| !raw.is_table_row()).for_each(|title| check_title(title, &label, cx));
@@ -214,7 +213,7 @@ fn owner(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Name 
     let vocabulary = cx.vocabulary;
     let owner = vocabulary.owners.find(&text.value).map_or(text.value.as_str(), |canonical| &**canonical);
     if owner != OWN && owner.strip_prefix("partner:").is_none_or(str::is_empty) {
-        cx.error(text.at, format!("{label}: unknown owner {}", text.value), "write own or partner:NAME");
+        cx.unresolved(text.at, format!("{label}: unknown owner {}", text.value), "write own or partner:NAME");
     }
     cx.intern(owner)
 }
@@ -232,7 +231,12 @@ fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Nam
             Some(suggestion) => {
                 cx.report_unknown_name(text.at, message, format!("did you mean {suggestion}?"));
             }
-            None => cx.warning(text.at, message, format!("known values are {}", PURPOSES.join(", "))),
+            None => cx.warning(
+                "unknown_purpose",
+                text.at,
+                message,
+                format!("known values are {}", PURPOSES.join(", ")),
+            ),
         }
     }
     cx.canonical_purpose(text)
@@ -252,7 +256,7 @@ fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) ->
         let mut fields = formula.iter().flat_map(Formula::reads_context);
         if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field)) {
             let message = format!("{label}: its value reads c.{field}, which it does not have");
-            cx.warning(text.at, message, "write the amount; as it is, the offer is never made");
+            cx.warning("no_price", text.at, message, "write the amount; as it is, the offer is never made");
         }
         if key == kpi {
             active = formula;
@@ -419,6 +423,7 @@ pub fn check_templates(
     for (key, content) in raw {
         if content_key(key, cx).is_none() {
             cx.warning(
+                "unknown_channel",
                 content.at,
                 format!("{label}: content for the unknown channel {key}"),
                 "correct the name",

@@ -70,7 +70,12 @@ pub(super) fn check(
 
             if senders.is_empty() {
                 let message = format!("{label} is never sent, because an acceptance places no order");
-                cx.warning(at, message, "give the offer an order, or lead on_accept to an order step");
+                cx.warning(
+                    "unused_order_text",
+                    at,
+                    message,
+                    "give the offer an order, or lead on_accept to an order step",
+                );
             }
             for (id, order) in senders.iter().filter_map(|id| orders.get_key_value(*id)) {
                 check_fields(text, key, (id, order), at, &label, cx);

@@ -163,7 +163,13 @@ fn check_result_event(source: &Source, cx: &mut CompileContext<'_>) {
     for event in source.events.iter().filter(|event| event.id.value.starts_with("rapport.order")) {
         if event.id.value != RESULT_EVENT {
             let message = format!("event {} is never raised", event.id.value);
-            cx.error_since(Edition::SECOND, event.id.at, message, format!("declare {RESULT_EVENT}"));
+            cx.error_since(
+                Edition::SECOND,
+                "misspelt_event",
+                event.id.at,
+                message,
+                format!("declare {RESULT_EVENT}"),
+            );
             continue;
         }
         let fields = RESULT_FIELDS.map(|(name, kind)| format!("{name}: {}", kind.as_str()));
@@ -173,6 +179,7 @@ fn check_result_event(source: &Source, cx: &mut CompileContext<'_>) {
                 let message = format!("event {RESULT_EVENT} has no field {declared}");
                 cx.error_since(
                     Edition::SECOND,
+                    "unknown_field",
                     kind.at,
                     message,
                     format!("choose from {}", fields.join(", ")),
@@ -319,7 +326,7 @@ pub fn lint_missing_fulfilment(
         if can_be_accepted && !has_follow_up && !cx.is_advice_limit_reached() {
             let message = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
             let fix = "choose the order that fulfils it, or a journey step that follows its acceptance; if there is nothing to accept, set its kind to info";
-            cx.advise(raw.id.at, message, fix);
+            cx.advise("no_fulfilment", raw.id.at, message, fix);
         }
     }
 }
@@ -358,7 +365,7 @@ pub fn lint_late_acceptances(
                 "journey {}, step {}: after on_ignore, offer {} can be accepted without on_accept",
                 journey.id, id.value, offer.id
             );
-            cx.warning(id.at, message, format!("set recheck: true on order {order}"));
+            cx.warning("no_recheck", id.at, message, format!("set recheck: true on order {order}"));
         }
     }
 }

@@ -45,7 +45,7 @@ pub fn check(
             partners.iter().map(|partner| &*partner.id),
             "declare it under partners, with the tags it may read",
         );
-        cx.error(at, format!("{label}: unknown partner {name}"), fix);
+        cx.unresolved(at, format!("{label}: unknown partner {name}"), fix);
         return;
     };
     cx.refer("partners", name);
@@ -93,7 +93,13 @@ fn report_forbidden_read(
     cx: &mut CompileContext<'_>,
 ) {
     if usage == LIQUID_CONDITION {
-        cx.error_since(Edition::SECOND, at, format!("{message}, so the block would be sent as it is"), fix);
+        cx.error_since(
+            Edition::SECOND,
+            "forbidden_tag",
+            at,
+            format!("{message}, so the block would be sent as it is"),
+            fix,
+        );
     } else {
         cx.error(at, message, fix);
     }

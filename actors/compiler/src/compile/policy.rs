@@ -171,7 +171,7 @@ impl<'a> ScopeResolver<'a> {
             {
                 let fix =
                     suggest(&name.value, declared.iter().copied(), &format!("name a {kind} of some offer"));
-                cx.error(name.at, format!("{label}: no offer has the {kind} {}", name.value), fix);
+                cx.unresolved(name.at, format!("{label}: no offer has the {kind} {}", name.value), fix);
             }
         }
         let [group, family, offer] =
@@ -342,7 +342,13 @@ fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<Suppres
     } else if count.value > RESPONSES_MAX as i64 {
         let message =
             format!("{label}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
-        cx.error_since(Edition::SECOND, count.at, message, format!("count {RESPONSES_MAX} at most"));
+        cx.error_since(
+            Edition::SECOND,
+            "count_unreachable",
+            count.at,
+            message,
+            format!("count {RESPONSES_MAX} at most"),
+        );
     }
     let within_ms = optional(&raw.within, |text| cx.duration(text, label));
     if let (Some(text), Some(Some(ms))) = (&raw.within, within_ms)
@@ -410,6 +416,7 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
             );
             cx.error_since(
                 Edition::THIRD,
+                "reserved_id",
                 raw.id.at,
                 message,
                 "give it another id, and keep its salt".into(),
@@ -508,7 +515,11 @@ fn holdout_rule(text: &Text, id: &str, source: &Source, cx: &mut CompileContext<
     let journeys = NameSet::from_names(source.journeys.iter().map(|journey| journey.id.value.as_str()));
     for name in rule.rest().into_iter().flat_map(|expr| compared_texts(expr, JOURNEY)) {
         if !name.is_empty() && journeys.find(&name).is_none() {
-            cx.error(text.at, format!("{label}: there is no journey {name}"), journeys.suggestion(&name));
+            cx.unresolved(
+                text.at,
+                format!("{label}: there is no journey {name}"),
+                journeys.suggestion(&name),
+            );
         }
     }
     Some(rule)
@@ -572,7 +583,7 @@ pub fn objective(source: &Source, results: &ResultRules, cx: &mut CompileContext
     if source.explore.as_ref().is_some_and(|explore| explore.steady.value == 0.0) {
         let message =
             "without exploration the incremental model can't notice that a contact has begun to help";
-        cx.warning(text.at, message, "set steady of explore above 0");
+        cx.warning("no_exploration", text.at, message, "set steady of explore above 0");
     }
     let windows =
         results.outcomes.iter().filter(|outcome| outcome.worth.is_some()).map(|outcome| outcome.within_ms);

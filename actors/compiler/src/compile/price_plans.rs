@@ -45,7 +45,7 @@ pub fn price_plans<'a>(
     let offered: BTreeSet<String> = source.offers.iter().filter_map(plan_id).collect();
     for plan in source.price_plans.iter().filter(|plan| !offered.contains(&plan.id.value)) {
         let message = format!("no offer names price plan {}", plan.id.value);
-        cx.warning(plan.id.at, message, "name it in price_plan of an offer");
+        cx.warning("unused_price_plan", plan.id.at, message, "name it in price_plan of an offer");
     }
     let plan = |raw: &Raw| price_plan(raw, currency, cx).map(Arc::new);
     let valid = source.price_plans.iter().filter_map(plan).collect();

@@ -41,7 +41,7 @@ pub fn propose(
     let proposed = source::read(&nodes, &sink).offers;
     let mut sink = sink.into_inner();
     if proposed.is_empty() && !sink.has_errors() {
-        let at = FilePosition { file: 1, line: 1 };
+        let at = FilePosition::line(1, 1);
         sink.error(at, "the proposal has no offers", "add a section `offers:`");
     }
     let owner = format!("partner:{partner}");
@@ -75,7 +75,12 @@ pub fn propose(
     let is_visible = |diagnostic: &Diagnostic| {
         diagnostic.file != ACTIVE_PLAYBOOK || diagnostic.severity == Severity::Error
     };
-    let diagnostics: Vec<Diagnostic> = sink.reported.into_iter().filter(is_visible).collect();
+    let mut diagnostics: Vec<Diagnostic> = sink.reported.into_iter().filter(is_visible).collect();
+    text::paths::locate(
+        &mut diagnostics,
+        &[&[(ACTIVE_PLAYBOOK.to_owned(), String::new())], files].concat(),
+        &nodes,
+    );
     if has_errors { Err(diagnostics) } else { Ok(ValidProposal { offers, warnings: diagnostics }) }
 }
 

@@ -170,6 +170,7 @@ pub fn smtp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
     });
     if let Some(user) = raw.user.as_ref().filter(|_| tls == SmtpTls::None) {
         cx.warning(
+            "plain_text_login",
             user.at,
             format!("{label} sends its password unencrypted"),
             "set tls to starttls or implicit",

@@ -66,7 +66,7 @@ impl CompileContext<'_> {
         }
 
         let fix = suggest(&id.value, declared, &format!("declare it under {section}"));
-        self.error(id.at, format!("{label}: unknown {noun} {}", id.value), fix);
+        self.unresolved(id.at, format!("{label}: unknown {noun} {}", id.value), fix);
         None
     }
 

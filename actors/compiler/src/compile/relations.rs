@@ -37,7 +37,12 @@ fn check_names(offer: &RawOffer, raw: &Raw, offer_ids: &BTreeSet<&str>, cx: &mut
             && let Some(suggestion) = nearest(&name.value, offer_ids.iter().copied())
         {
             let message = format!("{label}: no offer is named {}", name.value);
-            cx.warning(name.at, message, format!("it counts as a product; did you mean {suggestion}?"));
+            cx.warning(
+                "unknown_product",
+                name.at,
+                message,
+                format!("it counts as a product; did you mean {suggestion}?"),
+            );
         }
     }
 }
@@ -82,7 +87,7 @@ fn report_cycles(related: &[(&RawOffer, &Raw)], cx: &mut CompileContext<'_>) -> 
             if let Some(cycle_start) = path.iter().position(|(id, _)| *id == to) {
                 let cycle: Vec<&str> = path[cycle_start..].iter().map(|(id, _)| *id).chain([to]).collect();
                 let message = format!("offer {from}: relations form a cycle: {}", cycle.join(" -> "));
-                cx.error(edge.at, message, "remove one of them");
+                cx.diagnostics.report_cycle(edge.at, cycle.into_iter().map(str::to_owned).collect(), message);
                 has_cycle = true;
             } else if !visited.contains(to) && edges.contains_key(to) {
                 path.push((to, 0));

@@ -130,7 +130,7 @@ impl<'a> SharedTexts<'a> {
         if !name.contains(char::is_whitespace) && (suggestion.is_some() || name.contains(['-', '_'])) {
             let fix = suggestion
                 .map_or("declare it under texts".into(), |suggestion| format!("did you mean {suggestion}?"));
-            cx.error(content.at, format!("{label}: unknown text {name}"), fix);
+            cx.unresolved(content.at, format!("{label}: unknown text {name}"), fix);
         }
         None
     }

@@ -299,7 +299,7 @@ fn record_type(
     }
     if let Some(suggestion) = nearest(&text.value, events.iter().copied()) {
         let message = format!("{label}: type {} is not a declared event, so it names a field", text.value);
-        cx.warning(text.at, message, format!("did you mean {suggestion}?"));
+        cx.warning("undeclared_event", text.at, message, format!("did you mean {suggestion}?"));
     }
     let path = field_path(&text.value, text.at, &format!("{label}: type of its mapping"), cx)?;
     Some(RecordType::Field { path, type_names: types_by_value })

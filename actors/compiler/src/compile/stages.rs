@@ -47,7 +47,7 @@ pub fn life_cycle(
     for (ix, stage) in stages.iter().enumerate().skip(1) {
         if !moves.iter().any(|transition| transition.to == ix) {
             let message = format!("{LABEL}: no move leads to {}", stage.name);
-            cx.warning(raw.stages[ix].at, message, "add one, or have tag loads set it");
+            cx.warning("unreachable_stage", raw.stages[ix].at, message, "add one, or have tag loads set it");
         }
     }
     Some(LifeCycle { tag: tag.number, stages, transitions: moves })
@@ -110,7 +110,7 @@ fn stage_index(text: &Text, stages: &[LifeStage], cx: &mut CompileContext<'_>) -
     let index = stages.iter().position(|stage| *stage.name == *text.value);
     if index.is_none() {
         let fix = suggest(&text.value, stages.iter().map(|stage| &*stage.name), "name one of its stages");
-        cx.error(text.at, format!("{LABEL}: unknown stage {}", text.value), fix);
+        cx.unresolved(text.at, format!("{LABEL}: unknown stage {}", text.value), fix);
     }
     index
 }
@@ -124,7 +124,12 @@ pub fn pauses(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Pause> {
         if let Some(service) = raw.purposes.iter().find(|purpose| !needs_consent(&fold_name(&purpose.value)))
         {
             let message = format!("pause {} holds back {}", raw.id.value, service.value);
-            cx.warning(service.at, message, "customers usually need these most while something is wrong");
+            cx.warning(
+                "service_paused",
+                service.at,
+                message,
+                "customers usually need these most while something is wrong",
+            );
         }
         let purposes =
             raw.purposes.iter().map(|purpose| paused_purpose(purpose, &raw.id.value, cx)).collect();

@@ -37,7 +37,7 @@ pub fn lint_use_case_tags(
             let unlisted = unlisted.into_iter().collect::<Vec<_>>().join(", ");
             let message =
                 format!("use case {} does not name tags that its offers read: {unlisted}", use_case.id);
-            diagnostics.advise(raw.id.at, message, "add them to its tags");
+            diagnostics.advise("unlisted_tags", raw.id.at, message, "add them to its tags");
         }
     }
 }

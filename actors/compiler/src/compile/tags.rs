@@ -52,7 +52,7 @@ pub fn dictionary(
                 DictionaryError::TooManyValues { .. } => "use a new tag id, or a string",
                 _ => "declare fewer tags",
             };
-            diagnostics.error(FilePosition { file: 0, line: 1 }, error.to_string(), fix);
+            diagnostics.error(FilePosition::START, error.to_string(), fix);
             None
         }
     }

@@ -55,6 +55,7 @@ pub fn lint_offer_texts(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: 
     if raw.title.is_none() && !without_content.is_empty() {
         let message = format!("{label} has no title, and no text for {}", without_content.join(", "));
         cx.advise(
+            "no_text",
             raw.id.at,
             message,
             "add a title or content: otherwise nothing is sent, and users see its id",
@@ -213,7 +214,12 @@ impl TextLinter<'_> {
         let mut texts = Vec::new();
         collect_texts(&content.value, &mut texts);
         if texts.iter().all(|text| text.trim().is_empty()) {
-            cx.advise(content.at, format!("{label} is empty"), "write the text that customers will see");
+            cx.advise(
+                "empty_text",
+                content.at,
+                format!("{label} is empty"),
+                "write the text that customers will see",
+            );
         }
         // A condition usually guards the values in its branch, and a test for `blank` those in the other one.
         let unguarded = texts
@@ -230,7 +236,12 @@ impl TextLinter<'_> {
             placeholders.filter(|name| self.may_be_missing(name, cx)).collect();
         for name in possibly_missing {
             let message = format!("{label}: it is not sent where {name} is not known");
-            cx.advise(content.at, message, format!("add a fallback: {{{{ {name} | default: 'words' }}}}"));
+            cx.advise(
+                "no_fallback",
+                content.at,
+                message,
+                format!("add a fallback: {{{{ {name} | default: 'words' }}}}"),
+            );
         }
         self.lint_sms_length(content, send_channels, label, cx);
     }
@@ -279,7 +290,7 @@ impl TextLinter<'_> {
             }
             None => format!("one message holds {single_part_max} characters"),
         };
-        cx.advise(content.at, message, fix);
+        cx.advise("long_sms", content.at, message, fix);
     }
 
     /// The text's first branches, with placeholders expanded to their maximum length.

@@ -90,7 +90,7 @@ pub fn check_title(title: &Text, label: &str, cx: &mut CompileContext<'_>) {
     if title.value.contains("{{") {
         let message =
             format!("{label}: its title has a placeholder, which is shown unexpanded in lists of offers");
-        cx.warning(title.at, message, "write it into the content");
+        cx.warning("placeholder_in_title", title.at, message, "write it into the content");
     }
 }
 
@@ -213,11 +213,16 @@ pub fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &
             )
         };
         let message = format!("{label}: it has {problem}, which would be sent as it is");
-        cx.error_since(Edition::SECOND, at, message, fix);
+        cx.error_since(Edition::SECOND, "unknown_template_tag", at, message, fix);
     }
     if let Some(tag) = liquid::find_foreign_tag(literal) {
         let message = format!("{label}: {tag} looks like another tool's merge tag, and is sent as it is");
-        cx.advise(at, message, "write a placeholder, such as {{ t.first_name }} or {{ unsubscribe_url }}");
+        cx.advise(
+            "foreign_merge_tag",
+            at,
+            message,
+            "write a placeholder, such as {{ t.first_name }} or {{ unsubscribe_url }}",
+        );
     }
 }
 
@@ -232,7 +237,7 @@ fn check_conditions(
 ) {
     let report = |syntax: Syntax, (message, fix): TextError, cx: &mut CompileContext<'_>| match syntax {
         Syntax::Basic => cx.report_unknown_name(at, message, fix),
-        Syntax::Liquid => cx.error_since(Edition::SECOND, at, message, fix),
+        Syntax::Liquid => cx.error_since(Edition::SECOND, "invalid_condition", at, message, fix),
     };
     let is_balanced = |syntax| select_branches(text, syntax, &mut |_| Some(true)).is_some();
     let allows_liquid = cx.allows_version(at, ClusterVersion::V2);
@@ -264,7 +269,7 @@ fn check_conditions(
                     let message = format!(
                         "{label}, {source}: != is not true where t.{id} is missing, unlike in Liquid"
                     );
-                    cx.advise(at, message, format!("add `!has(t.{id}) ||` to include these customers, or `has(t.{id}) &&` to exclude them"));
+                    cx.advise( "unguarded_inequality", at, message, format!("add `!has(t.{id}) ||` to include these customers, or `has(t.{id}) &&` to exclude them"));
                 }
                 cx.refer_to_inputs(&compiled, compiled.text());
                 cx.conditions.insert(rule.into(), compiled);

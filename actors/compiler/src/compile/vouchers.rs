@@ -53,7 +53,7 @@ fn compile_pool(pool: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> Vou
     let is_this_pool = |id: &Option<Text>| id.as_ref().is_some_and(|id| id.value == pool.id.value);
     if !source.orders.iter().any(|order| is_this_pool(&order.voucher)) {
         let fix = format!("add an order: {{id: .., voucher: {}}}", pool.id.value);
-        cx.advise(pool.id.at, format!("{label}: no order issues its codes"), fix);
+        cx.advise("unused_pool", pool.id.at, format!("{label}: no order issues its codes"), fix);
     }
     VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: POOL_ADAPTER }
 }

@@ -27,14 +27,19 @@ pub fn web(source: &Source, events: &HashMap<Name, EventType>, cx: &mut CompileC
             let suggestion = nearest(kind, source.events.iter().map(|event| event.id.value.as_str()));
             let fix = suggestion
                 .map_or("declare it under events".into(), |suggestion| format!("did you mean {suggestion}?"));
-            cx.error(event.at, format!("web: event {kind} is not declared"), fix);
+            cx.unresolved(event.at, format!("web: event {kind} is not declared"), fix);
         }
     }
     for id in &raw.tags {
         let Some(tag) = cx.tag(id, "web") else { continue };
         if tag.private {
             let message = format!("web: tag {} is private, and web pages may overwrite it", tag.id);
-            cx.warning(id.at, message, "remove it from web.tags, unless customers enter it themselves");
+            cx.warning(
+                "private_web_tag",
+                id.at,
+                message,
+                "remove it from web.tags, unless customers enter it themselves",
+            );
         }
         access.tags.insert(Name::clone(&tag.id));
     }

@@ -7,7 +7,7 @@ use super::read::{read_item, read_offers};
 use super::shape::Shape;
 use super::{Located, Offer, Source, Text};
 use crate::table::{ID, OfferTable, TableFault, TableRow, is_table_file};
-use crate::text::{DiagnosticSink, FILE_BYTES_MAX, FilePosition, Node, NodeKind};
+use crate::text::{DiagnosticSink, FILE_BYTES_MAX, FilePosition, Node, NodeKind, file_indexes};
 use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
 use playbook::fields::BRACE;
@@ -153,11 +153,12 @@ pub(super) fn add_rows(
     files: &[(String, String)],
     diagnostics: &RefCell<DiagnosticSink>,
 ) {
-    let tables = Vec::from_iter(files.iter().filter(|(name, _)| is_table_file(name)));
-    for (name, _) in &tables {
+    let tables = Vec::from_iter(file_indexes(files).zip(files).filter(|(_, (name, _))| is_table_file(name)));
+    for (index, (name, _)) in &tables {
+        diagnostics.borrow_mut().add_table(*index, name, &[]);
         if !source.catalogues.iter().flat_map(|catalogue| &catalogue.file).any(|file| file.value == *name) {
             let mut sink = diagnostics.borrow_mut();
-            let at = FilePosition { file: sink.add_file(name), line: 1 };
+            let at = FilePosition::line(*index, 1);
             sink.error(at, "no catalogue names this table", "add it to `catalogues`, or leave it out");
         }
     }
@@ -168,7 +169,7 @@ pub(super) fn add_rows(
             catalogue.example = read_example(catalogue, diagnostics);
             continue;
         };
-        let Some((name, text)) = tables.iter().find(|(name, _)| *name == file.value) else {
+        let Some((index, (name, text))) = tables.iter().find(|(_, (name, _))| *name == file.value) else {
             let message =
                 format!("catalogue {}: the playbook has no table {}", catalogue.id.value, file.value);
             diagnostics.borrow_mut().error(
@@ -179,7 +180,9 @@ pub(super) fn add_rows(
             continue;
         };
 
-        let Some((table, columns)) = open_table(name, text, &mut diagnostics.borrow_mut()) else { continue };
+        let Some((table, columns)) = open_table(*index, name, text, &mut diagnostics.borrow_mut()) else {
+            continue;
+        };
         source.offers.extend(read_offers(&table.rows, diagnostics, |row, sink| {
             let node = row_node(row, &columns, catalogue, &text_ids, &mut sink.borrow_mut());
             Some(catalogue.adopt(read_item(&node, sink)?))
@@ -190,31 +193,34 @@ pub(super) fn add_rows(
 struct Column {
     name: String,
     kind: CellKind,
-    /// Its index in the positions of its cells.
-    file: u32,
+    at: FilePosition,
 }
 
-fn open_table(name: &str, text: &str, sink: &mut DiagnosticSink) -> Option<(OfferTable, Vec<Column>)> {
+fn open_table(
+    file: u32,
+    name: &str,
+    text: &str,
+    sink: &mut DiagnosticSink,
+) -> Option<(OfferTable, Vec<Column>)> {
     let parsed = if text.len() > FILE_BYTES_MAX {
         let message = format!("the table has {} MB", text.len() >> 20);
         Err(TableFault { line: 1, message, fix: "split it into catalogues of at most 32 MB" })
     } else {
         OfferTable::parse(text)
     };
-    let table_file = sink.add_file(name);
     let table = parsed
         .map_err(|fault| {
-            sink.error(FilePosition { file: table_file, line: fault.line }, fault.message, fault.fix);
+            sink.error_with("syntax", FilePosition::line(file, fault.line), fault.message, fault.fix);
         })
         .ok()?;
 
+    sink.add_table(file, name, &table.columns);
     let mut columns = Vec::new();
-    for column in &table.columns {
-        // What is reported at an offer's id concerns its whole row.
-        let file = if column == ID { table_file } else { sink.add_column(name, column) };
+    for (number, column) in (1..).zip(&table.columns) {
+        let at = FilePosition { file, line: 1, column: number };
         match cell_kind(column) {
-            Ok(kind) => columns.push(Column { name: column.clone(), kind, file }),
-            Err([problem, fix]) => sink.error(FilePosition { file, line: 1 }, problem, fix),
+            Ok(kind) => columns.push(Column { name: column.clone(), kind, at }),
+            Err([problem, fix]) => sink.error_with("unknown_key", at, problem, fix),
         }
     }
     (columns.len() == table.columns.len()).then_some((table, columns))
@@ -234,7 +240,7 @@ fn row_node(
             continue;
         }
 
-        let at = FilePosition { file: column.file, line: row.line };
+        let at = FilePosition { line: row.line, ..column.at };
         let is_content = column.name.starts_with("content.");
         match column.kind.parse(cell) {
             Some(_) if is_content && (cell.contains("{{") || cell.contains("{%")) => {

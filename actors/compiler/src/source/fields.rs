@@ -34,7 +34,7 @@ impl<'a> Fields<'a> {
     ) -> Option<Self> {
         let NodeKind::Map(entries) = &node.kind else {
             let message = format!("{label} is {}", node.type_description());
-            diagnostics.borrow_mut().error(node.at, message, "write a map: {key: value}");
+            diagnostics.borrow_mut().error_with("wrong_type", node.at, message, "write a map: {key: value}");
             return None;
         };
         let noun_and_id = declared
@@ -157,7 +157,7 @@ impl<'a> Fields<'a> {
                     &format!("known keys are {}", valid_keys.join(", ")),
                 );
                 let message = format!("{} has an unknown key {key}", self.label);
-                self.diagnostics.borrow_mut().error(node.at, message, fix);
+                self.diagnostics.borrow_mut().error_with("unknown_key", node.at, message, fix);
             }
         }
     }
@@ -182,7 +182,8 @@ impl<'a> Fields<'a> {
     }
 
     pub fn report_missing(&self, key: &str) {
-        self.diagnostics.borrow_mut().error(
+        self.diagnostics.borrow_mut().error_with(
+            "missing_key",
             self.at,
             format!("{} lacks {key}", self.label),
             format!("add {key}"),
@@ -384,7 +385,7 @@ impl<'a> Fields<'a> {
 
     fn type_error<T>(&self, key: &str, node: &Node, expected: &str) -> Option<T> {
         let message = format!("{key} of {} is {}", self.label, node.type_description());
-        self.diagnostics.borrow_mut().error(node.at, message, format!("give {expected}"));
+        self.diagnostics.borrow_mut().error_with("wrong_type", node.at, message, format!("give {expected}"));
         None
     }
 }

@@ -37,7 +37,12 @@ pub fn read(files: &[Node], diagnostics: &RefCell<DiagnosticSink>) -> Source {
             NodeKind::Null => continue,
             _ => {
                 let message = format!("the file holds {}", file.type_description());
-                diagnostics.borrow_mut().error(file.at, message, "begin with a section, such as `offers:`");
+                diagnostics.borrow_mut().error_with(
+                    "wrong_type",
+                    file.at,
+                    message,
+                    "begin with a section, such as `offers:`",
+                );
                 continue;
             }
         };
@@ -155,12 +160,22 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "languages" => source.languages = map().and_then(Fields::read),
         "scenarios" => {
             let fix = "keep them in a file of their own, such as NAME.test.yaml, and do not upload it";
-            diagnostics.borrow_mut().error(node.at, "scenarios are no part of a playbook", fix);
+            diagnostics.borrow_mut().error_with(
+                "unknown_key",
+                node.at,
+                "scenarios are no part of a playbook",
+                fix,
+            );
         }
         _ => {
             let fix =
                 suggest(name, PLAYBOOK.names(), &format!("the sections are {}", PLAYBOOK.names().join(", ")));
-            diagnostics.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
+            diagnostics.borrow_mut().error_with(
+                "unknown_key",
+                node.at,
+                format!("unknown section {name}"),
+                fix,
+            );
         }
     }
 }
@@ -169,7 +184,8 @@ fn whole_number(name: &str, node: &Node, diagnostics: &RefCell<DiagnosticSink>) 
     if let NodeKind::Int(value) = node.kind {
         return Some(Located { value, at: node.at });
     }
-    diagnostics.borrow_mut().error(
+    diagnostics.borrow_mut().error_with(
+        "wrong_type",
         node.at,
         format!("{name} is {}", node.type_description()),
         "give a whole number",
@@ -189,7 +205,7 @@ pub(super) fn read_item<T: FromFields>(node: &Node, diagnostics: &RefCell<Diagno
 fn items<'a>(node: &'a Node, keys: &Keys, diagnostics: &RefCell<DiagnosticSink>) -> &'a [Node] {
     let NodeKind::List(items) = &node.kind else {
         let message = format!("a section is {}, not a list of {}s", node.type_description(), keys.label);
-        diagnostics.borrow_mut().error(node.at, message, "begin each with `-`");
+        diagnostics.borrow_mut().error_with("wrong_type", node.at, message, "begin each with `-`");
         return &[];
     };
     items
@@ -208,7 +224,12 @@ fn read_maps<T>(
         _ => ("replies,", "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}"),
     };
     let NodeKind::Map(entries) = &node.kind else {
-        diagnostics.borrow_mut().error(node.at, format!("{section} is {}", node.type_description()), fix);
+        diagnostics.borrow_mut().error_with(
+            "wrong_type",
+            node.at,
+            format!("{section} is {}", node.type_description()),
+            fix,
+        );
         return BTreeMap::new();
     };
 

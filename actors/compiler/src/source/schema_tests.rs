@@ -142,5 +142,5 @@ fn example(shape: Shape, use_first_alternative: bool) -> Node {
             return example_of(if use_first_alternative { first } else { second });
         }
     };
-    Node { at: FilePosition { file: 0, line: 1 }, kind }
+    Node { at: FilePosition::START, kind }
 }

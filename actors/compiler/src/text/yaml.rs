@@ -14,9 +14,9 @@ pub(super) fn document(file: u32, text: &str, diagnostics: &mut DiagnosticSink) 
         match event {
             Ok((event, span)) => tree.on_event(event, span)?,
             Err(error) => {
-                let at = FilePosition { file, line: line(error.marker().line()) };
+                let at = FilePosition::line(file, line(error.marker().line()));
                 let message = format!("the file can't be read: {}", error.info());
-                tree.diagnostics.error(at, message, "correct the YAML");
+                tree.diagnostics.error_with("syntax", at, message, "correct the YAML");
                 return None;
             }
         }
@@ -57,12 +57,17 @@ enum MapKey {
 impl TreeBuilder<'_> {
     /// Returns `None` after a fatal error.
     fn on_event(&mut self, event: Event<'_>, span: Span) -> Option<()> {
-        let at = FilePosition { file: self.file, line: line(span.start.line()) };
+        let at = FilePosition {
+            file: self.file,
+            line: line(span.start.line()),
+            column: line(span.start.col() + 1),
+        };
         match event {
             Event::DocumentStart(_) => {
                 self.documents += 1;
                 if self.documents > 1 {
-                    self.diagnostics.error(
+                    self.diagnostics.error_with(
+                        "syntax",
                         at,
                         "a second YAML document begins",
                         "put it into a file of its own",
@@ -72,7 +77,7 @@ impl TreeBuilder<'_> {
             }
             Event::Scalar(text, style, _, tag) => {
                 if tag.is_some() {
-                    self.diagnostics.error(at, "a value begins with !", "quote it: \"!t.x\"");
+                    self.diagnostics.error_with("syntax", at, "a value begins with !", "quote it: \"!t.x\"");
                     return self.close(at, NodeKind::Null);
                 }
                 let kind = match style {
@@ -94,7 +99,8 @@ impl TreeBuilder<'_> {
                 self.close(at, kind)?;
             }
             Event::Alias(_) => {
-                self.diagnostics.error(
+                self.diagnostics.error_with(
+                    "syntax",
                     at,
                     "an anchor is repeated",
                     "write it out: YAML anchors are not supported",
@@ -108,7 +114,12 @@ impl TreeBuilder<'_> {
 
     fn open(&mut self, at: FilePosition, children: Children) -> Option<()> {
         if self.stack.len() >= DEPTH_MAX {
-            self.diagnostics.error(at, format!("more than {DEPTH_MAX} levels of nesting"), "flatten it");
+            self.diagnostics.error_with(
+                "syntax",
+                at,
+                format!("more than {DEPTH_MAX} levels of nesting"),
+                "flatten it",
+            );
             return None;
         }
         self.stack.push(OpenNode { at, children });
@@ -125,7 +136,7 @@ impl TreeBuilder<'_> {
                     Some(name) => *key = MapKey::Parsed(name, at),
                     None => {
                         *key = MapKey::Invalid;
-                        self.diagnostics.error(at, "a key is not text", "quote it");
+                        self.diagnostics.error_with("syntax", at, "a key is not text", "quote it");
                     }
                 },
                 MapKey::Parsed(name, key_at) => {
@@ -148,7 +159,12 @@ impl TreeBuilder<'_> {
             return entries;
         }
         for (name, node) in duplicates.iter().map(|ix| &entries[*ix]) {
-            self.diagnostics.error(node.at, format!("the key {name} is given twice"), "keep one of them");
+            self.diagnostics.error_with(
+                "syntax",
+                node.at,
+                format!("the key {name} is given twice"),
+                "keep one of them",
+            );
         }
         let keep_first = |(ix, entry)| (!duplicates.contains(&ix)).then_some(entry);
         entries.into_iter().enumerate().filter_map(keep_first).collect()

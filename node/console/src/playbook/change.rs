@@ -302,7 +302,7 @@ fn review_page(
                 }
             }))
             (launch.render(context))
-            (advice::warnings(&checked.playbook.warnings))
+            (advice::warnings(&checked.playbook.warnings, &checked.items))
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
             (review::patch(&checked.patch))

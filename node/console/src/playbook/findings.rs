@@ -3,10 +3,8 @@
 use crate::formatting::{pluralize, with_code_spans};
 use crate::page_context::PageContext;
 use maud::{Markup, html};
+use node_api::causes::by_cause;
 use node_api::preflight::PreflightAnswer;
-
-/// Maximum findings listed.
-const SHOWN_MAX: usize = 20;
 
 /// Empty if this playbook had no such preflight.
 pub(super) async fn section(context: &PageContext, playbook: &str) -> Markup {
@@ -15,7 +13,7 @@ pub(super) async fn section(context: &PageContext, playbook: &str) -> Markup {
         return html! {};
     };
     let findings = preflight.report.iter().flat_map(|report| &report.findings);
-    let findings: Vec<_> = findings.filter(|finding| finding.severity != "note").collect();
+    let findings = by_cause(findings.filter(|finding| finding.severity != "note"));
     html! {
         details.card open[preflight.report.is_none()] {
             summary {
@@ -32,10 +30,10 @@ pub(super) async fn section(context: &PageContext, playbook: &str) -> Markup {
                 },
             }
             ul.plain {
-                @for finding in findings.iter().take(SHOWN_MAX) {
+                @for (finding, others) in &findings {
                     li {
                         @if let Some(offer) = &finding.offer { strong { bdi { (offer) } } ": " }
-                        (with_code_spans(&finding.text))
+                        (with_code_spans(&finding.text)) (others)
                     }
                 }
             }

@@ -7,7 +7,7 @@ use super::playbooks::{
 use crate::approvals::{Approvals, Person};
 use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
 use crate::catalogue_versions::authored_id;
-use crate::edits::{check_sections, load_files, locate_problem, rebase};
+use crate::edits::{check_sections, load_files, rebase};
 use crate::named_drafts::Draft;
 use crate::uploaded_files::UploadedFiles;
 use crate::{Playbooks, ScheduledPlaybook};
@@ -211,10 +211,7 @@ async fn rebuild(
     // Edits that change nothing must not store the base as a draft of itself.
     let unchanged = playbooks.uploaded_files(&base).await?.filter(|uploaded| uploaded.files == files);
     let base_id = unchanged.map_or_else(|| Some(base.clone()), |uploaded| uploaded.base_id);
-    let accepted = match playbooks.accept_draft(UploadedFiles { files: files.clone(), base_id }).await {
-        Ok(accepted) => accepted,
-        Err(error) => return Err(locate_problem(core, error.into(), files, &draft.edits).await),
-    };
+    let accepted = playbooks.accept_draft(UploadedFiles { files, base_id }).await?;
     audit_new_addresses(request, core, &accepted.playbook);
     let previous_version = std::mem::replace(&mut draft.version, accepted.playbook.id.to_string());
     if let Some(author) = caller.token().map(|token| Person::from_token(token)) {

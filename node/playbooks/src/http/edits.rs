@@ -1,9 +1,7 @@
 //! Single items of a playbook over HTTP: reading and changing them.
 
 use super::playbooks::{Upload, active_id, approvals, store};
-use crate::edits::{
-    EditedFiles, edit_files, find_item, item_changes, load_files, locate_diagnostics, locate_problem,
-};
+use crate::edits::{EditedFiles, edit_files, find_item, item_changes, load_files};
 use crate::patch::patch;
 use crate::uploaded_files::UploadedFiles;
 use actix_web::{HttpRequest, web};
@@ -110,7 +108,7 @@ async fn edit(
         match Box::pin(store(&request, &core, &caller, upload)).await {
             Ok(playbook) => break (edited, playbook),
             Err(problem) if problem.code() == "newer_playbook" && attempts < ATTEMPTS_MAX => attempts += 1,
-            Err(problem) => return Err(locate_problem(&core, problem, edited.after, &edits).await),
+            Err(problem) => return Err(problem),
         }
     };
     playbook.active |= playbook.id == active;
@@ -119,7 +117,6 @@ async fn edit(
         playbook.approvals_missing = approvals.missing(&playbook.id).min(approvals.needed);
     }
     let describe = move || {
-        locate_diagnostics(&mut playbook.warnings, &after, &edits);
         let items = item_changes(&before, &after);
         let patch = patch(&before, &after);
         (EditAnswer { playbook, items, patch, impact: None }, after)

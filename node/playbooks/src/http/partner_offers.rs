@@ -81,16 +81,7 @@ pub async fn put(
                 && accepted.playbook.offer(&id).is_some_and(|offer| view.has_private_rules(offer)) =>
         {
             let (message, fix) = view.unreadable_tag();
-            let severity = "error".into();
-            vec![MistakeAnswer {
-                severity,
-                file: String::new(),
-                line: 1,
-                what: message,
-                fix,
-                path: None,
-                tag: None,
-            }]
+            vec![MistakeAnswer::from_diagnostic(&playbook::Diagnostic { message, fix, ..Default::default() })]
         }
         Ok(_) => Vec::new(),
         Err(problem) if problem.code() == "invalid_playbook" => problem.to_document().mistakes,

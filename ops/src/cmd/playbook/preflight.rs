@@ -7,6 +7,7 @@ use crate::error::Failure;
 use crate::output::{OutputFormat, Show, Table, print, print_json, print_status};
 use clap::Args;
 use indicatif::ProgressBar;
+use node_api::causes::by_cause;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuestion, PreflightReport,
     TagGroupsAnswer, UnderservedAnswer, UnderservedRule,
@@ -44,8 +45,6 @@ pub struct PreflightArgs {
 
 const PATH: &str = "/v1/playbooks/preflight";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Maximum findings within other output: one screen. `rapport playbook preflight` lists all.
-const FINDINGS_PRINTED_MAX: usize = 20;
 
 pub struct FinishedPreflight {
     response: TypedResponse<PreflightAnswer>,
@@ -67,7 +66,9 @@ pub fn run(
             finished.report.calendar.iter().for_each(|overlap| print(&format_overlap(overlap)));
             print(&render_underserved(&finished.report.underserved));
             finished.report.bias.iter().for_each(|tag| print(&render_bias(tag)));
-            finished.report.findings.iter().for_each(|finding| print(&format_finding(finding)));
+            by_cause(&finished.report.findings)
+                .into_iter()
+                .for_each(|finding| print(&format_finding(finding)));
         }
     }
     print_status(&summary(&finished));
@@ -111,10 +112,10 @@ pub fn check_findings(finished: &FinishedPreflight, args: &PreflightArgs) -> Res
     Err(Failure::AlreadyPrinted)
 }
 
-/// Prints the first failures and warnings to stderr, most severe first.
+/// Prints the failures and warnings to stderr, most severe first.
 pub fn print_findings(finished: &FinishedPreflight) {
     let problems = finished.report.findings.iter().filter(|finding| finding.severity != "note");
-    problems.take(FINDINGS_PRINTED_MAX).for_each(|finding| print_status(&format_finding(finding)));
+    by_cause(problems).into_iter().for_each(|finding| print_status(&format_finding(finding)));
     print_status(&summary(finished));
 }
 
@@ -227,15 +228,15 @@ fn format_overlap(overlap: &CalendarMeetingAnswer) -> String {
 }
 
 /// `fail unreachable data-xl: nobody can get it: ..`
-fn format_finding(finding: &FindingAnswer) -> String {
+fn format_finding((finding, others): (&FindingAnswer, String)) -> String {
     let subject = finding.offer.as_deref().map_or_else(String::new, |offer| format!(" {offer}"));
-    format!("{} {}{subject}: {}", finding.severity, finding.code, finding.text.show())
+    format!("{} {}{subject}: {}{}", finding.severity, finding.code, finding.text.show(), others.show())
 }
 
 fn summary(finished: &FinishedPreflight) -> String {
     let report = &finished.report;
     let count = |severity: &str| {
-        finished.report.findings.iter().filter(|finding| finding.severity == severity).count()
+        by_cause(report.findings.iter().filter(|finding| finding.severity == severity)).len()
     };
     let coverage = if report.complete { "all stored customers" } else { "not all stored customers" };
     let unreadable = match finished.response.unreadable {

@@ -4,6 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, print_status};
 use clap::Args;
+use node_api::causes::by_cause;
 use node_api::uses::{Breakage, DISTURBS_MODEL, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 #[derive(Debug, Args)]
@@ -35,14 +36,14 @@ pub fn run(args: UsesArgs) -> Result<(), Failure> {
 }
 
 pub fn warn_of_breakages(breaks: &[Breakage]) {
-    for breakage in breaks {
+    for (breakage, others) in by_cause(breaks) {
         let verb = match &*breakage.code {
             NEW_PHASE => "restarts",
             DISTURBS_MODEL => "affects",
             _ if breakage.loses_protection => "loses a protection of",
             _ => "breaks",
         };
-        print_status(&format_args!("warning: this {verb} {}", breakage.to_string().show()));
+        print_status(&format_args!("warning: this {verb} {}", format!("{breakage}{others}").show()));
     }
 }
 

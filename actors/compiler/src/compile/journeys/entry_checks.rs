@@ -39,13 +39,18 @@ pub fn warn_of_missed_customers(
             let message = format!(
                 "journey {id}, entry: the rule depends on time, but is evaluated only when a tag changes"
             );
-            cx.warning(when.at, message, "add daily: \"10:00\" to evaluate it for everybody once a day");
+            cx.warning(
+                "entry_needs_daily",
+                when.at,
+                message,
+                "add daily: \"10:00\" to evaluate it for everybody once a day",
+            );
         }
         if let Some(fix) = fix_for_skipped_customers(journey, offers, cx) {
             let message = format!(
                 "journey {id} sends only service or regulatory messages, but skips customers without consent to profiling"
             );
-            cx.warning(raw.id.at, message, fix);
+            cx.warning("needs_profiling", raw.id.at, message, fix);
         }
         warn_of_offers_without_value(raw, offers, cx);
     }
@@ -60,7 +65,7 @@ fn warn_of_offers_without_value(journey: &raw::Journey, offers: &[Offer], cx: &m
         if let Some(value) = value.filter(|value| *value <= 0.0) {
             let label = format!("journey {}, step {}", journey.id.value, step.id.value);
             let message = format!("{label}: offer {} has a value of {value}, so it is never made", id.value);
-            cx.warning(id.at, message, "give it a value above 0 in the active KPI");
+            cx.warning("worthless_offer", id.at, message, "give it a value above 0 in the active KPI");
         }
     }
 }

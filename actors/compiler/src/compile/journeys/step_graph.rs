@@ -10,7 +10,12 @@ pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>)
     let reachable = journey.reachable_from(0, JourneyStep::transitions);
     for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reachable.contains(ix)) {
         let message = format!("journey {}: step {} is unreachable", journey.id, step.id);
-        cx.warning(step_position(raw, ix), message, "add a transition to it, or remove it");
+        cx.warning(
+            "unreachable_step",
+            step_position(raw, ix),
+            message,
+            "add a transition to it, or remove it",
+        );
     }
     for (ix, step) in journey.steps.iter().enumerate() {
         let is_in_cycle = immediate_transitions(step)
