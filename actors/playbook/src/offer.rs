@@ -116,6 +116,16 @@ impl Validity {
 }
 
 impl Offer {
+    /// Those of its three rules that it has.
+    pub fn rules(&self) -> impl Iterator<Item = &Rule> + Clone {
+        [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten()
+    }
+
+    /// Whether it has no positive value in the active KPI, for any customer.
+    pub fn is_worthless(&self) -> bool {
+        self.value.as_ref().is_none_or(|value| value.constant().is_some_and(|value| value <= 0.0))
+    }
+
     /// Whether a rule reads tags, or a text has a tag with neither a default nor `personalises`.
     pub fn needs_profiling<'a>(&self, find_tag: &dyn Fn(&str) -> Option<&'a crate::Tag>) -> bool {
         let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();

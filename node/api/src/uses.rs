@@ -95,6 +95,9 @@ pub const NEW_PHASE: &str = "new_phase";
 /// The code of an edit that invalidates part of what a model has learned.
 pub const DISTURBS_MODEL: &str = "disturbs_model";
 
+/// The code of a price that changes by a quarter or more.
+pub const LARGE_PRICE_CHANGE: &str = "large_price_change";
+
 /// A problem that a version causes for an item of the playbook, a campaign or a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
@@ -105,7 +108,7 @@ pub struct Breakage {
     /// Its title, or else its id.
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
-    /// `new_phase` or `disturbs_model`.
+    /// `large_price_change`, `new_phase` or `disturbs_model`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

@@ -9,7 +9,9 @@ use crate::ui::{self, Tone};
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
 use node_api::causes::by_cause;
-use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{
+    Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery,
+};
 
 /// The maximum number of references listed for one item.
 const SHOWN_MAX: usize = 20;
@@ -49,6 +51,8 @@ pub(crate) fn list(uses: &ItemUses) -> Markup {
 
 /// Warnings about the items that a change would break, shown at the top of a review.
 pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
+    // The review shows these beside the changed item.
+    let breakages = breakages.iter().filter(|breakage| breakage.code != LARGE_PRICE_CHANGE);
     let (side_effects, breakages): (Vec<_>, Vec<_>) = by_cause(breakages)
         .into_iter()
         .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL].contains(&&*breakage.code));

@@ -15,6 +15,7 @@ use crate::compiling::run_blocking;
 use crate::model_warnings::model_warnings;
 use crate::named_drafts::Draft;
 use crate::phases::new_phases;
+use crate::price_check::large_changes;
 use crate::{AcceptedPlaybook, Playbooks};
 use compiler::edition::Edition;
 use learning::active::PlaybookState;
@@ -29,6 +30,8 @@ use playbook::journeys::{Action, JourneyStep};
 use playbook::{Journey, Name, Playbook, Timestamp};
 use std::sync::Arc;
 use tracing::warn;
+
+const WORTHLESS: &str = "has no value in the active KPI, so it is never made; give it a value above 0";
 
 /// A version that may become active.
 #[derive(Clone, Copy)]
@@ -112,6 +115,7 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
 
+        breakages.extend(large_changes(&active, &next));
         breakages.extend(new_phases(&phases, &active, &next, now));
         breakages.extend(interactions.iter().flat_map(|table| model_warnings(table, &active, &next)));
         breakages.extend(changes.breakages(&dependents));
@@ -162,7 +166,10 @@ fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Ve
     let problem = |step: &JourneyStep| {
         let (code, reason) = if let Action::Offer(offering) = &step.action {
             let usage = OfferUse { channel: offering.send.as_ref(), purpose: None, at };
-            let reason = usage.check_id(&offering.offer, playbook).err()?;
+            let reason = match usage.check_id(&offering.offer, playbook) {
+                Err(reason) => reason.to_string(),
+                Ok(()) => playbook.offer(&offering.offer)?.is_worthless().then(|| WORTHLESS.to_owned())?,
+            };
             ("offer_unavailable", format!("offer {} {reason}", offering.offer))
         } else {
             let Action::Message(message) = &step.action else { return None };

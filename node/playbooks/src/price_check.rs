@@ -1,5 +1,8 @@
 //! Detects likely errors in a price change: a misplaced decimal point, and texts that still mention the old price.
 
+use compiler::text::DIAGNOSTICS_MAX;
+use node_api::uses::{Breakage, ItemUser, LARGE_PRICE_CHANGE};
+use playbook::Playbook;
 use playbook::fields::PRICE;
 use serde_json::Value as Json;
 use std::ops::Range;
@@ -12,6 +15,22 @@ const UNITS: [&str; 10] = ["gb", "mb", "tb", "g", "%", "mbit", "minutes", "hours
 /// Whether a price change is large enough to warn its author.
 pub(crate) fn is_large_change(before: f64, after: f64) -> bool {
     after != before && (after - before).abs() >= LARGE_SHARE * before
+}
+
+/// A warning for each large price change, the steepest cut first.
+pub(crate) fn large_changes(active: &Playbook, next: &Playbook) -> Vec<Breakage> {
+    let prices =
+        next.offers.iter().filter_map(|offer| Some((offer, active.offer(&offer.id)?.price?, offer.price?)));
+    let mut changes = Vec::from_iter(prices.filter(|(_, before, after)| is_large_change(*before, *after)));
+    changes.sort_by(|a, b| (a.2 / a.1).total_cmp(&(b.2 / b.1)));
+
+    let mut warnings = Vec::new();
+    for (offer, before, after) in changes.into_iter().take(DIAGNOSTICS_MAX) {
+        let text = format!("its price goes from {before:.2} to {after:.2}; check that this is intended");
+        warnings
+            .push(ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(LARGE_PRICE_CHANGE, text));
+    }
+    warnings
 }
 
 /// Collects the paths of the texts that mention a price.

@@ -270,7 +270,15 @@ fn compare(section: &Section, active: &Playbook, next: &Playbook) -> BTreeMap<Na
             Some(Change::new(format!("changing its {name}"), true))
         }
     };
-    before.keys().chain(after.keys()).filter_map(|id| Some((id.clone(), change(id)?))).collect()
+
+    let mut changes = BTreeMap::new();
+    for id in before.keys().chain(after.keys().filter(|id| !before.contains_key(*id))) {
+        if let Some(change) = change(id) {
+            let hides = change.is_loss && (section.has_global_state)(id, active);
+            changes.insert(id.clone(), Change { hides, ..change });
+        }
+    }
+    changes
 }
 
 fn describe_users(users: &BTreeSet<String>) -> String {

@@ -44,6 +44,8 @@ pub(super) struct Section {
     pub kind: &'static str,
     pub items: fn(&Playbook) -> Items,
     pub state: State,
+    /// Whether an item has state that no customer holds.
+    pub has_global_state: fn(&str, &Playbook) -> bool,
     /// The effect of losing the state, after "would".
     pub loss: &'static str,
     pub protection: Protection,
@@ -90,6 +92,7 @@ const ROW: Section = Section {
     kind: "",
     items: |_| Items::new(),
     state: State::Always,
+    has_global_state: |_, _| false,
     loss: "end its counts in reports",
     protection: Protection::Never,
     fix: "keep the id: titles and texts can change freely",
@@ -110,6 +113,7 @@ pub(super) static SECTIONS: &[Section] = &[
         loss: "move stored dates to another day, because each is stored as midnight in the zone of its import",
         protection: Protection::Always,
         fix: "import the dates again afterwards",
+        ..ROW
     },
     Section {
         key: "tags",
@@ -119,6 +123,7 @@ pub(super) static SECTIONS: &[Section] = &[
         loss: "hide stored values",
         protection: Protection::IfRead,
         fix: "if they are needed, import them into a new tag first; its text can change freely",
+        ..ROW
     },
     Section {
         key: "aliases",
@@ -154,6 +159,7 @@ pub(super) static SECTIONS: &[Section] = &[
         loss: "keep customers in older journey versions from seeing it",
         protection: Protection::Always,
         fix: "keep declaring and sending it until they have left, or migrate them",
+        ..ROW
     },
     Section {
         key: "sources",
@@ -246,6 +252,9 @@ pub(super) static SECTIONS: &[Section] = &[
                 items.insert(cap.id.clone(), Vec::from_iter(window));
             }
             items
+        },
+        has_global_state: |id, playbook| {
+            playbook.caps.iter().any(|cap| *cap.id == *id && cap.subject == CapSubject::OfferTotal)
         },
         // Other caps are counted from the contacts each time.
         state: State::Customers(|customer, _| {
@@ -343,6 +352,7 @@ pub(super) static SECTIONS: &[Section] = &[
         loss: "forget its addresses, so that it blocks nobody",
         protection: Protection::Always,
         fix: "keep its id, or add the new list and import it before you remove this one",
+        ..ROW
     },
     Section {
         key: "purposes",

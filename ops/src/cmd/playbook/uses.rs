@@ -5,7 +5,9 @@ use crate::error::Failure;
 use crate::output::{Show, Table, print_status};
 use clap::Args;
 use node_api::causes::by_cause;
-use node_api::uses::{Breakage, DISTURBS_MODEL, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{
+    Breakage, DISTURBS_MODEL, LARGE_PRICE_CHANGE, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery,
+};
 
 #[derive(Debug, Args)]
 pub struct UsesArgs {
@@ -40,6 +42,7 @@ pub fn warn_of_breakages(breaks: &[Breakage]) {
         let verb = match &*breakage.code {
             NEW_PHASE => "restarts",
             DISTURBS_MODEL => "affects",
+            LARGE_PRICE_CHANGE => "is a large price change of",
             _ if breakage.loses_protection => "loses a protection of",
             _ => "breaks",
         };
