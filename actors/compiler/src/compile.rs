@@ -57,12 +57,14 @@ mod outcomes;
 mod stages;
 mod edition_changes;
 
+pub use crate::source::reuse::Previous;
 pub use edition_changes::edition_changes;
 pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
+use crate::source::reuse::Reuse;
 use crate::source::{self, Located, Source};
-use crate::text::{self, DiagnosticSink, FilePosition, VersionLimit};
+use crate::text::{self, DiagnosticSink, FilePosition, Node, VersionLimit};
 use context::CompileContext;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -93,6 +95,17 @@ pub struct CompiledPlaybook {
     pub canonical: Arc<[u8]>,
     /// Diagnostics that do not prevent publishing.
     pub warnings: Vec<Diagnostic>,
+    /// What the files say, sorted.
+    pub source: Arc<Source>,
+}
+
+/// Files that do not compile.
+#[derive(Clone, Debug)]
+pub struct InvalidPlaybook {
+    /// Including warnings, sorted by file and line.
+    pub diagnostics: Vec<Diagnostic>,
+    /// The id under which an earlier release may have stored them. See [`compile_stored`].
+    pub id: Option<Name>,
 }
 
 /// Compiles files, given as (name, text), in order.
@@ -103,7 +116,22 @@ pub fn compile(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
-    compile_with(files, dictionary, DiagnosticSink::default())
+    compile_after(None, files, dictionary).map_err(|invalid| invalid.diagnostics)
+}
+
+/// Like [`compile`], with the same result, but reads only the offers that differ from a previous version.
+pub fn compile_after(
+    previous: Option<Previous<'_>>,
+    files: &[(String, String)],
+    dictionary: &Dictionary,
+) -> Result<CompiledPlaybook, InvalidPlaybook> {
+    let reusing = previous.and_then(|previous| {
+        let reuse = Reuse::new(files, previous);
+        let rest =
+            Some(read(&reuse.files, DiagnosticSink::default())).filter(|rest| rest.parse_error_count == 0)?;
+        Some(ReadFiles { source: reuse.complete(rest.source)?, ..rest })
+    });
+    compile_read(reusing.unwrap_or_else(|| read(files, DiagnosticSink::default())), files, dictionary)
 }
 
 /// Compiles the files of a stored playbook. Unknown names, which are errors in a new playbook, are warnings here.
@@ -112,22 +140,35 @@ pub fn compile_stored(
     dictionary: &Dictionary,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
     // The files are stored too, and may have a new key that leaves the id as it is.
-    compile_with(files, dictionary, DiagnosticSink::lenient().with_limit(VersionLimit::Active))
+    let sink = DiagnosticSink::lenient().with_limit(VersionLimit::Active);
+    compile_read(read(files, sink), files, dictionary).map_err(|invalid| invalid.diagnostics)
 }
 
-fn compile_with(
-    files: &[(String, String)],
-    dictionary: &Dictionary,
-    mut sink: DiagnosticSink,
-) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
+struct ReadFiles {
+    source: Source,
+    nodes: Vec<Node>,
+    sink: DiagnosticSink,
+    /// These are listed first, since a file that fails to parse can cause errors in other files.
+    parse_error_count: usize,
+}
+
+fn read(files: &[(String, String)], mut sink: DiagnosticSink) -> ReadFiles {
     let nodes = text::read_all(files, &mut sink);
-    // A file that fails to parse can cause follow-up errors in other files.
     let parse_error_count = sink.reported.len();
     let sink = RefCell::new(sink);
     let source = source::read_files(&nodes, files, &sink);
-    let has_catalogues = !source.catalogues.is_empty();
-    let mut sink = sink.into_inner();
-    let lowered = lower(source, dictionary, &mut sink);
+    ReadFiles { source, nodes, sink: sink.into_inner(), parse_error_count }
+}
+
+fn compile_read(
+    read: ReadFiles,
+    files: &[(String, String)],
+    dictionary: &Dictionary,
+) -> Result<CompiledPlaybook, InvalidPlaybook> {
+    let ReadFiles { mut source, nodes, mut sink, parse_error_count } = read;
+    let is_read_whole = !sink.has_errors();
+    let lowered = lower(&mut source, dictionary, &mut sink);
+
     let advice = if sink.has_errors() { Vec::new() } else { sink.advice };
     let mut diagnostics = sink.reported;
     diagnostics[parse_error_count..].iter_mut().for_each(annotate_typography);
@@ -137,7 +178,7 @@ fn compile_with(
         .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
     diagnostics[parse_error_count..]
         .shared_sort_by_key(|diagnostic| (file_index(&diagnostic.file), diagnostic.line));
-    if has_catalogues {
+    if !source.catalogues.is_empty() {
         catalogues::drop_repetitions(&mut diagnostics);
     }
     text::paths::locate(&mut diagnostics, files, &nodes);
@@ -146,9 +187,13 @@ fn compile_with(
         Some((playbook, canonical))
             if diagnostics.iter().all(|diagnostic| diagnostic.severity == Severity::Warning) =>
         {
-            Ok(CompiledPlaybook { playbook, canonical, warnings: diagnostics })
+            Ok(CompiledPlaybook { playbook, canonical, warnings: diagnostics, source: Arc::new(source) })
         }
-        _ => Err(diagnostics),
+        Some((playbook, _)) if is_read_whole => Err(InvalidPlaybook { diagnostics, id: Some(playbook.id) }),
+        _ => {
+            let has_artifact = diagnostics.iter().any(|diagnostic| diagnostic.code == text::EDITOR_ARTIFACT);
+            Err(InvalidPlaybook { diagnostics, id: if has_artifact { id_of(files) } else { None } })
+        }
     }
 }
 
@@ -163,13 +208,9 @@ fn annotate_typography(diagnostic: &mut Diagnostic) {
 
 /// Computes the playbook's id; `None` if the files can't be read. Skips validation, which takes most of [`compile`]'s time.
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
-    let mut diagnostics = DiagnosticSink::lenient();
-    let nodes = text::read_all(files, &mut diagnostics);
-    let diagnostics = RefCell::new(diagnostics);
-    let mut source = source::read_files(&nodes, files, &diagnostics);
+    let ReadFiles { mut source, sink, .. } = read(files, DiagnosticSink::lenient());
     source.sort();
-    let is_read = !diagnostics.into_inner().has_errors();
-    is_read.then(|| id(&canonical(&source)))
+    (!sink.has_errors()).then(|| id(&canonical(&source)))
 }
 
 /// Rebuilds a playbook from its canonical form. The id remains the hash of these bytes, even if this release would serialise more
@@ -196,7 +237,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
             None
         }
     };
-    let lowered = source.and_then(|source| lower(source, dictionary, &mut diagnostics));
+    let lowered = source.and_then(|mut source| lower(&mut source, dictionary, &mut diagnostics));
     match lowered {
         Some((playbook, _)) if !diagnostics.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
         _ => Err(diagnostics.reported),
@@ -229,7 +270,7 @@ impl Outline {
 /// Builds the playbook and its canonical form. Sections are compiled in dependency order: tags before rules, channels and
 /// calendar before offers.
 fn lower(
-    mut source: Source,
+    source: &mut Source,
     dictionary: &Dictionary,
     diagnostics: &mut DiagnosticSink,
 ) -> Option<(Playbook, Arc<[u8]>)> {
@@ -240,9 +281,9 @@ fn lower(
     if source.offers.is_empty() && source.catalogues.is_empty() {
         diagnostics.error(FilePosition::START, "the playbook has no offers", "add a section `offers:`");
     }
-    let dictionary = tags::dictionary(&source, dictionary, diagnostics)?;
+    let dictionary = tags::dictionary(source, dictionary, diagnostics)?;
     // Serialising and hashing a large catalogue is slow, so it runs in parallel with compilation.
-    let source = &source;
+    let source = &*source;
     std::thread::scope(|scope| {
         let serialiser = scope.spawn(|| {
             let canonical: Arc<[u8]> = canonical(source).into();
@@ -606,6 +647,10 @@ mod extras_tests;
 mod price_plan_tests;
 #[cfg(test)]
 mod damage_tests;
+#[cfg(test)]
+mod reuse_tests;
+#[cfg(test)]
+mod reference_tests;
 #[cfg(test)]
 mod goal_tests;
 #[cfg(test)]

@@ -199,6 +199,11 @@ impl Resolver {
     /// The offers of a catalogue get theirs when they are compiled, in every edition.
     fn resolve_prices(&mut self, source: &mut Source) {
         for offer in source.offers.iter_mut().filter(|offer| offer.catalogue().is_none()) {
+            if !offer.value.values().any(|formula| formula.value.contains("c.price")) {
+                continue;
+            }
+
+            let offer = std::sync::Arc::make_mut(offer);
             let Some(price) = offer.price.as_ref().map(|price| format!("{:?}", price.value)) else {
                 continue;
             };

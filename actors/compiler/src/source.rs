@@ -19,6 +19,7 @@ mod orders;
 mod channels;
 pub mod http_channel;
 mod read;
+pub(crate) mod reuse;
 #[cfg(test)]
 mod schema_tests;
 
@@ -35,13 +36,14 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Every key (`offers.kind`) and enumerated value (`offers.kind = survey`), with the version that introduced it.
 pub fn declarations() -> Vec<(String, ClusterVersion)> {
     keys::PLAYBOOK.declarations("", ClusterVersion::V1)
 }
 
-/// A value with its source position. The position is not part of the canonical form.
+/// A value with its source position. The position is neither compared nor part of the canonical form.
 #[derive(Clone, Debug, Default)]
 pub struct Located<T> {
     /// The value.
@@ -57,6 +59,12 @@ impl<T> Located<T> {
     /// Whether the reader has set it, so that it is no default.
     fn is_written(&self) -> bool {
         self.at != FilePosition::default()
+    }
+}
+
+impl<T: PartialEq> PartialEq for Located<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.value == other.value
     }
 }
 
@@ -80,7 +88,8 @@ pub struct Source {
     pub kpi: Option<Text>,
     pub tags: Vec<Tag>,
     pub events: Vec<Event>,
-    pub offers: Vec<Offer>,
+    /// Versions share those that an edit leaves alone.
+    pub offers: Vec<Arc<Offer>>,
     pub context_weights: Vec<ContextWeight>,
     pub caps: Vec<Cap>,
     pub suppress: Vec<Suppress>,
@@ -180,6 +189,24 @@ impl Source {
         msgpack::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
     }
 
+    /// Copies of sorted sources, without the offers that are the same in all of them.
+    pub fn without_common_offers<const N: usize>(sources: [&Source; N]) -> [Source; N] {
+        sources.map(|source| {
+            let mut others = sources.map(|other| other.offers.iter().peekable());
+            let mut copy = source.clone();
+            copy.offers.retain(|offer| {
+                !others.iter_mut().all(|offers| {
+                    while offers
+                        .next_if(|other| !Arc::ptr_eq(other, offer) && other.id.value < offer.id.value)
+                        .is_some()
+                    {}
+                    offers.next_if(|other| Arc::ptr_eq(other, offer) || *other == offer).is_some()
+                })
+            });
+            copy
+        })
+    }
+
     /// The entry of `catalogues` for the offers that come over TMF620.
     pub fn connected_catalogue(&self) -> Option<&catalogues::Catalogue> {
         self.catalogues.iter().find(|catalogue| catalogue.from.is_some())
@@ -201,7 +228,7 @@ impl Source {
     pub fn sort(&mut self) {
         self.tags.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.events.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.offers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.offers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value).then(a.id.at.cmp(&b.id.at)));
         self.catalogues.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.caps.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.calendar.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));

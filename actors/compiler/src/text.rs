@@ -59,7 +59,7 @@ pub(crate) fn file_indexes(files: &[(String, String)]) -> impl Iterator<Item = u
 }
 
 /// A parsed value with its source position.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Node {
     /// The start position.
     pub at: FilePosition,
@@ -68,7 +68,7 @@ pub struct Node {
 }
 
 /// A node's type and value.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum NodeKind {
     /// `null`, or an empty value.
     Null,
@@ -216,7 +216,7 @@ fn read(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node>
 }
 
 /// Rejects input that must not reach the parser. The error is `(line, message, fix)`.
-fn check_limits(text: &str) -> Result<(), (u32, String, &'static str)> {
+pub(crate) fn check_limits(text: &str) -> Result<(), (u32, String, &'static str)> {
     if text.len() > FILE_BYTES_MAX {
         let message = format!("the file has {} MB", text.len() >> 20);
         return Err((1, message, "split it into files of at most 32 MB"));

@@ -329,8 +329,10 @@ fn compile_as_node(
     files: &Files,
     client: &Client,
 ) -> Result<Result<CompiledPlaybook, Vec<Diagnostic>>, CallError> {
-    let compiled = compile::compile(files, &Dictionary::default());
-    let Some(id) = compiled.as_ref().err().and_then(|_| compile::id_of(files)) else { return Ok(compiled) };
+    let compiled = compile::compile_after(None, files, &Dictionary::default());
+    let id = compiled.as_ref().err().and_then(|invalid| invalid.id.clone());
+    let compiled = compiled.map_err(|invalid| invalid.diagnostics);
+    let Some(id) = id else { return Ok(compiled) };
     let stored = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
     let is_stored = stored.playbooks.iter().any(|playbook| *playbook.id == *id);
     Ok(if is_stored { compile::compile_stored(files, &Dictionary::default()) } else { compiled })

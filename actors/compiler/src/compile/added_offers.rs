@@ -82,7 +82,10 @@ impl AddedOfferFilter {
             RefCell::new(DiagnosticSink::default().errors_only(&FILES).with_limit(self.limit.clone()));
         let mut offers = source::read(&[file], &diagnostics).offers;
         if let Some(catalogue) = source.connected_catalogue() {
-            offers = offers.into_iter().map(|offer| catalogue.adopt(offer)).collect();
+            offers = offers
+                .into_iter()
+                .map(|offer| catalogue.adopt(std::sync::Arc::unwrap_or_clone(offer)).into())
+                .collect();
         }
         source.offers.extend(offers);
         resolve_defaults(source);

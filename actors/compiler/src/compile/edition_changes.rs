@@ -31,7 +31,7 @@ pub fn edition_changes(files: &[(String, String)], target: Edition) -> Vec<Diagn
 
     let cap_texts = source.caps.iter().map(|cap| cap.matches.clone());
     let texts = Vec::from_iter(cap_texts.chain(source.quiet_hours.iter().map(|hours| hours.matches.clone())));
-    if let Some((playbook, _)) = lower(source, &Dictionary::default(), &mut findings)
+    if let Some((playbook, _)) = lower(&mut source, &Dictionary::default(), &mut findings)
         && current < Edition::THIRD
     {
         let cap_rules = playbook.caps.iter().map(|cap| &cap.matches);

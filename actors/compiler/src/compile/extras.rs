@@ -41,7 +41,7 @@ pub struct FitRule {
 /// The fit rules, in the order of the files.
 pub fn fit_rules(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FitRule> {
     let label = "fit rule";
-    let with_volume: Vec<&RawOffer> = source
+    let with_volume: Vec<_> = source
         .offers
         .iter()
         .filter(|offer| {

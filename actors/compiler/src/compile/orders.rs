@@ -287,10 +287,12 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
         return channels;
     }
     let mut exclude = |name: &str| channels.retain(|channel| !is_same_name(channel, name));
+    let mut named_by_offers = BTreeSet::new();
     for offer in &source.offers {
-        offer.channels.iter().for_each(|channel| exclude(&channel.value));
-        offer.content.keys().for_each(|key| exclude(key.split(':').next().unwrap_or(key)));
+        named_by_offers.extend(offer.channels.iter().map(|channel| channel.value.as_str()));
+        named_by_offers.extend(offer.content.keys().map(|key| key.split(':').next().unwrap_or(key)));
     }
+    named_by_offers.into_iter().for_each(&mut exclude);
     for step in source.journeys.iter().flat_map(|journey| &journey.path) {
         let message = step.message.as_ref().map(|message| &message.channel);
         message.into_iter().chain(&step.send).for_each(|channel| exclude(&channel.value));

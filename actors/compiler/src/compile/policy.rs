@@ -458,7 +458,7 @@ fn rule_for_use_case(
         id.is_some_and(|id| id.value == use_case.value)
     };
     let quoted = |offer: &Offer| format!("'{}'", offer.id.value.replace('\\', "\\\\").replace('\'', "\\'"));
-    let offers: Vec<String> = source.offers.iter().filter(belongs).map(quoted).collect();
+    let offers: Vec<String> = source.offers.iter().map(AsRef::as_ref).filter(belongs).map(quoted).collect();
     if offers.is_empty() {
         let mut journeys = source.journeys.iter();
         if let Some(journey) =

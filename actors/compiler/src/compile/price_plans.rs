@@ -42,7 +42,7 @@ pub fn price_plans<'a>(
         cx.error(first_excess.id.at, message, format!("declare at most {PLANS_MAX}"));
     }
     let plan_id = |offer: &Offer| Some(offer.extras.as_ref()?.price_plan.as_ref()?.value.clone());
-    let offered: BTreeSet<String> = source.offers.iter().filter_map(plan_id).collect();
+    let offered: BTreeSet<String> = source.offers.iter().map(AsRef::as_ref).filter_map(plan_id).collect();
     for plan in source.price_plans.iter().filter(|plan| !offered.contains(&plan.id.value)) {
         let message = format!("no offer names price plan {}", plan.id.value);
         cx.warning("unused_price_plan", plan.id.at, message, "name it in price_plan of an offer");

@@ -4,7 +4,6 @@ use super::{compile_sections, tags};
 use crate::edition::resolve_defaults;
 use crate::source::{self, Offer, Source};
 use crate::text::{self, DiagnosticSink, FilePosition, NodeKind, VersionLimit};
-use playbook::base::msgpack;
 use playbook::base::value::Name;
 use playbook::diagnostic::{Diagnostic, Severity};
 use playbook::dictionary::Dictionary;
@@ -93,9 +92,7 @@ pub fn is_published(partner: &str, active: &Source, files: &[(String, String)]) 
     resolve_defaults(&mut proposed);
     proposed.sort();
     let owner = format!("partner:{partner}");
-    let published: Vec<&Offer> = active.offers.iter().filter(|offer| is_owned_by(offer, &owner)).collect();
-    let encode = |offers: &[&Offer]| msgpack::to_vec_named(offers);
-    encode(&published) == encode(&proposed.offers.iter().collect::<Vec<_>>())
+    active.offers.iter().filter(|offer| is_owned_by(offer, &owner)).eq(&proposed.offers)
 }
 
 fn is_owned_by(offer: &Offer, owner: &str) -> bool {

@@ -11,8 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks the relations of all offers, then derives transitive components, containing bundles and mutual exclusions.
 pub fn link(source: &Source, offers: &mut [Offer], cx: &mut CompileContext<'_>) {
-    let related: Vec<(&RawOffer, &Raw)> =
-        source.offers.iter().filter_map(|offer| Some((offer, offer.extras.as_deref()?))).collect();
+    let has_relations = |raw: &&Raw| related_names(raw).next().is_some();
+    let related: Vec<(&RawOffer, &Raw)> = source
+        .offers
+        .iter()
+        .filter_map(|offer| Some((&**offer, offer.extras.as_deref().filter(has_relations)?)))
+        .collect();
     if related.is_empty() {
         return;
     }
@@ -26,10 +30,13 @@ pub fn link(source: &Source, offers: &mut [Offer], cx: &mut CompileContext<'_>) 
     }
 }
 
+fn related_names(raw: &Raw) -> impl Iterator<Item = &Text> {
+    [&raw.requires, &raw.excludes, &raw.follows, &raw.components].into_iter().flatten()
+}
+
 /// Products need not be offers, so only likely typos are reported.
 fn check_names(offer: &RawOffer, raw: &Raw, offer_ids: &BTreeSet<&str>, cx: &mut CompileContext<'_>) {
-    let lists = [&raw.requires, &raw.excludes, &raw.follows, &raw.components];
-    for name in lists.into_iter().flatten() {
+    for name in related_names(raw) {
         let label = cx.enter("offers", &offer.id.value);
         if offer_ids.contains(name.value.as_str()) {
             cx.refer("offers", &name.value);

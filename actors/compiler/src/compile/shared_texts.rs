@@ -45,7 +45,10 @@ impl<'a> SharedTexts<'a> {
 
     /// The offer with its references expanded.
     pub fn expand_offer<'b>(&self, offer: &'b Offer, cx: &mut CompileContext<'_>) -> Cow<'b, Offer> {
-        if self.0.is_empty() {
+        let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
+        let mut contents =
+            variants.flat_map(|variant| variant.content.values()).chain(offer.content.values());
+        if self.0.is_empty() || contents.all(|content| content.value.at(TEXT).is_none()) {
             return Cow::Borrowed(offer);
         }
         let label = format!("offer {}", offer.id.value);

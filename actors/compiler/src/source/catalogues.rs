@@ -53,7 +53,7 @@ fn finish_catalogue(catalogue: &mut Catalogue, fields: &mut Fields<'_>) -> Optio
 }
 
 /// Since `ClusterVersion::V4`: the catalogue of an offer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Membership {
     pub(crate) id: String,
     pub(crate) is_table: bool,

@@ -42,7 +42,7 @@ macro_rules! maps {
             Keys::new(concat!($($about),*), KEYS)$(.$setting($value))*
         };
 
-        #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
         #[allow(missing_docs, reason = "the table of keys has the descriptions")]
         pub struct $name {$($(
             $(#[serde($attribute)])?

@@ -11,6 +11,7 @@ use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Like [`read`], with the rows of the tables among `files`, from which `nodes` were parsed.
 pub fn read_files(
@@ -76,11 +77,11 @@ pub(super) fn read_offers<T: Sync>(
     items: &[T],
     diagnostics: &RefCell<DiagnosticSink>,
     read: impl Fn(&T, &RefCell<DiagnosticSink>) -> Option<Offer> + Sync,
-) -> Vec<Offer> {
+) -> Vec<Arc<Offer>> {
     let empty_sink = diagnostics.borrow().fork();
     let halves = map_halves(items, |items| {
         let sink = RefCell::new(empty_sink.clone());
-        let offers = Vec::from_iter(items.iter().filter_map(|item| read(item, &sink)));
+        let offers = Vec::from_iter(items.iter().filter_map(|item| read(item, &sink)).map(Arc::new));
         (offers, sink.into_inner().reported)
     });
 

@@ -44,7 +44,7 @@ impl Extractor {
         let default_language = self.source.languages.as_ref().and_then(|languages| languages.default.clone());
         Some(self.add_declarations(Source {
             journeys: vec![journey.clone()],
-            offers: offer_ids.map(|id| Offer { id, ..Offer::default() }).collect(),
+            offers: offer_ids.map(|id| Offer { id, ..Offer::default() }.into()).collect(),
             tenant: self.source.tenant.clone(),
             languages: Some(Languages { default: default_language, ..Languages::default() }),
             ..Source::default()
@@ -110,7 +110,7 @@ impl Extractor {
             ..Extras::default()
         }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };
-        Some(self.add_declarations(Source { offers: vec![terms], ..Source::default() }))
+        Some(self.add_declarations(Source { offers: vec![terms.into()], ..Source::default() }))
     }
 
     /// Adds every declaration that `part` mentions, directly or through other declarations.
