@@ -61,7 +61,7 @@ pub(crate) async fn refuse_lost_protections(
     if activations.iter().any(|activation| activation.playbook_id == id) {
         return Ok(());
     }
-    let edition = core.state::<Playbooks>().with_source(id, |source| source.edition).await?;
+    let edition = core.state::<Playbooks>().source(id).await?.edition.clone();
     if edition.is_none_or(|edition| Edition(edition.value) < Edition::THIRD) {
         return Ok(());
     }

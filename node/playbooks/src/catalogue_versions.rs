@@ -61,7 +61,25 @@ impl Playbooks {
         if !version.has_offerings_in_use() {
             return Ok(Arc::clone(&accepted.playbook));
         }
-        self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version, (self.clock)()).await
+
+        let now = (self.clock)();
+        let sale_number = version.sale_number();
+        let combinations = &self.editing.combinations;
+        if let Some((_, number, combined)) =
+            combinations.find(|(candidate, ..)| Arc::ptr_eq(candidate, &accepted.playbook))
+            && number == sale_number
+            && !has_outdated_prices(&combined, now)
+        {
+            return Ok(combined);
+        }
+
+        let combined =
+            self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version, now).await?;
+        combinations
+            .insert((Arc::clone(&accepted.playbook), sale_number, Arc::clone(&combined)), |(other, ..)| {
+                other.id == combined.id
+            });
+        Ok(combined)
     }
 
     /// Switches this node's decisions to the latest catalogue version.
@@ -111,7 +129,7 @@ impl Playbooks {
         version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let playbook = self.combine(id, self.load_row(id).await?.body, version, parse_price_time(id)).await?;
-        self.insert_cached(Arc::clone(&playbook));
+        self.insert_cached(&playbook);
         Ok(playbook)
     }
 

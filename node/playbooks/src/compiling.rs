@@ -1,30 +1,10 @@
-//! Compiles a playbook, and rejects one that needs a feature missing from this build, such as Kafka.
+//! Rejects a playbook that needs a feature missing from this build, such as Kafka.
 
-use super::endpoints::Overrides;
-use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
-use compiler::compile::CompiledPlaybook;
+use super::PlaybookError;
 use node_outbound::{kafka, parquet};
 use node_runtime::blocking::spawn_blocking;
 use playbook::channels::BILLING;
-use playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Name, Playbook};
-use std::sync::Arc;
-
-/// The compile function for either new or already stored files.
-pub(super) type Compiler = fn(&[(String, String)], &Dictionary) -> Result<CompiledPlaybook, Vec<Diagnostic>>;
-
-pub(super) async fn compile_files(
-    compiler: Compiler,
-    files: Arc<PlaybookFiles>,
-    dictionary: Arc<Dictionary>,
-    overrides: &Overrides,
-) -> Result<AcceptedPlaybook, PlaybookError> {
-    let compiled =
-        run_blocking(move || compiler(&files, &dictionary)).await?.map_err(PlaybookError::Invalid)?;
-    let CompiledPlaybook { playbook, canonical, warnings } = compiled;
-    let playbook = overrides.apply(playbook);
-    check_build(&playbook)?;
-    Ok(AcceptedPlaybook { playbook, canonical, warnings })
-}
+use playbook::{Adapter, Destination, EventSource, Name, Playbook};
 
 /// Refuses a playbook whose messages this build can't send, or whose sources it can't read.
 pub(super) fn check_build(playbook: &Playbook) -> Result<(), PlaybookError> {
@@ -96,8 +76,8 @@ pub(super) async fn run_blocking<T: Send + 'static>(
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn kafka_playbook_requires_a_build_with_kafka() {
+    #[test]
+    fn kafka_playbook_requires_a_build_with_kafka() {
         let text = "
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
@@ -110,14 +90,11 @@ billing: {kind: kafka, brokers: \"127.0.0.1:9092\", topic: plans}
 feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: kept, kind: file, path: kept.ndjson}]
 ";
         let files = vec![("all.yaml".to_owned(), text.to_owned())];
-        match (
-            kafka::BUILT,
-            compile_files(compiler::compile::compile, Arc::new(files), Arc::default(), &Overrides::default())
-                .await,
-        ) {
-            (true, Ok(accepted)) => {
+        let playbook = compiler::compile::compile(&files, &playbook::Dictionary::default()).unwrap().playbook;
+        match (kafka::BUILT, check_build(&playbook)) {
+            (true, Ok(())) => {
                 let expected = ["sms", BILLING, "feed dwh"].map(Name::from);
-                assert_eq!(kafka_channels(&accepted.playbook), expected);
+                assert_eq!(kafka_channels(&playbook), expected);
             }
             (false, Err(error)) => {
                 let error = error.to_string();

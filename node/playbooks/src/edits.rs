@@ -8,6 +8,7 @@ use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
 use crate::product_tables;
 use crate::product_tables::rows::{self, Rows};
+use crate::shortened_file::ShortenedFile;
 use crate::yaml_edit::{YamlFile, may_have_key, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, catalogue_versions::authored_id};
 use compiler::table::is_table_file;
@@ -18,7 +19,7 @@ use node_web::Core;
 use node_web::error::Problem;
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::LazyLock;
 
 /// Maximum changed items reported. A larger change amounts to a different playbook.
@@ -199,7 +200,10 @@ pub(crate) fn items_in_matching_files(
     let files = files
         .iter()
         .filter(|(name, text)| !is_table_file(name) && may_have_key(text, section) && text.contains(needle));
-    let lists = files.filter_map(|(_, text)| Some(YamlFile::parse(text)?.to_json().get_mut(section)?.take()));
+    let lists = files.filter_map(|(_, text)| {
+        let file = ShortenedFile::new(text, |_| section == OFFERS);
+        Some(YamlFile::parse(&file.text)?.to_json().get_mut(section)?.take())
+    });
     let items = lists.flat_map(|list| if let Json::Array(items) = list { items } else { Vec::new() });
     items.map(|item| (plain_text(&item["id"]), item)).collect()
 }
@@ -228,18 +232,28 @@ pub fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usiz
 
 /// Finds the fragment of an item in each file that has one, with the file's index.
 fn find_fragments(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterator<Item = (usize, Json)> {
-    let may_contain_item = move |text: &str| {
-        may_have_key(text, section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
-    };
     files
         .iter()
         .enumerate()
-        .filter(move |(_, (name, text))| !is_table_file(name) && may_contain_item(text))
+        .filter(move |(_, (name, text))| {
+            !is_table_file(name) && may_have_id(text, id) && may_have_key(text, section)
+        })
         .filter_map(move |(index, (_, text))| {
-            let mut document = YamlFile::parse(text)?.to_json();
+            let file = shorten(text, section, id);
+            let mut document = YamlFile::parse(&file.text).filter(|_| !file.is_placeholder(id))?.to_json();
             let items = section_to_items(section, document.get_mut(section)?.take());
             Some((index, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
         })
+}
+
+/// An id may be written with escapes.
+fn may_have_id(text: &str, id: &str) -> bool {
+    text.contains(id) || text.contains('\\') || id.contains('\'')
+}
+
+/// Hides the offers that can't be this item.
+fn shorten<'a>(text: &'a str, section: &str, id: &str) -> ShortenedFile<'a> {
+    ShortenedFile::new(text, |offer| section == OFFERS && may_have_id(offer, id))
 }
 
 /// Converts a section's value in a file to a list of items with ids.
@@ -360,13 +374,15 @@ fn write_item(
     desired: Option<Json>,
 ) -> Result<(), Problem> {
     let ItemEdit { section, id, .. } = edit;
-    let rewritten = match YamlFile::parse(text) {
+    let shortened = shorten(text, section, id);
+    let rewritten = match YamlFile::parse(&shortened.text) {
         // The file has comments only.
         None => Some(format!(
             "{text}\n{}",
             new_file(section, &items_to_section(section, Vec::from_iter(desired)))
         )),
-        Some(file) => with_item(file.to_json(), edit, desired).and_then(|document| file.rewrite(&document)),
+        Some(file) => with_item(file.to_json(), edit, desired)
+            .and_then(|document| shortened.restore(&file.rewrite(&document)?)),
     };
     *text = rewritten.ok_or_else(|| {
         Problem::bad_request(
@@ -409,8 +425,11 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
     let [old, new] = [(before, after, old_rows), (after, before, new_rows)].map(|(files, others, rows)| {
         let mut items =
             BTreeMap::from_iter(rows.into_iter().map(|(id, item)| ((OFFERS.to_owned(), id), item)));
-        for (_, text) in files.iter().filter(|file| !is_table_file(&file.0) && !others.contains(file)) {
-            let Some(Json::Object(sections)) = YamlFile::parse(text).map(|file| file.to_json()) else {
+        for (name, text) in files.iter().filter(|file| !is_table_file(&file.0) && !others.contains(file)) {
+            let counterpart = others.iter().find(|(other, _)| other == name).map_or("", |(_, text)| text);
+            let shortened = hide_common_offers(text, counterpart);
+            let Some(Json::Object(sections)) = YamlFile::parse(&shortened.text).map(|file| file.to_json())
+            else {
                 continue;
             };
             for (section, list) in sections.into_iter().filter(|(section, _)| SECTIONS.contains(section)) {
@@ -419,7 +438,8 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
                 } else {
                     section_to_items(&section, list)
                 };
-                items.extend(list.into_iter().map(|item| ((section.clone(), plain_text(&item["id"])), item)));
+                let keyed = list.into_iter().map(|item| ((section.clone(), plain_text(&item["id"])), item));
+                items.extend(keyed.filter(|((_, id), _)| !shortened.is_placeholder(id)));
             }
         }
         items
@@ -444,6 +464,13 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
         }
     };
     changed.take(ITEM_CHANGES_MAX).map(change).collect()
+}
+
+/// Hides the offers that both versions of a file can hide.
+fn hide_common_offers<'a>(text: &'a str, counterpart: &str) -> ShortenedFile<'a> {
+    let others = ShortenedFile::new(counterpart, |_| false);
+    let others: HashSet<&str> = others.hidden_offers().collect();
+    ShortenedFile::new(text, |offer| !others.contains(offer))
 }
 
 /// The paths in an offer, and in the shared texts that it references, that mention this price.

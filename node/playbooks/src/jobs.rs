@@ -51,6 +51,7 @@ pub(crate) fn start(core: &Arc<Core>) {
         let mut checked = None;
         loop {
             let started = Instant::now();
+            core.state::<Playbooks>().editing.evict_idle();
             let active = active_id();
             let is_repriced = core
                 .node

@@ -11,6 +11,9 @@
 
 pub mod directory;
 mod compiling;
+mod recent;
+mod candidates;
+mod shortened_file;
 mod destinations;
 pub mod endpoints;
 mod text_limit;
@@ -52,16 +55,18 @@ pub mod http;
 mod jobs;
 mod reconcile;
 
+use crate::candidates::EditingCache;
 use crate::catalogue::Catalogue;
 use crate::destinations::DestinationPolicy;
+use crate::recent::Recent;
 use actors::serving::options::Clock;
 use actors::serving::shard::definitions::DefinitionSource;
 use archive::Archive;
 use catalogue_versions::{authored_id, parse_catalogue_version};
 use cluster::state::Refusal;
-use compiler::compile::{self, from_canonical};
+use compiler::compile::from_canonical;
 use compiler::source::Source;
-use compiling::{compile_files, run_blocking};
+use compiling::run_blocking;
 use endpoints::Overrides;
 use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
@@ -70,11 +75,9 @@ use node_outbound::kafka;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_web::feature::Feature;
-use parking_lot::Mutex;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 pub use preflight::as_if_active;
 pub use schedule::ScheduledPlaybook;
-use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
 use uploaded_files::UploadedFiles;
@@ -92,8 +95,6 @@ pub const FEATURE: Feature = Feature {
     ..Feature::NONE
 };
 
-/// Compiled playbooks cached for explaining decisions; about 20 MB each with a large catalogue.
-const CACHE_CAPACITY: usize = 4;
 /// Maximum compile attempts when another node changes the dictionary concurrently.
 const DICTIONARY_ATTEMPTS_MAX: usize = 5;
 
@@ -198,11 +199,13 @@ pub enum PlaybookError {
     Unreadable(String),
 }
 
+#[derive(Clone)]
 pub struct AcceptedPlaybook {
     pub playbook: Arc<Playbook>,
     /// The canonical form, as stored.
     pub canonical: Arc<[u8]>,
     pub warnings: Vec<Diagnostic>,
+    pub source: Arc<Source>,
 }
 
 /// The playbooks of a node.
@@ -220,8 +223,9 @@ pub struct Playbooks {
     upload_lock: tokio::sync::Mutex<()>,
     /// Serialises changes of the active playbook.
     change_lock: tokio::sync::Mutex<()>,
-    /// An LRU cache, most recently used first.
-    cache: Mutex<VecDeque<Arc<Playbook>>>,
+    /// Stored playbooks, for explaining decisions.
+    cache: Recent<Arc<Playbook>>,
+    editing: EditingCache,
     archive: Arc<Archive>,
 }
 
@@ -237,7 +241,8 @@ impl Playbooks {
             clock,
             upload_lock: tokio::sync::Mutex::default(),
             change_lock: tokio::sync::Mutex::default(),
-            cache: Mutex::default(),
+            cache: Recent::default(),
+            editing: EditingCache::default(),
         }
     }
 
@@ -301,35 +306,13 @@ impl Playbooks {
         dictionary: Dictionary,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
+        compiling::check_build(&accepted.playbook)?;
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
         accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
         accepted.warnings.extend(self.check_links(&accepted.playbook, &files));
         accepted.warnings.extend(self.check_consent_sources(&accepted.playbook, &files).await?);
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
         Ok(accepted)
-    }
-
-    /// Compiles files. An already stored playbook is accepted even with unresolved names, which were allowed when it was stored.
-    async fn compile_new_or_stored(
-        &self,
-        files: Arc<PlaybookFiles>,
-        dictionary: Dictionary,
-    ) -> Result<AcceptedPlaybook, PlaybookError> {
-        let dictionary = Arc::new(dictionary);
-        let compiled =
-            compile_files(compile::compile, Arc::clone(&files), Arc::clone(&dictionary), &self.overrides)
-                .await;
-        let Err(PlaybookError::Invalid(diagnostics)) = compiled else { return compiled };
-        let shared_files = Arc::clone(&files);
-        let id = run_blocking(move || compile::id_of(&shared_files)).await?;
-        let stored = match id {
-            Some(id) => self.store.playbook(&id).await?,
-            None => None,
-        };
-        match stored {
-            Some(_) => compile_files(compile::compile_stored, files, dictionary, &self.overrides).await,
-            None => Err(PlaybookError::Invalid(diagnostics)),
-        }
     }
 
     /// Stores a valid playbook with its uploaded files, and adds its new tags to the dictionary.
@@ -349,7 +332,8 @@ impl Playbooks {
         let _guard = self.upload_lock.lock().await;
         let accepted = self.compile_with_tag_numbers(uploaded.files.clone()).await?;
         self.store_uploaded_files(&accepted, uploaded).await?;
-        self.insert_cached(Arc::clone(&accepted.playbook));
+        self.insert_cached(&accepted.playbook);
+        self.remember_source(&accepted.playbook.id, &accepted.source);
         Ok(accepted)
     }
 
@@ -374,7 +358,7 @@ impl Playbooks {
             let playbook =
                 playbook.map_err(|diagnostics| PlaybookError::Unreadable(list_diagnostics(&diagnostics)))?;
             let playbook = self.overrides.apply(playbook);
-            self.insert_cached(Arc::clone(&playbook));
+            self.insert_cached(&playbook);
             Ok(playbook)
         })
     }
@@ -427,18 +411,11 @@ impl Playbooks {
     }
 
     fn get_cached(&self, id: &str) -> Option<Arc<Playbook>> {
-        let mut cache = self.cache.lock();
-        let index = cache.iter().position(|playbook| *playbook.id == *id)?;
-        let playbook = cache.remove(index)?;
-        cache.push_front(Arc::clone(&playbook));
-        Some(playbook)
+        self.cache.find(|playbook| *playbook.id == *id)
     }
 
-    fn insert_cached(&self, playbook: Arc<Playbook>) {
-        let mut cache = self.cache.lock();
-        cache.retain(|other| other.id != playbook.id);
-        cache.push_front(playbook);
-        cache.truncate(CACHE_CAPACITY);
+    fn insert_cached(&self, playbook: &Arc<Playbook>) {
+        self.cache.insert(Arc::clone(playbook), |other| other.id == playbook.id);
     }
 }
 
@@ -451,6 +428,7 @@ pub fn list_diagnostics(diagnostics: &[Diagnostic]) -> String {
 fn find_line(files: &PlaybookFiles, text: &str) -> (String, usize) {
     let location = files
         .iter()
+        .filter(|(_, lines)| lines.contains(text))
         .find_map(|(name, lines)| Some((name, lines.lines().position(|line| line.contains(text))?)));
     location.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
 }

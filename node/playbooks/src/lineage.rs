@@ -62,9 +62,7 @@ impl Playbooks {
                 if root == active {
                     return Ok(());
                 }
-                let root = self.document(&root).await?;
-                let newer = self.document(&active).await?;
-                let next = self.document(next).await?;
+                let [root, newer, next] = self.documents([&root, &active, next]).await?;
                 match run_blocking(move || undone_changes(&root, &newer, &next, UndoCriterion::Reverted))
                     .await?
                 {
@@ -76,8 +74,7 @@ impl Playbooks {
     }
 
     async fn difference(&self, left: &str, right: &str) -> Result<Vec<String>, PlaybookError> {
-        let left = self.document(left).await?;
-        let right = self.document(right).await?;
+        let [left, right] = self.documents([left, right]).await?;
         run_blocking(move || difference(&left, &right)).await
     }
 
@@ -93,18 +90,32 @@ impl Playbooks {
         Ok(first)
     }
 
-    /// The source of a stored playbook, as JSON.
-    pub async fn document(&self, id: &str) -> Result<Json, PlaybookError> {
-        let document = self.with_source(id, serde_json::to_value).await?;
-        document.map_err(|error| PlaybookError::Unreadable(error.to_string()))
+    /// The [`differing_parts`] of stored playbooks.
+    pub(crate) async fn documents<const N: usize>(&self, ids: [&str; N]) -> Result<[Json; N], PlaybookError> {
+        let mut sources = ids.map(|_| Arc::default());
+        for (source, id) in sources.iter_mut().zip(ids) {
+            *source = self.source(id).await?;
+        }
+        differing_parts(sources).await
+    }
+
+    /// The same for a stored playbook and a candidate.
+    pub(crate) async fn documents_with(
+        &self,
+        id: &str,
+        candidate: &AcceptedPlaybook,
+    ) -> Result<[Json; 2], PlaybookError> {
+        differing_parts([self.source(id).await?, Arc::clone(&candidate.source)]).await
     }
 }
 
-/// The source of a playbook in canonical form, as JSON.
-pub async fn canonical_to_json(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
-    let read = move || serde_json::to_value(Source::from_canonical(&canonical).ok()?).ok();
-    let unreadable = || PlaybookError::Unreadable("it was written by another program".to_owned());
-    run_blocking(read).await?.ok_or_else(unreadable)
+/// Sources as JSON, without the offers that all of them share.
+async fn differing_parts<const N: usize>(sources: [Arc<Source>; N]) -> Result<[Json; N], PlaybookError> {
+    run_blocking(move || {
+        Source::without_common_offers(sources.each_ref().map(Arc::as_ref))
+            .map(|source| serde_json::json!(source))
+    })
+    .await
 }
 
 /// How a draft uses tags that a mask hides, compared with the active playbook.
@@ -116,8 +127,7 @@ pub async fn draft_hidden_tag_usage(
     let Some(active) = core.node.playbook().filter(|_| mask.hides_any()) else {
         return Ok(HiddenTagUsage::default());
     };
-    let before = core.state::<Playbooks>().document(&active.playbook.id).await?;
-    let after = canonical_to_json(Arc::clone(&draft.canonical)).await?;
+    let [before, after] = core.state::<Playbooks>().documents_with(&active.playbook.id, draft).await?;
     let mask = mask.clone();
     run_blocking(move || mask.hidden_tag_usage(&before, &after)).await
 }

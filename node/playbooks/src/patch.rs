@@ -21,6 +21,10 @@ pub fn patch(before: &PlaybookFiles, after: &PlaybookFiles) -> String {
 }
 
 fn file_patch(name: &str, before: Option<&str>, after: Option<&str>) -> String {
+    if before == after {
+        return String::new();
+    }
+
     let headers = [("a", before), ("b", after)].map(|(side, text)| {
         text.map_or_else(|| NO_FILE.to_owned(), |_| quote_path(&format!("{side}/{name}")))
     });

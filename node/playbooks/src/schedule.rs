@@ -110,14 +110,15 @@ impl Playbooks {
                     .map(|activation| activation.playbook_id)
             }
         };
-        let base_document = match base {
+        let [base_document, newer, next] = match base {
             _ if scheduled.id == active => return Ok(Vec::new()),
             Some(base) if base == active => return Ok(Vec::new()),
-            Some(base) => self.document(&base).await?,
-            None => Json::Null,
+            Some(base) => self.documents([&base, active, &scheduled.id]).await?,
+            None => {
+                let [newer, next] = self.documents([active, &scheduled.id]).await?;
+                [Json::Null, newer, next]
+            }
         };
-        let newer = self.document(active).await?;
-        let next = self.document(&scheduled.id).await?;
         run_blocking(move || undone_changes(&base_document, &newer, &next, UndoCriterion::Overwritten)).await
     }
 

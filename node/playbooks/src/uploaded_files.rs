@@ -59,8 +59,7 @@ impl Playbooks {
             None => None,
             Some(StoredFiles::Packed(text)) => Some(decode(id, move || chunks::unpack(&text)).await?),
             Some(StoredFiles::Chunked { files, base_id, .. }) => {
-                let json = chunks::read(&*self.store, &files).await?;
-                Some(UploadedFiles { files: decode(id, move || Ok(json)).await?, base_id })
+                Some(UploadedFiles { files: self.read_files(id, files).await?, base_id })
             }
         })
     }
@@ -92,6 +91,17 @@ impl Playbooks {
         // A concurrent writer has uploaded the same playbook, so losing the race is harmless.
         self.files_document(&accepted.playbook.id).replace(&mut revision, &stored).await?;
         Ok(())
+    }
+
+    async fn read_files(&self, id: &str, hashes: Vec<String>) -> Result<PlaybookFiles, PlaybookError> {
+        if let Some((_, files)) = self.editing.files.find(|(other, _)| *other == hashes) {
+            return Ok(files.to_vec());
+        }
+
+        let json = chunks::read(&*self.store, &hashes).await?;
+        let files: PlaybookFiles = decode(id, move || Ok(json)).await?;
+        self.editing.files.insert((hashes.clone(), files.clone().into()), |(other, _)| *other == hashes);
+        Ok(files)
     }
 
     fn files_document(&self, id: &str) -> Document<'_, StoredFiles> {

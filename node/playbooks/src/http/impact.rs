@@ -1,7 +1,7 @@
 //! Estimates whom a playbook change affects, from a time-limited sample.
 
 use crate::difference::changed_items;
-use crate::lineage::{canonical_to_json, draft_hidden_tag_usage};
+use crate::lineage::draft_hidden_tag_usage;
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
 use engine::forecast::impact::Impact;
@@ -54,8 +54,7 @@ pub(crate) async fn estimate(
         draft_hidden_tag_usage(core, &mask, &changed).await?,
         &changed.playbook,
     )?;
-    let before = core.state::<Playbooks>().document(&active.id).await?;
-    let after = canonical_to_json(changed.canonical).await?;
+    let [before, after] = core.state::<Playbooks>().documents_with(&active.id, &changed).await?;
     let compare = move || {
         let offers = changed_items(&before["offers"], &after["offers"]);
         let offers: Vec<Name> = offers.into_iter().take(CHANGES_MAX).map(Name::from).collect();
