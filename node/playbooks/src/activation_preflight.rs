@@ -22,10 +22,8 @@ use tracing::warn;
 const KEY: &str = "activation preflight";
 /// The polling interval, in case a notification is lost.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// A preflight evaluates every offer's rules for each customer, so a large catalogue gets a smaller sample. Either takes about five seconds.
-const OFFER_CHECKS_MAX: u64 = 10_000_000;
-const SAMPLE_MIN: u64 = 100;
-const SAMPLE_MAX: u64 = 10_000;
+/// Enough to find a rule that matches nobody. It follows every publication, so it is smaller than that of `playbook apply`.
+const SAMPLE_CUSTOMERS: u64 = 1_000;
 
 pub(crate) fn job() -> Job {
     Job::periodic("activation_preflight", POLL_INTERVAL).watching(KEY)
@@ -73,7 +71,7 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
         return Ok(());
     }
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
-    let customers_max = Some(sample_size(playbook.offers.len()));
+    let customers_max = Some(SAMPLE_CUSTOMERS);
     let budget = ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max };
 
     let output = Mutex::default();
@@ -98,20 +96,6 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     Ok(())
 }
 
-fn sample_size(offers: usize) -> u64 {
-    (OFFER_CHECKS_MAX / offers.max(1) as u64).clamp(SAMPLE_MIN, SAMPLE_MAX)
-}
-
 fn document(core: &Core) -> Document<'_, PreflightAnswer> {
     Document::new(&*core.store, KEY)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_large_catalogue_gets_a_smaller_sample() {
-        assert_eq!([0, 1_000, 20_000, 1_000_000].map(sample_size), [10_000, 10_000, 500, 100]);
-    }
 }

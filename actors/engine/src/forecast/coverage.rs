@@ -6,14 +6,14 @@ use crate::decision::reasons::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, decide};
 use crate::effects::{Basis, Decision};
-use crate::forecast::offer_screen::{OfferScreen, simulated_env};
+use crate::forecast::offer_screen::{Cause, OfferScreen, cause, simulated_env};
 use crate::state::profile::consent::is_service;
 use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
 use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
-use playbook::layers::Layer;
+use playbook::index::bits::Bits;
 use playbook::offer::{Offer, OfferKind};
 use playbook::{Name, Playbook, Tag, TagKind, TagNumber, TagValue, Timestamp};
 use std::cmp::Reverse;
@@ -45,8 +45,10 @@ pub struct Coverage {
     requests: Vec<DecisionRequest>,
     customers: u64,
     reasons: BTreeMap<String, u64>,
-    /// Customer counts by offer index, reason code and rule layer.
-    rules: BTreeMap<(usize, &'static str, Option<Layer>), u64>,
+    /// The offers that count as serving a customer.
+    relevant: Bits,
+    /// For each reason, the underserved customers by offer index.
+    rules: BTreeMap<Cause, Vec<u64>>,
     offers: BTreeSet<Name>,
     groups: Vec<(TagNumber, BTreeMap<GroupKey, Group>)>,
 }
@@ -119,7 +121,13 @@ impl Coverage {
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
         let request = |channel: &Name| DecisionRequest::new(Name::clone(channel), Direction::Inbound);
+
+        let offers = &active.playbook.offers;
+        let mut relevant = Bits::empty(offers.len());
+        (0..).zip(offers).filter(|(_, offer)| is_relevant(offer)).for_each(|(ix, _)| relevant.insert(ix));
+
         Coverage {
+            relevant,
             groups: tags.into_iter().take(TAGS_MAX).map(|tag| (tag.number, BTreeMap::new())).collect(),
             requests: channels.iter().map(request).collect(),
             active,
@@ -177,9 +185,14 @@ impl Coverage {
         let playbook = &self.active.playbook;
         let mut reasons: Vec<(String, u64)> = self.reasons.clone().into_iter().collect();
         reasons.shared_sort_by_key(|(_, customers)| Reverse(*customers));
-        let mut rules: Vec<_> = self.rules.iter().collect();
-        rules.shared_sort_by_key(|(_, customers)| Reverse(**customers));
-        let rules = rules.into_iter().take(RULES_MAX).map(|(&(ix, code, layer), &customers)| {
+
+        let mut rules = Vec::new();
+        for (&(_, code, layer), counts) in &self.rules {
+            let counted = counts.iter().enumerate().filter(|(_, customers)| **customers > 0);
+            rules.extend(counted.map(|(ix, customers)| (Reverse(*customers), ix, code, layer)));
+        }
+        rules.shared_sort_by(Ord::cmp);
+        let rules = rules.into_iter().take(RULES_MAX).map(|(Reverse(customers), ix, code, layer)| {
             let offer = &playbook.offers[ix];
             let rule = layer.and_then(|layer| layer.rule(offer)).map(|rule| rule.text().to_owned());
             Exclusion { offer: Name::clone(&offer.id), code, rule, customers }
@@ -190,19 +203,24 @@ impl Coverage {
 
     fn count_reasons(&mut self, customer: &Customer, env: &DecisionEnv, decisions: &[Decision]) {
         let playbook = &*self.active.playbook;
-        let screens = OfferScreen::for_requests(customer, playbook, &self.requests, env);
+        let mut exclusions = Vec::new();
+        for request in &self.requests {
+            let OfferScreen { passed, excluded, .. } = OfferScreen::new(customer, playbook, request, env);
+            exclusions.extend(excluded);
+            exclusions.push((cause(ExclusionReason::Outranked), passed));
+        }
+        exclusions.shared_sort_by_key(|((stage, ..), _)| *stage);
 
-        let mut codes: BTreeMap<_, u64> = BTreeMap::new();
-        for (ix, _) in playbook.offers.iter().enumerate().filter(|(_, offer)| is_relevant(offer)) {
-            let reasons =
-                screens.iter().map(|screen| screen.check(ix).err().unwrap_or(ExclusionReason::Outranked));
-            let Some(reason) = reasons.max_by_key(|reason| reason.code().0) else { continue };
-            let layer = match reason {
-                ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => Some(layer),
-                _ => None,
-            };
-            *self.rules.entry((ix, reason.code().1, layer)).or_default() += 1;
-            *codes.entry(reason.code()).or_default() += 1;
+        // Each offer counts under the furthest stage that it reaches in any channel.
+        let mut uncounted = self.relevant.clone();
+        let mut codes: BTreeMap<_, usize> = BTreeMap::new();
+        for (cause @ (stage, code, _), mut offers) in exclusions.into_iter().rev() {
+            offers.intersect(&uncounted);
+            if !offers.is_empty() {
+                *codes.entry((stage, code)).or_default() += uncounted.subtract(&offers);
+                let counts = self.rules.entry(cause).or_insert_with(|| vec![0; playbook.offers.len()]);
+                offers.iter().for_each(|ix| counts[ix as usize] += 1);
+            }
         }
 
         let furthest = codes.into_iter().max_by_key(|((stage, _), offers)| (*stage, *offers));

@@ -2,7 +2,9 @@
 //!
 //! Counts customers one at a time, then reports likely problems. A pure function of customers, playbook and time.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::value_from_inputs;
+use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{extras, relations};
 use crate::decision::{DecisionEnv, decide};
@@ -17,11 +19,12 @@ use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
+use playbook::index::bits::Bits;
 use playbook::layers::Layer;
 use playbook::offer::{Offer, OfferKind};
 use playbook::use_cases::RolloutStage;
 use playbook::{Formula, Name, Playbook, Rule, TagNumber, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 /// The fewest customers for which it is significant that a rule matches all or none of them.
 const SIGNIFICANT_CUSTOMERS_MIN: u64 = 100;
@@ -33,8 +36,8 @@ pub struct Preflight {
     revision: Revision,
     channels: Vec<Name>,
     counts: Vec<OfferCount>,
-    /// The indices of the offers whose rules the last counted customer passed.
-    eligible_offers: Vec<usize>,
+    /// The offers whose rules the last counted customer passed.
+    eligible_offers: Bits,
     /// The tags that offers read, and for which no counted customer has a value.
     empty_tags: BTreeSet<TagNumber>,
     calendar_overlaps: CalendarOverlaps,
@@ -149,7 +152,7 @@ impl Preflight {
             revision,
             channels,
             counts,
-            eligible_offers: Vec::new(),
+            eligible_offers: Bits::default(),
             calendar_overlaps,
             limits: PreflightLimits::default(),
             now: Timestamp::MIN,
@@ -174,33 +177,56 @@ impl Preflight {
         self.now = now;
         let playbook = &self.active.playbook;
         let request = inbound_request(self.channels.first().cloned().unwrap_or_else(|| "app".into()));
-        let inputs =
-            DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+        let mut cx = DecisionContext::new(
+            customer,
+            playbook,
+            &request,
+            &simulated_env(&self.active, now, self.revision),
+        );
+        cx.inputs.basis = Basis::Full;
+        let inputs = cx.inputs;
         self.empty_tags.retain(|tag| customer.fresh_tag(*tag, playbook, now).is_none());
-        self.eligible_offers.clear();
-        for (ix, (offer, count)) in playbook.offers.iter().zip(&mut self.counts).enumerate() {
+
+        let index = &playbook.index;
+        let mut unmet = Kernel::for_current_thread().unmet_rules(&cx);
+        self.eligible_offers.fill(index.offer_count);
+        for ix in index.rules.unindexed.iter() {
+            let offer = &playbook.offers[ix as usize];
             let inputs = inputs.with_offer(offer);
-            let results =
-                LAYERS.map(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true)));
-            for (count, passed) in count.rule_matches.iter_mut().zip(results) {
-                *count += u64::from(passed);
+            for (layer, unmet) in LAYERS.iter().zip(&mut unmet) {
+                if layer.rule(offer).is_some_and(|rule| rule.holds(&inputs) != Some(true)) {
+                    unmet.insert(ix);
+                }
             }
-            if !results.iter().all(|passed| *passed) {
-                continue;
+            if unmet.iter().all(|unmet| !unmet.contains(ix))
+                && let Err(reason) = check_extras(offer, &inputs)
+            {
+                self.eligible_offers.remove(ix);
+                self.counts[ix as usize].not_finite += u64::from(reason == ExclusionReason::PlanNotFinite);
             }
-            let extras_result = check_extras(offer, &inputs);
-            if extras_result.is_ok() {
-                self.eligible_offers.push(ix);
-            }
-            count.eligible += u64::from(extras_result.is_ok());
-            let is_not_finite = match extras_result {
-                Ok(()) => value_from_inputs(&inputs, offer) == Err(ExclusionReason::NotFinite),
-                Err(reason) => reason == ExclusionReason::PlanNotFinite,
-            };
-            count.not_finite += u64::from(is_not_finite);
         }
-        let is_business_as_usual = |ix: &usize| {
-            let offer = &playbook.offers[*ix];
+        for unmet in &unmet {
+            self.eligible_offers.subtract(unmet);
+        }
+
+        for (ix, count) in (0..).zip(&mut self.counts) {
+            count.eligible += u64::from(self.eligible_offers.contains(ix));
+            for (matches, unmet) in count.rule_matches.iter_mut().zip(&unmet) {
+                *matches += u64::from(!unmet.contains(ix));
+            }
+        }
+
+        let mut results_by_formula = HashMap::new();
+        for ix in self.eligible_offers.iter_common(&index.values.varying) {
+            let offer = &playbook.offers[ix as usize];
+            let result = results_by_formula
+                .entry(index.values.formula_of[&ix])
+                .or_insert_with(|| value_from_inputs(&inputs.with_offer(offer), offer));
+            self.counts[ix as usize].not_finite += u64::from(*result == Err(ExclusionReason::NotFinite));
+        }
+
+        let is_business_as_usual = |ix: u32| {
+            let offer = &playbook.offers[ix as usize];
             offer.campaign().is_none() && !is_service(&offer.purpose) && offer.kind != OfferKind::Nothing
         };
         let gets_other_marketing = self.eligible_offers.iter().any(is_business_as_usual);
@@ -218,20 +244,20 @@ impl Preflight {
         let playbook = &*self.active.playbook;
         let env = simulated_env(&self.active, now, self.revision);
         let requests = Vec::from_iter(sending_channels(playbook).cloned().map(outbound_request));
-        let screens = OfferScreen::for_requests(customer, playbook, &requests, &env);
+        let add_reached = |reached: &mut Bits, env: &DecisionEnv| {
+            for request in &requests {
+                reached.union_with(&OfferScreen::new(customer, playbook, request, env).passed);
+            }
+            reached.intersect(&self.eligible_offers);
+        };
 
-        let mut rolled_out_screens = Vec::new();
+        let mut reached = Bits::empty(playbook.offers.len());
+        add_reached(&mut reached, &env);
+        reached.iter().for_each(|ix| self.counts[ix as usize].gets_now += 1);
         if playbook.use_cases.iter().any(|use_case| !use_case.is_rolled_out_to(customer.id())) {
-            let env = DecisionEnv { assumes_full_rollout: true, ..env };
-            rolled_out_screens = OfferScreen::for_requests(customer, playbook, &requests, &env);
+            add_reached(&mut reached, &DecisionEnv { assumes_full_rollout: true, ..env });
         }
-
-        for &ix in &self.eligible_offers {
-            let gets_now = screens.iter().any(|screen| screen.check(ix).is_ok());
-            let would_get = gets_now || rolled_out_screens.iter().any(|screen| screen.check(ix).is_ok());
-            self.counts[ix].gets_now += u64::from(gets_now);
-            self.counts[ix].would_get += u64::from(would_get);
-        }
+        reached.iter().for_each(|ix| self.counts[ix as usize].would_get += 1);
     }
 
     /// Counts whether the customer is underserved, and which offers the customer's groups get.

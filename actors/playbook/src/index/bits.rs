@@ -78,6 +78,14 @@ impl Bits {
         }
     }
 
+    /// Moves the members that `other` has too into `target`.
+    pub fn move_common(&mut self, other: &Bits, target: &mut Bits) {
+        for ((word, other), target) in self.0.iter_mut().zip(&other.0).zip(&mut target.0) {
+            *target |= *word & other;
+            *word &= !other;
+        }
+    }
+
     /// Intersects the set with the union of `left` and `right`.
     #[inline]
     pub fn intersect_with_union(&mut self, left: &Bits, right: &Bits) {

@@ -31,6 +31,7 @@ use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
 use playbook::index::rows::ROW_FEATURES;
 use playbook::index::values::Factor;
+pub(crate) use screen::Excluded;
 use std::cell::RefCell;
 pub use vector_level::VectorLevel;
 
@@ -161,14 +162,42 @@ impl Kernel {
         self.select_up_to(1, cx, None).list.first().copied()
     }
 
+    /// Runs the stages before the ranking, and reports their exclusions in order.
+    pub(crate) fn screen(
+        &mut self,
+        cx: &DecisionContext<'_>,
+        mut observe: &mut dyn FnMut(ExclusionReason, Excluded<'_>),
+    ) {
+        let index = &cx.inputs.playbook.index;
+        let ignored = &mut WithheldCounts::default();
+        tag_scan::scan_tags(cx, index, &mut self.scratch);
+        screen::screen(cx, index, &mut self.scratch, ignored, &mut observe);
+        screen::drop_without_value(cx, index, &mut self.scratch, ignored, &mut observe);
+    }
+
+    /// By layer, the indexed offers whose rule is not true.
+    pub(crate) fn unmet_rules(&mut self, cx: &DecisionContext<'_>) -> [Bits; 3] {
+        let index = &cx.inputs.playbook.index;
+        tag_scan::scan_tags(cx, index, &mut self.scratch);
+
+        std::array::from_fn(|layer| {
+            let mut unmet = Bits::empty(index.offer_count);
+            if index.rules.used_layers[layer] {
+                unmet.union_with(&self.scratch.fail[layer]);
+                unmet.union_with(&self.scratch.unknown[layer]);
+            }
+            unmet
+        })
+    }
+
     fn select_up_to(&mut self, limit: usize, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let index = &cx.inputs.playbook.index;
         let scratch = &mut self.scratch;
         let mut withheld = WithheldCounts::default();
         tag_scan::scan_tags(cx, index, scratch);
-        screen::screen(cx, index, scratch, &mut withheld);
+        screen::screen(cx, index, scratch, &mut withheld, &mut |_, _: Excluded<'_>| {});
         let is_control = !scratch.held_out.is_empty();
-        screen::drop_without_value(cx, index, scratch, &mut withheld);
+        screen::drop_without_value(cx, index, scratch, &mut withheld, &mut |_, _: Excluded<'_>| {});
         if is_control {
             scratch.held_out.union_with(&scratch.survivors);
         }

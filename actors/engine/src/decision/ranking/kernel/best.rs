@@ -193,7 +193,7 @@ fn drop_blocked(
     }
     if builder.has_full_caps() {
         let lacks_room = |offer: &Offer| (!builder.has_room(cx, offer)).then_some(());
-        remove_by_contact_class(cx, index, remaining, lacks_room, |_, (), _| {});
+        remove_by_contact_class(cx, index, remaining, lacks_room, |_, (), _, _| {});
     }
     silences.into_iter().for_each(|offer| remaining.insert(offer));
 }

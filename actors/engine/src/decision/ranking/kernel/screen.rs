@@ -8,9 +8,22 @@ use crate::decision::reasons::withheld::WithheldCounts;
 use fearless_simd::dispatch;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
-use playbook::index::bits::Bits;
+use playbook::index::bits::{Bits, OfferSet};
 use playbook::layers::Layer;
 use playbook::offer::Offer;
+
+/// The offers that a stage excludes, unless an earlier one has.
+#[derive(Clone, Copy)]
+pub enum Excluded<'a> {
+    Class(&'a OfferSet),
+    Set(&'a Bits),
+    Offer(u32),
+}
+
+/// Receives each exclusion. A decision needs only their counts, and passes one that does nothing.
+pub trait Observer: FnMut(ExclusionReason, Excluded<'_>) {}
+
+impl<T: FnMut(ExclusionReason, Excluded<'_>)> Observer for T {}
 
 /// Fills `survivors` with the offers that pass and `held_out` with those that only a holdout excludes. Records each exclusion in
 /// `withheld`.
@@ -19,27 +32,33 @@ pub fn screen(
     index: &OfferIndex,
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
+    observe: &mut impl Observer,
 ) {
     let offers = &cx.inputs.playbook.offers;
     for class in index.validity_classes.iter() {
         let representative = &offers[class.representative as usize];
         match cx.passes_validity_and_consent(representative) {
             Ok(()) => class.members.add_to(&mut scratch.survivors, index.offer_count),
-            Err(reason) => withheld.record(cx, representative, reason, class.size),
+            Err(reason) => {
+                observe(reason, Excluded::Class(&class.members));
+                withheld.record(cx, representative, reason, class.size);
+            }
         }
     }
     if cx.inputs.request.offer_filter.is_some() {
         scratch.marked.fill(index.offer_count);
-        check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
+        check_marked(cx, scratch, withheld, observe, |offer| cx.passes_request_filter(offer).err());
     }
     if cx.inputs.request.is_notice() {
         // The tag scan feeds the scores too, so it skips customers without consent to profiling.
         scratch.marked.fill(index.offer_count);
-        check_marked(cx, scratch, withheld, |offer| cx.passes_rules(offer).err());
+        check_marked(cx, scratch, withheld, observe, |offer| cx.passes_rules(offer).err());
     } else {
         for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
             let [failed, unknown] = [&scratch.fail, &scratch.unknown]
                 .map(|excluded| dispatch!(scratch.level.0, _ => scratch.survivors.subtract(&excluded[layer as usize])));
+            observe(ExclusionReason::Rule(layer), Excluded::Set(&scratch.fail[layer as usize]));
+            observe(ExclusionReason::MissingTag(layer), Excluded::Set(&scratch.unknown[layer as usize]));
             withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
             withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
         }
@@ -49,12 +68,16 @@ pub fn screen(
         let precheck = cx.passes_validity_and_consent(offer).and_then(|()| cx.passes_request_filter(offer));
         match precheck.and_then(|()| cx.passes_rules(offer)) {
             Ok(()) => scratch.survivors.insert(ix),
-            Err(reason) => withheld.record(cx, offer, reason, 1),
+            Err(reason) => {
+                observe(reason, Excluded::Offer(ix));
+                withheld.record(cx, offer, reason, 1);
+            }
         }
     }
     if cx.inputs.request.delivery.uses_outbox() {
         for class in index.plain_texts.iter() {
             if let Err(reason) = cx.passes_text(&offers[class.representative as usize]) {
+                observe(reason, Excluded::Class(&class.members));
                 withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
             }
         }
@@ -62,20 +85,24 @@ pub fn screen(
     for class in index.shared_templates.iter() {
         let offer = &offers[class.representative as usize];
         if let Err(reason) = cx.passes_text(offer) {
+            observe(reason, Excluded::Class(&class.members));
             withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
         }
     }
     scratch.marked.copy_from(&index.templates);
-    check_marked(cx, scratch, withheld, |offer| cx.passes_text(offer).err());
+    check_marked(cx, scratch, withheld, observe, |offer| cx.passes_text(offer).err());
     mark_refused(cx, index, scratch);
-    check_marked(cx, scratch, withheld, |offer| cx.find_refusal_or_block(offer));
+    check_marked(cx, scratch, withheld, observe, |offer| cx.find_refusal_or_block(offer));
     if cx.has_contact_limits() {
         remove_by_contact_class(
             cx,
             index,
             &mut scratch.survivors,
             |offer| cx.find_full_cap_or_quiet_hours(offer),
-            |offer, reason, count| withheld.record(cx, offer, reason, count),
+            |offer, reason, count, excluded| {
+                observe(reason, excluded);
+                withheld.record(cx, offer, reason, count);
+            },
         );
     }
     if cx.is_in_control() {
@@ -83,6 +110,7 @@ pub fn screen(
         let mut excluded = 0;
         for class in index.contact_classes.iter() {
             if cx.is_held_out(&offers[class.representative as usize]) {
+                observe(ExclusionReason::Holdout, Excluded::Class(&class.members));
                 excluded += class.members.remove_from(&mut scratch.survivors);
             }
         }
@@ -97,7 +125,9 @@ pub fn drop_without_value(
     index: &OfferIndex,
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
+    observe: &mut impl Observer,
 ) {
+    observe(ExclusionReason::NoValue, Excluded::Set(&index.values.non_positive));
     let dropped = scratch.survivors.subtract(&index.values.non_positive);
     withheld.record_indefinite(ExclusionReason::NoValue, dropped);
     scratch.held_out.subtract(&index.values.non_positive);
@@ -113,6 +143,7 @@ pub fn drop_without_value(
                 if scratch.survivors.contains(offer) {
                     withheld.record_indefinite(reason, 1);
                 }
+                observe(reason, Excluded::Offer(offer));
                 scratch.survivors.remove(offer);
                 scratch.held_out.remove(offer);
             }
@@ -121,13 +152,13 @@ pub fn drop_without_value(
 }
 
 /// Applies a check of caps or quiet hours to one offer of each class, and removes the classes that fail from `remaining`. `on_removed`
-/// gets that offer, the reason and the number of offers removed.
+/// gets that offer, the reason, the number of offers removed, and their class, which includes those that are set aside.
 pub(super) fn remove_by_contact_class<R>(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     remaining: &mut Bits,
     check: impl Fn(&Offer) -> Option<R>,
-    mut on_removed: impl FnMut(&Offer, R, usize),
+    mut on_removed: impl FnMut(&Offer, R, usize, Excluded<'_>),
 ) {
     let playbook = cx.inputs.playbook;
 
@@ -156,7 +187,7 @@ pub(super) fn remove_by_contact_class<R>(
         if let Some(reason) = check(offer) {
             let count = class.members.remove_from(remaining);
             if count > 0 {
-                on_removed(offer, reason, count);
+                on_removed(offer, reason, count, Excluded::Class(&class.members));
             }
         }
     }
@@ -164,7 +195,7 @@ pub(super) fn remove_by_contact_class<R>(
     for ix in set_aside {
         let offer = &playbook.offers[ix as usize];
         match check(offer) {
-            Some(reason) => on_removed(offer, reason, 1),
+            Some(reason) => on_removed(offer, reason, 1, Excluded::Offer(ix)),
             None => remaining.insert(ix),
         }
     }
@@ -175,6 +206,7 @@ fn check_marked(
     cx: &DecisionContext<'_>,
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
+    observe: &mut impl Observer,
     check: impl Fn(&Offer) -> Option<ExclusionReason>,
 ) {
     scratch.marked.intersect(&scratch.survivors);
@@ -182,6 +214,7 @@ fn check_marked(
         let offer = &cx.inputs.playbook.offers[ix as usize];
         if let Some(reason) = check(offer) {
             withheld.record(cx, offer, reason, 1);
+            observe(reason, Excluded::Offer(ix));
             scratch.survivors.remove(ix);
         }
     }
