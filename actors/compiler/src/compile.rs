@@ -591,7 +591,7 @@ fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
 /// Adds the tags that an offer reads, apart from its affinities.
 fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
     let tag = |id: &str| playbook.tag_numbers.get(id).copied();
-    for rule in [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten() {
+    for rule in offer.rules() {
         tags.extend(rule.reads_tags());
     }
     tags.extend(offer.value.iter().flat_map(|value| value.reads_tags()));

@@ -5,6 +5,7 @@
 
 use crate::base::decision_request::OfferFilter;
 use crate::journeys::Action;
+use crate::lawful::is_service;
 use crate::offer::{Offer, OfferKind};
 use crate::outcomes::{OutcomeDefinition, ResultRules};
 use crate::statistics::difference::DesiredDirection;
@@ -154,8 +155,4 @@ impl Journey {
         });
         self.exits.iter().filter_map(|exit| exit.goal.as_ref()).chain(of_steps)
     }
-}
-
-fn is_service(purpose: &str) -> bool {
-    matches!(purpose, "service" | "regulatory")
 }

@@ -7,6 +7,7 @@ use crate::base::value::{Name, Value};
 use crate::conditions::Conditions;
 use crate::contact_rules::CalendarUnit;
 use crate::extras::Variant;
+use crate::lawful::is_service;
 use crate::replies::question::Question;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -227,7 +228,7 @@ impl Journey {
 
     /// Whether this is a service or regulatory journey, which reads tags regardless of consent.
     pub fn is_service(&self) -> bool {
-        matches!(&*self.purpose, "service" | "regulatory")
+        is_service(&self.purpose)
     }
 }
 

@@ -64,5 +64,11 @@ impl DefaultBases {
 
 /// Service and regulatory messages need no consent; every other purpose does.
 pub fn needs_consent(purpose: &str) -> bool {
-    !matches!(purpose, "service" | "regulatory")
+    !is_service(purpose)
+}
+
+/// Whether the purpose is `service` or `regulatory`.
+#[inline]
+pub fn is_service(purpose: &str) -> bool {
+    matches!(purpose, "service" | "regulatory")
 }

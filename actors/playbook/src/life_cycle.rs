@@ -2,6 +2,7 @@
 
 use super::{Rule, TagNumber};
 use crate::base::value::Name;
+use crate::lawful::is_service;
 
 /// The life-cycle stages and the transitions between them.
 #[derive(Debug)]
@@ -47,7 +48,7 @@ impl Pause {
     /// Whether the pause suspends offers of this purpose.
     pub fn suspends(&self, purpose: &str) -> bool {
         if self.purposes.is_empty() {
-            !matches!(purpose, "service" | "regulatory")
+            !is_service(purpose)
         } else {
             self.purposes.iter().any(|suspended| **suspended == *purpose)
         }

@@ -128,7 +128,7 @@ impl Offer {
 
     /// Whether a rule reads tags, or a text has a tag with neither a default nor `personalises`.
     pub fn needs_profiling<'a>(&self, find_tag: &dyn Fn(&str) -> Option<&'a crate::Tag>) -> bool {
-        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        let mut rules = self.rules();
         let mut is_needed = rules.any(Rule::is_profiling);
         self.content.for_each_template(|text| {
             let required = placeholders(text).filter(|placeholder| placeholder.default.is_none());
@@ -140,7 +140,7 @@ impl Offer {
 
     /// Whether buying it may be a feature, a reason or a condition. A purchase would reveal the private tags that its rules read.
     pub fn is_learnable(&self) -> bool {
-        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        let mut rules = self.rules();
         !self.extras.as_ref().is_some_and(|extras| extras.is_kept_from_learning)
             && !rules.any(Rule::reads_private_tag)
     }
@@ -172,7 +172,7 @@ impl Offer {
 
     /// Whether a rule fails for everybody who owns the offer's product.
     pub fn excludes_owners(&self) -> bool {
-        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        let mut rules = self.rules();
         rules.any(|rule| rule.rest().is_some_and(|rest| rest.rules_out_owning(&self.id, true)))
     }
 

@@ -2,8 +2,8 @@
 
 use crate::audience::{offers_of, validate_spec};
 use crate::run::RunSpec;
-use engine::state::profile::consent::is_service;
 use playbook::base::decision_request::OfferFilter;
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Playbook, Rule};
 

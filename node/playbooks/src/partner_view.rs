@@ -27,7 +27,7 @@ impl PartnerView<'_> {
 
     /// Whether an offer's rules read a private tag. The partner then neither sees nor changes them.
     pub(crate) fn has_private_rules(self, offer: &Offer) -> bool {
-        let rules = [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten();
+        let rules = offer.rules();
         rules
             .flat_map(Rule::reads_tags)
             .any(|tag| self.playbook.tags.get(&tag).is_some_and(|tag| tag.private))

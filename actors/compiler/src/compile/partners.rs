@@ -58,8 +58,7 @@ pub fn check(
             report_forbidden_read(usage, at, message, fix, cx);
         }
     }
-    if [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten().any(Rule::reads_responses)
-    {
+    if offer.rules().any(Rule::reads_responses) {
         cx.error(at, format!("{label}: partner {name} may not read responses"), "leave responded() out");
     }
     if partner.audience_min > 0 {

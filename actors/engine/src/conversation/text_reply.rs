@@ -13,7 +13,6 @@ use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Response, TextReply, Turn, idempotency};
 use crate::journeys::question::GivenAnswer;
 use crate::offers::response_window::REPEATED;
-use crate::state::profile::consent::is_service;
 use crate::state::{Contact, ContactEntry, Customer, FingerprintMatch, IdHash};
 use owner::{Owner, OwnerKind};
 use playbook::base::case_folding::is_same_name;
@@ -23,6 +22,7 @@ use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::word::InternedStr;
+use playbook::lawful::is_service;
 use playbook::replies::{REPLY_EVENT, ReplyIntent};
 use playbook::{Name, Playbook, TagValue, Value};
 

@@ -12,10 +12,10 @@ use crate::decision::{Arm, DecisionEnv, LeadingOffer, ListedOffer, ends_at, line
 use crate::effects::{Decision, Item, Withheld};
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
-use crate::state::profile::consent::is_service;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::limits::FALLBACK_TTL_MS;
+use playbook::lawful::is_service;
 use playbook::layers::Layer;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};

@@ -2,10 +2,10 @@
 
 use crate::state::Order;
 use crate::state::orders::billing::Instruction;
-use crate::state::profile::consent::is_service;
 use crate::state::sending::parking::Lane;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::HoldAttributes;
+use playbook::lawful::is_service;
 use playbook::{Name, Timestamp, Value};
 
 /// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.

@@ -75,5 +75,5 @@ pub fn largest_shifts(
 }
 
 fn rules(offer: &Offer) -> impl Iterator<Item = &Rule> {
-    [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten()
+    offer.rules()
 }

@@ -6,11 +6,11 @@ use crate::effects::Basis;
 use crate::policy::candidate::Candidate;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::context::DecisionInputs;
-use crate::state::profile::consent::is_service;
 use crate::state::{Customer, Revision};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::contact_rules::Cap;
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 

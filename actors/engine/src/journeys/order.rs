@@ -8,11 +8,11 @@ use crate::journeys::JourneysMut;
 use crate::offers::acceptance::{ORDER_IN_DOUBT, ORDER_IN_DOUBT_DETAIL};
 use crate::orders::OrderCause;
 use crate::policy::holdout::MarketingAction;
-use crate::state::profile::consent::is_service;
 use crate::state::{Customer, JourneyInstance, JourneyRef, Order, OrderBound, OrderState, UnsentMessage};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
+use playbook::lawful::is_service;
 use playbook::{Journey, Name, Value};
 
 /// How long a step waits for the result of an order in doubt: as long as that is listed for operators.

@@ -13,12 +13,13 @@ use crate::policy::quiet_hours::QuietPeriods;
 use crate::policy::totals::{is_quota, required_quota_units, total_use};
 use crate::state::policy::overrides::OverrideAction;
 use crate::state::policy::suppression::OfferSuppression;
-use crate::state::profile::consent::{ConsentRules, is_service};
+use crate::state::profile::consent::ConsentRules;
 use crate::state::{Override, Unit};
 use playbook::arms::is_in_holdout;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::contact_rules::{CalendarEntry, Cap, CountedContacts};
 use playbook::experiments::Holdout;
+use playbook::lawful::is_service;
 use playbook::{Pause, Timestamp};
 use std::cell::RefCell;
 

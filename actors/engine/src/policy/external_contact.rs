@@ -14,6 +14,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
+use playbook::lawful::is_service;
 use playbook::{Name, Playbook, Timestamp};
 
 impl PolicyMut<'_> {
@@ -67,8 +68,7 @@ impl Customer {
     pub fn engaged_until(&self, playbook: &Playbook, now: Timestamp) -> Option<Timestamp> {
         let engaged_for_ms = playbook.off_limits.as_ref()?.engaged_for_ms;
         let own_contacts = self.contacts.filter_by_subject(|contact| {
-            let engages =
-                *contact.kind != *EXTERNAL && !matches!(&*contact.purpose, "service" | "regulatory");
+            let engages = *contact.kind != *EXTERNAL && !is_service(&contact.purpose);
             engages && contact.direction == Direction::Outbound
         });
         let sent_times = own_contacts

@@ -5,11 +5,11 @@
 
 use crate::state::Contact;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
-use crate::state::profile::consent::is_service;
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::experiments::Holdout;
 use playbook::journeys::Action;
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::vocabulary::OWN;
 use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, Timestamp};

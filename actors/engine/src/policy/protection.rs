@@ -2,9 +2,9 @@
 
 use crate::policy::candidate::Candidate;
 use crate::state::Revision;
-use crate::state::profile::consent::is_service;
 use playbook::contact_rules::CalendarEntry;
 use playbook::index::rules::reads_offer_fields;
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Pause, Rule, Timestamp};
 

@@ -3,9 +3,9 @@
 use crate::inputs::Turn;
 use crate::profile::tags_at_event::TagsAtEvent;
 use crate::state::Customer;
-use crate::state::profile::consent::is_service;
 use crate::state::profile::holdings::ReportKind;
 use playbook::journeys::StepTarget;
+use playbook::lawful::is_service;
 use playbook::rules::{PastResponse, Rule};
 use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 

@@ -10,11 +10,11 @@ use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
 use crate::sending::attempts::Retried;
 use crate::sending::waiting::DelayReason;
-use crate::state::profile::consent::is_service;
 use crate::state::{Contact, Customer, DeliveryState, WaitingMessage};
 use playbook::Timestamp;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::sort::SharedSort;
+use playbook::lawful::is_service;
 
 /// The number of attempts for which a message with an unknown result blocks those behind it. A gateway that fails on one message must not
 /// block the customer's whole channel.

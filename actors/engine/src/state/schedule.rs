@@ -2,7 +2,6 @@
 
 use crate::state::journey::{JourneyInstance, Journeys};
 use crate::state::orders::order::BillingWithOrders;
-use crate::state::profile::consent::is_service;
 use crate::state::section::Section;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use crate::state::sending::outbox::{Outbox, WaitingMessage};
@@ -11,6 +10,7 @@ use crate::state::{ContactHistory, Customer, Order};
 use playbook::Playbook;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::lawful::is_service;
 use std::collections::BTreeSet;
 
 /// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.

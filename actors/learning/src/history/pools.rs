@@ -1,6 +1,7 @@
 //! Pools of offers. A prior sets a pool's level, and sales set only the ratios within it.
 
 use playbook::Playbook;
+use playbook::lawful::is_service;
 use playbook::offer::{Offer, OfferKind};
 use std::collections::HashMap;
 
@@ -23,9 +24,7 @@ enum Members<'a> {
 impl<'a> Pool<'a> {
     /// `None` for an offer that history never shifts.
     pub fn of(offer: &'a Offer) -> Option<Self> {
-        if matches!(offer.kind, OfferKind::Service | OfferKind::Nothing)
-            || matches!(&*offer.purpose, "service" | "regulatory")
-        {
+        if matches!(offer.kind, OfferKind::Service | OfferKind::Nothing) || is_service(&offer.purpose) {
             return None;
         }
 

@@ -54,7 +54,7 @@ fn excluded_by_run(spec: &RunSpec, segment: Option<&Rule>, playbook: &Playbook) 
         rules.extend(playbook.journeys.get(id).and_then(|journey| journey.entry.when.as_ref()));
     } else {
         for offer in offers_of(spec, playbook).take(OFFERS_MAX) {
-            rules.extend([&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten());
+            rules.extend(offer.rules());
         }
     }
 

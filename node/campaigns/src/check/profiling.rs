@@ -3,9 +3,9 @@
 use super::faults::{MESSAGES_MAX, finding};
 use crate::messages::messages;
 use crate::run::RunSpec;
-use engine::state::profile::consent::is_service;
 use node_api::campaign_check::LaunchFinding;
 use playbook::Playbook;
+use playbook::lawful::is_service;
 use playbook::placeholder::placeholders;
 use playbook::text_message::collect_texts;
 use std::collections::BTreeSet;

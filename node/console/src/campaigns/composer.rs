@@ -17,7 +17,6 @@ use crate::playbook::message;
 use crate::{numbers, ui};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use engine::state::profile::consent::is_service;
 use maud::{Markup, html};
 use node_api::campaign_draft::message_draft_id;
 use node_api::draft::{DraftAnswer, DraftEdit, DraftsAnswer};
@@ -27,6 +26,7 @@ use node_api::url::encode;
 use node_playbooks::edits::try_edits;
 use playbook::Name;
 use playbook::channels::PREFERRED;
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use serde_json::{Value as Json, json};
 

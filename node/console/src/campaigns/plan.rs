@@ -8,7 +8,6 @@ use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::policy::holdout::MarketingAction;
-use engine::state::profile::consent::is_service;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;
@@ -18,6 +17,7 @@ use playbook::base::decision_request::OfferFilter;
 use playbook::channels::PREFERRED;
 use playbook::experiments::Holdout;
 use playbook::goals::{Goal, RunContent};
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 

@@ -4,6 +4,7 @@ use crate::compile::context::CompileContext;
 use crate::compile::times::minute_of_day;
 use crate::source::{Source, Text, journeys as raw};
 use playbook::journeys::{Action, Journey, JourneyCatalogue};
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::rules::expr::{Comparison, Expr};
 
@@ -98,7 +99,7 @@ pub(super) fn may_become_true_with_time(condition: &Expr) -> bool {
 fn fix_for_skipped_customers(journey: &Journey, offers: &[Offer], cx: &CompileContext<'_>) -> Option<String> {
     let find_offer = |id: &str| offers.iter().find(|offer| *offer.id == *id);
     let purposes = journey.sent_purposes(&|id| find_offer(id).map(|offer| &*offer.purpose));
-    if purposes.is_empty() || !purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory")) {
+    if purposes.is_empty() || !purposes.iter().all(|purpose| is_service(purpose)) {
         return None;
     }
     if journey.needs_profiling() {

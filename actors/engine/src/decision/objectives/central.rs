@@ -11,7 +11,6 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, LeadingOffer, Ranker, Selection, explore_share, recommendation_key};
 use crate::effects::{Basis, Decision, LoggedDecision};
 use crate::state::policy::contact_history::ContactPressure;
-use crate::state::profile::consent::is_service;
 use learning::active::PlaybookState;
 use learning::binary_features::active_features;
 use learning::central::{CONTEXT_TAG_BASE, OutboundDecision, PolicyOption};
@@ -19,6 +18,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::unreadable::Unreadable;
+use playbook::lawful::is_service;
 use playbook::{ModelChoice, Name, Objective, TagNumber, TagValue, arms};
 
 /// The lookback window for contact pressure.

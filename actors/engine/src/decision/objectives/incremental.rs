@@ -17,9 +17,9 @@ use crate::decision::{
 use crate::effects::Trial;
 use crate::policy::holdout::MarketingAction;
 use crate::state::Revision;
-use crate::state::profile::consent::is_service;
 use playbook::arms;
 use playbook::base::decision_request::Direction;
+use playbook::lawful::is_service;
 use playbook::offer::{Offer, OfferKind};
 
 /// How often a harmful offer is presented when exploration ranks it before a useful one. That is rare already, and an even split is

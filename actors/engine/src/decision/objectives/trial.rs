@@ -13,9 +13,9 @@ use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recomm
 use crate::effects::Trial;
 use crate::policy::holdout::{MarketingAction, withholding_run};
 use crate::state::Customer;
-use crate::state::profile::consent::is_service;
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp, arms};
 

@@ -12,11 +12,11 @@ use crate::policy::holds::offer_hold_attributes;
 use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;
 use crate::state::Revision;
-use crate::state::profile::consent::is_service;
 use playbook::Name;
 use playbook::base::decision_request::{Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
 use playbook::contact_rules::CountedContacts;
+use playbook::lawful::is_service;
 use playbook::layers::Layer;
 use playbook::offer::Offer;
 

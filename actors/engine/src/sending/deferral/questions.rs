@@ -6,11 +6,11 @@
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
 use crate::sending::waiting::DelayReason;
-use crate::state::profile::consent::is_service;
 use crate::state::{Contact, Customer, DeliveryState};
 use playbook::base::decision_request::Direction;
 use playbook::base::origin::Origin;
 use playbook::journeys::{Action, MessageStep};
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Timestamp};
 

@@ -6,13 +6,13 @@
 use crate::inputs::Turn;
 use crate::policy::windows::next_quiet_start;
 use crate::sending::SendingMut;
-use crate::state::profile::consent::is_service;
 use crate::state::{Customer, DeferredRequest};
 use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::hold::Hold;
 use playbook::base::send_slots::SlotRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::lawful::is_service;
 
 /// How many paused marketing messages that belong to no run a node checks per second: a quarter of its default timer rate.
 const PAUSE_CHECKS_PER_SECOND: f64 = 500.0;

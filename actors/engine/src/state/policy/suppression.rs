@@ -4,7 +4,6 @@
 
 use crate::state::encoding::records::{record, variants};
 use crate::state::policy::contact_history::{Contact, MESSAGE};
-use crate::state::profile::consent::is_service;
 use crate::state::revision::Revision;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
@@ -12,6 +11,7 @@ use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
+use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::rules::expr::{ANY_OFFER, PastResponse};
 use playbook::{Name, Playbook};

@@ -345,11 +345,6 @@ fn precedence(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
     (record.ordered_at(), restrictiveness, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
 }
 
-/// Service and regulatory messages are exempt from control groups, exclusive campaigns and off-limits periods.
-pub fn is_service(purpose: &str) -> bool {
-    matches!(purpose, "service" | "regulatory")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,7 @@
 //! The places of parked messages and orders in their channels' backlogs. See [`crate::sending::deferral::parking`].
 
-use crate::state::profile::consent::is_service;
 use crate::state::{ContactHistory, DeliveryState, Order, OrderState, Section, WaitingMessage};
+use playbook::lawful::is_service;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 

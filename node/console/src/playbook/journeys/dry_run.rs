@@ -38,7 +38,7 @@ impl<'a> DryRun<'a> {
         let source = item.to_string();
         let tokens = Vec::from_iter(source.split(|ch: char| !ch.is_alphanumeric() && !"_.".contains(ch)));
         let offers = all_steps.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));
-        let rules = offers.flat_map(|offer| [&offer.eligible, &offer.applicable, &offer.suitable]).flatten();
+        let rules = offers.flat_map(playbook::offer::Offer::rules);
         let tags_read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
         let input = |group: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
             let control = if kind == TagKind::Time { Kind::Date } else { value_kind(kind, values) };
