@@ -195,6 +195,12 @@ fn compile_journey(
     let steps: Vec<Option<JourneyStep>> = journey.path.iter().map(|step| compiler.step(step, cx)).collect();
     let references = cx.recorder.trace.take().unwrap_or_default();
 
+    if journey.path.iter().any(|step| !step.answers.is_empty())
+        && scope.dependencies.events.contains_key(REPLY_EVENT)
+    {
+        cx.refer("events", REPLY_EVENT);
+    }
+
     let expected_value = optional(&journey.worth, |text| cx.number_formula(text, &compiler.label));
     let purpose = match &journey.purpose {
         Some(text) => cx.purpose(text, &compiler.label),

@@ -57,7 +57,16 @@ pub fn orders(
         let to = receiver(order, channels, pools, &label, cx);
         let template =
             template(order, &event_fields(&leading_events(order, source), events), to, texts, &label, cx);
-        Some((order.id.value.as_str().into(), template?))
+        let template = template?;
+
+        let mut formulas = template.data.iter().map(|(_, formula)| formula).chain(&template.cost);
+        if formulas.any(|formula| !formula.reads_data().is_empty()) {
+            for (section, id, event) in leaders(order, source) {
+                cx.refer(section, id);
+                cx.refer("events", &event.value);
+            }
+        }
+        Some((order.id.value.as_str().into(), template))
     };
     source.orders.iter().filter_map(compile).collect()
 }
@@ -242,22 +251,29 @@ fn done_when(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> DoneWhen 
 
 /// The events that lead to this order, in journeys and in offers that events accept.
 pub(super) fn leading_events(order: &Raw, source: &Source) -> Vec<Text> {
+    leaders(order, source).into_iter().map(|(.., event)| event).collect()
+}
+
+/// The same, each with the section and the id of the offer or the journey that leads from it to the order.
+fn leaders<'a>(order: &Raw, source: &'a Source) -> Vec<(&'static str, &'a str, Text)> {
     let is_this_order = |text: &Option<Text>| text.as_ref().is_some_and(|id| id.value == order.id.value);
-    let mut triggers: Vec<Text> = Vec::new();
-    for extras in source.offers.iter().filter_map(|offer| offer.extras.as_deref()) {
-        let rule = extras
-            .accepted_by
-            .as_ref()
-            .filter(|rule| is_this_order(&extras.order) || is_this_order(&rule.on_reversal));
-        triggers.extend(rule.map(|rule| rule.event.clone()));
+    let mut leaders = Vec::new();
+    for offer in &source.offers {
+        if let Some(extras) = &offer.extras
+            && let Some(rule) = &extras.accepted_by
+            && (is_this_order(&extras.order) || is_this_order(&rule.on_reversal))
+        {
+            leaders.push(("offers", &*offer.id.value, rule.event.clone()));
+        }
     }
     for journey in &source.journeys {
-        if !journey.path.iter().any(|step| is_this_order(&step.order)) {
-            continue;
+        if journey.path.iter().any(|step| is_this_order(&step.order)) {
+            leaders.extend(
+                advancing_events(journey).into_iter().map(|event| ("journeys", &*journey.id.value, event)),
+            );
         }
-        triggers.extend(advancing_events(journey));
     }
-    triggers
+    leaders
 }
 
 /// The fields of an order's [`leading_events`].

@@ -4,7 +4,7 @@
 //! see [`super::texts`].
 
 use super::context::CompileContext;
-use super::texts::content_key;
+use super::texts::{content_key, refer_to_inputs};
 use crate::source::{Located, Offer, SharedText, Source};
 use crate::text::nearest;
 use playbook::base::case_folding::is_same_name;
@@ -33,6 +33,7 @@ impl<'a> SharedTexts<'a> {
         for text in source.texts.iter().filter(is_usable) {
             let label = cx.enter("texts", &text.id.value);
             for (key, content) in &text.content {
+                refer_to_inputs(&content.value, cx);
                 if content_key(key, cx).is_none() {
                     cx.channel(key, content.at, &label);
                 }

@@ -113,6 +113,22 @@ pub fn check_texts(
     }
 }
 
+/// Records what a shared text reads. It is checked only where it is used.
+pub fn refer_to_inputs(content: &Value, cx: &mut CompileContext<'_>) {
+    let mut texts = Vec::new();
+    playbook::text_message::collect_texts(content, &mut texts);
+    for text in texts {
+        for id in placeholders(text).filter_map(|placeholder| tag_id(placeholder.name)) {
+            cx.refer("tags", id);
+        }
+        for source in rules_in(text, Syntax::Liquid) {
+            if let Ok(rule) = Rule::compile(source, cx.scope()) {
+                cx.refer_to_inputs(&rule, source);
+            }
+        }
+    }
+}
+
 /// The tags that a text prints or tests when it is rendered with `syntax`.
 pub fn tags_read(
     text: &str,
