@@ -12,7 +12,7 @@ use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::health::GatewayStatus;
 use node_ingest::sources::health::{SourceHealth, SourceStatus};
-use node_playbooks::catalogue_versions::authored_id;
+use node_playbooks::versions::catalogue_versions::authored_id;
 use node_runtime::consumer::lag;
 use node_runtime::metrics;
 use node_runtime::peer::Peers;

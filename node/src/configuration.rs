@@ -47,7 +47,7 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let needs_journal = has_keyspace && !core.node.ownership().is_standalone() && !core.options.staging;
     warnings.extend((needs_journal && !(has_consents && has_erasures)).then(|| NO_JOURNAL.to_owned()));
     warnings.extend((has_erasures && core.options.journal_key.is_none()).then(|| NO_KEY.to_owned()));
-    warnings.extend(node_playbooks::endpoints::warnings(&core.options, &active.playbook));
+    warnings.extend(node_playbooks::versions::endpoints::warnings(&core.options, &active.playbook));
     warnings
 }
 

@@ -1,7 +1,7 @@
 //! The recipes in playbooks/recipes, and `rapport recipe`.
 
 use crate::harness::{CommandOutput, rapport};
-use node_playbooks::directory::read_directory;
+use node_playbooks::files::directory::read_directory;
 use node_playbooks::recipes::RECIPES;
 use std::fs;
 use tempfile::TempDir;

@@ -28,7 +28,7 @@ use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
 use node_api::sample::SampleQuery;
 use node_api::time::Time;
 use node_api::value::to_json;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_playbooks::{Playbooks, as_if_active, draft_hidden_tag_usage};
 use node_web::Core;
 use node_web::access::caller::Caller;

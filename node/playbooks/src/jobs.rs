@@ -1,8 +1,10 @@
 //! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, the archive, and aliases for other spellings of ids.
 
 use crate::catalogue::log::HEAD_KEY;
-use crate::catalogue_versions::has_outdated_prices;
-use crate::{PlaybookError, Playbooks, activation_preflight, normalized_aliases, schedule};
+use crate::publishing::{normalized_aliases, schedule};
+use crate::review::activation_preflight;
+use crate::versions::catalogue_versions::has_outdated_prices;
+use crate::{PlaybookError, Playbooks};
 use node_runtime::jobs::{Job, is_owner};
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
@@ -84,5 +86,5 @@ pub(crate) fn start(core: &Arc<Core>) {
         }
     });
     normalized_aliases::start_job(core);
-    crate::members::start_job(core);
+    crate::publishing::members::start_job(core);
 }

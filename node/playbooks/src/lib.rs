@@ -1,86 +1,47 @@
 //! Validates, stores and activates playbooks, and loads old ones to explain past decisions.
 //!
-//! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
-//! (`succession`), [`approvals`], the `archive`, simulation on stored customers ([`preflight`], `activation_preflight`), id
-//! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), rows (`stored`), diffs ([`difference`], [`patch`]), `lineage`,
-//! what depends on a playbook (`uses`, `breaks`),
-//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`], [`undo`]), ready-made programmes ([`recipes`], [`traffic`]),
-//! offers from [`product_tables`] and from a connected catalogue ([`catalogue_versions`]), and a first playbook ([`setup`]).
+//! An area uses only those after it: [`http`] and the jobs, [`review`], [`publishing`], [`versions`], the connected [`catalogue`],
+//! [`recipes`], and [`files`]. This file has the types that they share.
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
-pub mod directory;
-mod compiling;
-mod recent;
-mod candidates;
-mod shortened_file;
-mod destinations;
-pub mod endpoints;
-mod text_limit;
-mod activation;
-mod members;
-mod schedule;
-mod succession;
-pub mod approvals;
-mod archive;
-mod phases;
-mod model_warnings;
-mod preflight;
-mod activation_preflight;
-mod proposals;
-mod partner_view;
-mod normalized_aliases;
-pub mod uploaded_files;
-mod chunks;
-mod stored;
-mod difference;
-pub mod patch;
-mod lineage;
-mod uses;
-pub mod breaks;
-mod learning_windows;
-pub mod named_drafts;
-mod yaml_edit;
-mod merge;
-pub mod edits;
-pub mod undo;
-pub mod traffic;
-pub mod recipes;
-pub mod price_check;
-pub mod product_tables;
-pub mod setup;
-pub mod catalogue_versions;
-pub mod catalogue;
 pub mod http;
 mod jobs;
-mod reconcile;
+pub mod review;
+pub mod publishing;
+pub mod versions;
+pub mod catalogue;
+pub mod recipes;
+pub mod files;
 
-use crate::candidates::EditingCache;
 use crate::catalogue::Catalogue;
-use crate::destinations::DestinationPolicy;
-use crate::recent::Recent;
+pub use crate::publishing::schedule::ScheduledPlaybook;
+use crate::publishing::{approvals, normalized_aliases};
+pub use crate::review::preflight::as_if_active;
+use crate::versions::archive::Archive;
+use crate::versions::candidates::EditingCache;
+use crate::versions::catalogue_versions::{authored_id, parse_catalogue_version};
+use crate::versions::destinations::DestinationPolicy;
+use crate::versions::endpoints::Overrides;
+pub use crate::versions::lineage::draft_hidden_tag_usage;
+use crate::versions::recent::Recent;
+use crate::versions::uploaded_files::UploadedFiles;
+use crate::versions::{build_features, endpoints, learning_windows, reconcile, stored, uploaded_files};
 use actors::serving::options::Clock;
 use actors::serving::shard::definitions::DefinitionSource;
-use archive::Archive;
-use catalogue_versions::{authored_id, parse_catalogue_version};
 use cluster::state::Refusal;
 use compiler::compile::from_canonical;
 use compiler::source::Source;
-use compiling::run_blocking;
-use endpoints::Overrides;
 use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
-pub use lineage::draft_hidden_tag_usage;
 use node_outbound::kafka;
+use node_runtime::blocking::spawn_blocking;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_web::feature::Feature;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
-pub use preflight::as_if_active;
-pub use schedule::ScheduledPlaybook;
 use std::sync::Arc;
 use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
-use uploaded_files::UploadedFiles;
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
 pub const FEATURE: Feature = Feature {
@@ -163,7 +124,7 @@ pub enum PlaybookError {
     #[error("{0} submitted this playbook; somebody else has to approve it")]
     SelfApproval(String),
     /// The playbook sends to Kafka, which this build does not support; nothing was changed.
-    #[error("{} to Kafka; {}", compiling::describe_senders(.0), kafka::NOT_BUILT_MESSAGE)]
+    #[error("{} to Kafka; {}", build_features::describe_senders(.0), kafka::NOT_BUILT_MESSAGE)]
     NotBuilt(Vec<Name>),
     /// The schedule is full; nothing was changed.
     #[error("{0} playbooks are scheduled already; cancel one first")]
@@ -306,7 +267,7 @@ impl Playbooks {
         dictionary: Dictionary,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
-        compiling::check_build(&accepted.playbook)?;
+        build_features::check_build(&accepted.playbook)?;
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
         accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
         accepted.warnings.extend(self.check_links(&accepted.playbook, &files));
@@ -440,5 +401,43 @@ async fn read_dictionary(store: &dyn Store) -> Result<(u64, Dictionary), Playboo
         Some(stored) => Dictionary::decode(&stored.body)
             .map(|dictionary| (stored.version, dictionary))
             .map_err(|error| PlaybookError::Unreadable(error.to_string())),
+    }
+}
+
+/// Runs CPU-bound work on the blocking pool. A large catalogue takes a second to compile.
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, PlaybookError> {
+    let result = spawn_blocking(work).await;
+    result.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    #[test]
+    fn an_area_imports_only_those_after_it() {
+        let declarations = include_str!("lib.rs").lines().map(|line| line.trim_start_matches("pub "));
+        let areas =
+            Vec::from_iter(declarations.filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';')));
+        assert_eq!(areas.len(), 8);
+
+        for (rank, area) in areas.iter().enumerate() {
+            let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(area);
+            let mut paths = vec![folder.with_extension("rs"), folder];
+            while let Some(path) = paths.pop() {
+                paths.extend(fs::read_dir(&path).into_iter().flatten().map(|entry| entry.unwrap().path()));
+                let text = fs::read_to_string(&path).unwrap_or_default();
+                for above in &areas[..rank] {
+                    assert!(
+                        !text.contains(&format!("\nuse crate::{above}")),
+                        "{} uses {above}",
+                        path.display()
+                    );
+                }
+            }
+        }
     }
 }

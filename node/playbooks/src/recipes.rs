@@ -5,6 +5,8 @@
 //! In the console, the playbook's own attributes and channels can stand in for the shared ones (`dependencies`).
 
 mod dependencies;
+pub mod traffic;
+pub mod setup;
 mod references;
 mod shared;
 mod warnings;
@@ -12,8 +14,8 @@ mod warnings;
 pub use dependencies::{CHANNELS, Choices, Dependency, TAGS};
 pub use warnings::{Fix, Warning};
 
-use crate::edits::{apply_all, find_item};
-use crate::yaml_edit::{YamlFile, json_equals};
+use crate::files::edits::{apply_all, find_item};
+use crate::files::yaml_edit::{YamlFile, json_equals};
 use crate::{PlaybookFiles, list_diagnostics};
 use compiler::compile::compile;
 use compiler::edition::Edition;

@@ -19,7 +19,7 @@ use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, Previewed
 use node_api::time::Time;
 use node_api::value::to_json;
 use node_playbooks::draft_hidden_tag_usage;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;

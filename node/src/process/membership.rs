@@ -15,7 +15,7 @@ use cluster::options::DisabledSafetyRules;
 use cluster::placement::policy::Policy;
 use cluster::view::JoinState;
 use cluster::{ClusterId, Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
-use node_playbooks::catalogue_versions::authored_id;
+use node_playbooks::versions::catalogue_versions::authored_id;
 use node_playbooks::{PlaybookError, Playbooks};
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;

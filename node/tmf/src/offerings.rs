@@ -12,7 +12,7 @@ use node_playbooks::Playbooks;
 use node_playbooks::catalogue::change::DECISIONING;
 use node_playbooks::catalogue::resource::{ResourceKind, type_name};
 use node_playbooks::catalogue::version::{CatalogueEntry, CatalogueVersion};
-use node_playbooks::catalogue_versions::{authored_id, parse_catalogue_version};
+use node_playbooks::versions::catalogue_versions::{authored_id, parse_catalogue_version};
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::offer::Offer;

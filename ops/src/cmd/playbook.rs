@@ -23,7 +23,7 @@ use node_api::playbook::{
     PlaybookUpload, PlaybooksAnswer, ScheduledAnswer, ScheduledEntry,
 };
 use node_api::url::encode;
-use node_playbooks::directory::Directory;
+use node_playbooks::files::directory::Directory;
 use playbook::{Diagnostic, Dictionary, Severity};
 use preflight::PreflightArgs;
 use serde_json::{Value, json};

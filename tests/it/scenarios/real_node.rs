@@ -9,7 +9,7 @@ use node::harness::{Site, TestCluster, test_options};
 use node_api::order::OrderResultWord;
 use node_api::url::encode;
 use node_api::value::to_json;
-use node_playbooks::directory::read_directory;
+use node_playbooks::files::directory::read_directory;
 use node_simulator::scenario::{Action, GatewayBehaviour, Input, Report, Scenario, read_scenarios};
 use node_simulator::timeline::{Record, RecordKind, order_data};
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 use crate::results::what_if::{WHAT_IFS, WhatIf, start, to_response};
 use actix_web::{HttpRequest, web};
 use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_playbooks::{as_if_active, draft_hidden_tag_usage};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;

@@ -10,7 +10,7 @@ use actix_web::{HttpRequest, web};
 use engine::state::Customer;
 use node_api::campaign_check::{EditsCheck, EditsCheckBody, JourneyReach, LaunchFinding};
 use node_playbooks::draft_hidden_tag_usage;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_web::admission::audit_dry_run;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};

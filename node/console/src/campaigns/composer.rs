@@ -23,7 +23,7 @@ use node_api::draft::{DraftAnswer, DraftEdit, DraftsAnswer};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::{ItemAnswer, ItemEdit};
 use node_api::url::encode;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use playbook::Name;
 use playbook::channels::PREFERRED;
 use playbook::lawful::is_service;

@@ -263,7 +263,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let active = context
         .formatter
         .playbook()
-        .map(|playbook| node_playbooks::catalogue_versions::authored_id(&playbook.id).to_owned());
+        .map(|playbook| node_playbooks::versions::catalogue_versions::authored_id(&playbook.id).to_owned());
     let (from, heading) = match state {
         State::Active => (None, "Changes since the files were last uploaded"),
         State::Earlier => (active, "What rolling back to it would change"),

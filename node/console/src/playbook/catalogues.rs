@@ -12,9 +12,11 @@ use crate::upload::{Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::url::encode;
-use node_playbooks::product_tables::refresh::Refresh;
-use node_playbooks::product_tables::{catalogues, conventions, declaration, first_defaults, read_table};
-use node_playbooks::setup::CATALOGUE;
+use node_playbooks::files::product_tables::refresh::Refresh;
+use node_playbooks::files::product_tables::{
+    catalogues, conventions, declaration, first_defaults, read_table,
+};
+use node_playbooks::recipes::setup::CATALOGUE;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;

@@ -22,7 +22,7 @@ use node_api::playbook_edit::{
 };
 use node_api::url::{encode, with_query};
 use node_playbooks::PlaybookFiles;
-use node_playbooks::catalogue_versions::authored_id;
+use node_playbooks::versions::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;

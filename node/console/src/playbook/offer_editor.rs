@@ -22,7 +22,7 @@ use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{PARTNER_KEYS, PartnerOffer};
 use node_api::value::plain_text;
-use node_playbooks::price_check::with_placeholder;
+use node_playbooks::files::price_check::with_placeholder;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;

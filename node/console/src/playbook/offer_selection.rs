@@ -11,7 +11,7 @@ use crate::ui::Tone;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
-use node_playbooks::edits::end_offers;
+use node_playbooks::files::edits::end_offers;
 use node_tables::ids::unique_slug;
 use node_web::access::rights::Right;
 use node_web::error::Problem;

@@ -9,7 +9,7 @@ use crate::page_context::PageContext;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use node_api::draft::DraftEdit;
-use node_playbooks::undo::{History, Reversal, reverse};
+use node_playbooks::review::undo::{History, Reversal, reverse};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 

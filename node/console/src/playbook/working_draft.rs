@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
 use node_playbooks::Playbooks;
-use node_playbooks::named_drafts::Draft;
+use node_playbooks::publishing::named_drafts::Draft;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::page_session::cookie;

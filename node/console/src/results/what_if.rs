@@ -18,7 +18,7 @@ use node_api::backtest::{BacktestReport, OfferShift, PolicyAnswer};
 use node_api::code_labels::reason;
 use node_api::url::encode;
 use node_api::what_if::{WhatIfAnswer, WhatIfSample, WhatIfState};
-use node_playbooks::catalogue_versions::authored_id;
+use node_playbooks::versions::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

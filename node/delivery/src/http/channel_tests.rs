@@ -7,7 +7,7 @@ use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::limits::{NAME_BYTES_MAX, check_name};
 use node_outbound::allowlist::address;
 use node_outbound::transport::Transport;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_web::Core;
 use node_web::admission::audit_subject;
 use node_web::error::Problem;

@@ -25,7 +25,7 @@ use node_api::message_test::{
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
-use node_playbooks::edits::try_edits;
+use node_playbooks::versions::active_files::try_edits;
 use node_playbooks::{Playbooks, draft_hidden_tag_usage};
 use node_runtime::call_error::CallError;
 use node_web::Core;

@@ -1,15 +1,15 @@
 //! Named drafts over HTTP.
 
 use super::playbooks::{
-    active_id, after_activation, approvals, audit_new_addresses, future_activation_time,
-    require_import_rights,
+    after_activation, approvals, audit_new_addresses, future_activation_time, require_import_rights,
 };
-use crate::approvals::{Approvals, Person};
-use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
-use crate::catalogue_versions::authored_id;
-use crate::edits::{check_sections, load_files, rebase};
-use crate::named_drafts::Draft;
-use crate::uploaded_files::UploadedFiles;
+use crate::files::edits::check_sections;
+use crate::publishing::approvals::{Approvals, Person};
+use crate::publishing::named_drafts::Draft;
+use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
+use crate::versions::active_files::{active_id, load_files, rebase};
+use crate::versions::catalogue_versions::authored_id;
+use crate::versions::uploaded_files::UploadedFiles;
 use crate::{Playbooks, ScheduledPlaybook};
 use actix_web::{HttpRequest, rt, web};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};

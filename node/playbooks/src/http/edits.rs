@@ -1,9 +1,10 @@
 //! Single items of a playbook over HTTP: reading and changing them.
 
-use super::playbooks::{Upload, active_id, approvals, store};
-use crate::edits::{EditedFiles, edit_files, find_item, item_changes, load_files};
-use crate::patch::patch;
-use crate::uploaded_files::UploadedFiles;
+use super::playbooks::{Upload, approvals, store};
+use crate::files::edits::{find_item, item_changes};
+use crate::files::patch::patch;
+use crate::versions::active_files::{EditedFiles, active_id, edit_files, load_files};
+use crate::versions::uploaded_files::UploadedFiles;
 use actix_web::{HttpRequest, web};
 use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{

@@ -1,7 +1,7 @@
 //! Estimates whom a playbook change affects, from a time-limited sample.
 
-use crate::difference::changed_items;
-use crate::lineage::draft_hidden_tag_usage;
+use crate::files::difference::changed_items;
+use crate::versions::lineage::draft_hidden_tag_usage;
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
 use engine::forecast::impact::Impact;

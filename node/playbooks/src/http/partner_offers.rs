@@ -1,12 +1,12 @@
 //! Routes that list, propose, withdraw and reject a partner's individual offers. A publisher approves an offer by publishing its edit in a
 //! draft.
 
-use super::playbooks::active_id;
 use super::proposals::{PartnerPath, partner_view};
 use crate::Playbooks;
-use crate::edits::{items_in_matching_files, load_files, try_edits};
-use crate::partner_view::PartnerView;
-use crate::proposals::{OfferProposal, PROPOSAL_BYTES_MAX};
+use crate::files::edits::items_in_matching_files;
+use crate::publishing::partner_view::PartnerView;
+use crate::publishing::proposals::{OfferProposal, PROPOSAL_BYTES_MAX};
+use crate::versions::active_files::{active_id, load_files, try_edits};
 use actix_web::web;
 use node_api::limits::check_name;
 use node_api::playbook::MistakeAnswer;

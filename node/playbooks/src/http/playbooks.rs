@@ -1,14 +1,15 @@
 //! Routes that store, activate, list and show playbooks.
 
-use crate::Playbooks;
-use crate::approvals::{Approval, Approvals, Person, Submission};
-use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
-use crate::catalogue_versions::authored_id;
-use crate::destinations::new_addresses;
-use crate::lineage::Changes;
-use crate::normalized_aliases;
-use crate::uploaded_files::UploadedFiles;
-use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
+use crate::publishing::approvals::{Approval, Approvals, Person, Submission};
+use crate::publishing::normalized_aliases;
+use crate::review::activation_preflight;
+use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
+use crate::versions::active_files::{active_id, check_base, uploaded_files};
+use crate::versions::catalogue_versions::authored_id;
+use crate::versions::destinations::new_addresses;
+use crate::versions::lineage::Changes;
+use crate::versions::uploaded_files::UploadedFiles;
+use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use bytes::Bytes;
 use node_api::limits::{check_name, check_optional_name};
@@ -171,17 +172,6 @@ async fn audit_version_summary(request: &HttpRequest, core: &Core, id: &str) -> 
         approvals.submission(authored_id(id)).and_then(|version| version.summary.as_deref()),
     );
     Ok(())
-}
-
-/// Rejects a draft without a known base, since what it would revert can't be determined.
-pub(crate) async fn check_base(core: &Core, base_id: &str) -> Result<(), Problem> {
-    match core.state::<Playbooks>().by_id(authored_id(base_id)).await {
-        Err(PlaybookError::Unknown(_)) => {
-            let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
-            Err(Problem::bad_request("bad_request", detail))
-        }
-        result => Ok(result.map(drop)?),
-    }
 }
 
 /// The time at which a playbook is to be activated; `None`: now.
@@ -352,10 +342,6 @@ pub async fn reject(
     list(core).await
 }
 
-pub(crate) fn active_id(core: &Core) -> Option<String> {
-    core.node.playbook().map(|active| authored_id(&active.playbook.id).to_owned())
-}
-
 fn approval_entry(approval: &Approval) -> ApprovalEntry {
     ApprovalEntry { who: approval.by.name.clone(), at: Time(approval.at) }
 }
@@ -455,16 +441,6 @@ pub async fn files(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> Api
     let uploaded = uploaded_files(&core, &id).await?;
     let files = uploaded.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
     Ok(reply::json(&PlaybookFilesAnswer { id, began_from: uploaded.base_id, files }))
-}
-
-pub(crate) async fn uploaded_files(core: &Core, id: &str) -> Result<UploadedFiles, Problem> {
-    if let Some(uploaded) = core.state::<Playbooks>().uploaded_files(id).await? {
-        return Ok(uploaded);
-    }
-    core.state::<Playbooks>().by_id(id).await?;
-    let detail =
-        "only the canonical form of this playbook is stored; upload its files again to store them too";
-    Err(Problem::not_found("files_not_kept", detail))
 }
 
 async fn playbook_summary(core: &Core, id: &str, activated: ActivationReport) -> ApiResult<PlaybookSummary> {

@@ -1,11 +1,11 @@
 //! Routes that start, monitor and stop preflights.
 
-use crate::draft_hidden_tag_usage;
-use crate::preflight::{
+use crate::review::activation_preflight;
+use crate::review::preflight::{
     self, CUSTOMERS_PER_SECOND, FailureThresholds, PREFLIGHTS, PreflightOutput, ReportTags, ScanBudget,
     as_if_active,
 };
-use crate::{Playbooks, activation_preflight};
+use crate::{Playbooks, draft_hidden_tag_usage};
 use actix_web::{HttpRequest, web};
 use engine::forecast::preflight::PreflightLimits;
 use node_api::limits::FieldError;

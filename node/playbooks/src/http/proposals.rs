@@ -1,9 +1,9 @@
 //! Routes for partners' proposals and audience estimates. They never reveal individual customers.
 
 use super::partner_offers;
-use crate::edits::items_in_matching_files;
-use crate::partner_view::{PartnerView, words};
-use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
+use crate::files::edits::items_in_matching_files;
+use crate::publishing::partner_view::{PartnerView, words};
+use crate::publishing::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::web;
 use engine::profile::segment::is_member;

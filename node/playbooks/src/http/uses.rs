@@ -1,9 +1,8 @@
 //! Routes that show what depends on the playbook.
 
-use crate::Playbooks;
-use crate::breaks::{Candidate, find_breakages};
-use crate::compiling::run_blocking;
-use crate::uses::find_uses;
+use crate::review::breaks::{Candidate, find_breakages};
+use crate::review::uses::find_uses;
+use crate::{Playbooks, run_blocking};
 use actix_web::web;
 use node_api::uses::{BreaksAnswer, UsedSection, UsesAnswer, UsesQuery};
 use node_web::access::caller::Caller;

@@ -3,8 +3,8 @@
 use super::shared::{self, FORMER_CUSTOMER_PAUSE, LEFT_TAG};
 use super::{RECIPES, SHARED, elements, existing_item, pairs, parse, references};
 use crate::PlaybookFiles;
-use crate::edits::items_in_matching_files;
-use crate::traffic::Traffic;
+use crate::files::edits::items_in_matching_files;
+use crate::recipes::traffic::Traffic;
 use compiler::source::KeyPath;
 use node_api::value::plain_text;
 use serde_json::{Value as Json, json};

@@ -4,7 +4,7 @@
 use super::dependencies::{CHANNELS, Choices};
 use super::{elements, existing_entries, existing_item};
 use crate::PlaybookFiles;
-use crate::edits::items_in_matching_files;
+use crate::files::edits::items_in_matching_files;
 use node_api::playbook_edit::ItemEdit;
 use node_api::value::plain_text;
 use serde_json::{Value as Json, json};

@@ -1,4 +1,4 @@
-//! The value of the option `endpoints`. `node_playbooks::endpoints` validates and applies it.
+//! The value of the option `endpoints`. `node_playbooks::versions::endpoints` validates and applies it.
 
 use super::NodeOptions;
 use playbook::Name;

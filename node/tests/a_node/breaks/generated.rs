@@ -7,9 +7,9 @@ use compiler::compile::compile;
 use compiler::source::{Source, declarations};
 use learning::active::{ActivePlaybook, PlaybookState};
 use node_playbooks::PlaybookFiles;
-use node_playbooks::breaks::{ItemChanges, is_covered};
-use node_playbooks::edits::{apply_all, find_item};
+use node_playbooks::files::edits::{apply_all, find_item};
 use node_playbooks::recipes::{RECIPES, playbook_files};
+use node_playbooks::review::breaks::{ItemChanges, is_covered};
 use node_simulator::scenario::{Action, Report, Scenario, read_scenarios};
 use node_simulator::timeline::RecordKind;
 use playbook::{Dictionary, Playbook, Timestamp};
@@ -51,7 +51,7 @@ fn the_rule_knows_every_section_in_the_table_of_keys() {
     let keys = declarations().into_iter().map(|(key, _)| key);
     let sections = keys.filter(|key| !key.contains(['.', ' ']) && key != "test_release");
     let unknown = Vec::from_iter(sections.filter(|key| !is_covered(key)));
-    assert!(unknown.is_empty(), "add {unknown:?} to node/playbooks/src/breaks/sections.rs");
+    assert!(unknown.is_empty(), "add {unknown:?} to node/playbooks/src/review/breaks/sections.rs");
 }
 
 #[test]

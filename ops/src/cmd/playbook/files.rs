@@ -2,7 +2,7 @@
 
 use crate::error::Failure;
 use crate::output::print_status;
-use node_playbooks::directory::{Directory, read_directory};
+use node_playbooks::files::directory::{Directory, read_directory};
 use std::path::Path;
 
 /// Pairs of relative file name and content, sorted by name.

@@ -7,7 +7,7 @@ use crate::output::{OutputFormat, print, print_json};
 use compiler::compile::id_of;
 use compiler::table::is_table_file;
 use node_api::playbook::{PlaybookFilesAnswer, PlaybooksAnswer};
-use node_playbooks::directory::{is_playbook_file, is_visible_path, list_directory};
+use node_playbooks::files::directory::{is_playbook_file, is_visible_path, list_directory};
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;

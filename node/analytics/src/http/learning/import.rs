@@ -5,7 +5,7 @@ use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
 use node_playbooks::http::playbooks::{Upload, store};
-use node_playbooks::uploaded_files::UploadedFiles;
+use node_playbooks::versions::uploaded_files::UploadedFiles;
 use node_playbooks::{PlaybookFiles, Playbooks};
 use node_web::Core;
 use node_web::access::caller::Caller;

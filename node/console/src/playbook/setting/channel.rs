@@ -8,7 +8,7 @@ use crate::playbook::inputs;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::url::encode;
-use node_playbooks::traffic::Traffic;
+use node_playbooks::recipes::traffic::Traffic;
 use playbook::Playbook;
 use playbook::text_message::is_named_sms;
 use serde_json::Value as Json;

@@ -20,7 +20,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::playbook_edit::ItemEdit;
-use node_playbooks::traffic::Traffic;
+use node_playbooks::recipes::traffic::Traffic;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;

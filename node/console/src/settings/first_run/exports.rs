@@ -15,7 +15,7 @@ use compiler::compile::id_of;
 use maud::{Markup, html};
 use node_api::import::ImportAnswer;
 use node_api::url::encode;
-use node_playbooks::setup::{CATALOGUE, Inputs, Setup};
+use node_playbooks::recipes::setup::{CATALOGUE, Inputs, Setup};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;

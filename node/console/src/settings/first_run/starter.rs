@@ -11,7 +11,7 @@ use compiler::compile::compile;
 use compiler::edition::Edition;
 use maud::html;
 use node_playbooks::PlaybookFiles;
-use node_playbooks::edits::{apply_all, find_item};
+use node_playbooks::files::edits::{apply_all, find_item};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use playbook::Dictionary;

@@ -1,0 +1,11 @@
+//! Reads, compares and edits the files of a playbook, without a node or a store.
+
+pub mod directory;
+pub(crate) mod yaml_edit;
+pub(crate) mod shortened_file;
+pub(crate) mod merge;
+pub mod edits;
+pub mod product_tables;
+pub(crate) mod difference;
+pub mod patch;
+pub mod price_check;

@@ -1,0 +1,344 @@
+//! Activates a playbook: commits the choice, records it in the store, and switches this node over.
+//!
+//! On a standalone node the store's record is the commit. In a cluster the members commit, and the store only keeps the history:
+//! members use its record only until the cluster has named its first playbook. A rejected activation is therefore recorded
+//! nowhere and can't take effect later.
+
+use crate::publishing::members;
+use crate::publishing::phases::with_playbook;
+use crate::versions::build_features::check_build;
+use crate::versions::catalogue_versions::authored_id;
+use crate::{PlaybookError, Playbooks, ScheduledPlaybook};
+use cluster::command::OperatorRequest;
+use cluster::state::Refusal;
+use cluster::view::JoinState;
+use learning::OutcomeCountsTable;
+use learning::active::PlaybookState;
+use node_runtime::routing::cluster_change::change_cluster;
+use node_runtime::routing::{NodeState, Router};
+use playbook::base::version::ClusterVersion;
+use playbook::{Playbook, Timestamp};
+use std::sync::Arc;
+use storage::{Activation, StoreError};
+use tracing::warn;
+
+/// Maximum attempts under concurrent changes.
+const ATTEMPTS_MAX: usize = 10;
+
+impl Playbooks {
+    /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one. `scheduled` is its
+    /// schedule entry, if any.
+    ///
+    /// # Errors
+    /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
+    /// activates it.
+    pub async fn activate(
+        &self,
+        id: &str,
+        router: &Router,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
+        let id = authored_id(id);
+        let next = self.by_id(id).await?;
+        check_build(&next)?;
+        self.check_destinations(&next, Arc::default()).await?;
+        if self.store.playbook(id).await?.is_none() {
+            crate::versions::stored::write(&*self.store, self.load_row(id).await?).await?;
+        }
+
+        if router.peers().is_some() && ClusterVersion::V4.is_active() {
+            let history = self.store.activations().await?;
+            // A rollback waits for nobody.
+            if history.iter().all(|earlier| earlier.playbook_id != id) {
+                members::compile_everywhere(router, id).await?;
+            }
+        }
+        self.commit_and_switch(&next, router.node(), scheduled).await?;
+        members::wait_until_known(router).await;
+        Ok(())
+    }
+
+    async fn commit_and_switch(
+        &self,
+        next: &Playbook,
+        node: &NodeState,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
+        let _guard = self.change_lock.lock().await;
+        let id = &*next.id;
+        let with_catalogue = self.with_catalogue(id).await?;
+        let active = node.playbook().map(|active| active.playbook);
+        if node.ownership().is_standalone() {
+            if !node.holds_lease() {
+                let detail = "it has not confirmed this node's shard ownership for too long";
+                return Err(StoreError::Unavailable(detail.into()).into());
+            }
+            self.archive.record_change(active.as_ref(), &with_catalogue).await?;
+            let phases = self.checkpoint_phases(active.as_deref()).await?;
+            let check_and_choose = async |history: &[Activation]| {
+                let last = history.last().map(|last| last.playbook_id.as_str());
+                self.check_succession(last, next, history, scheduled).await.map(|()| Some(id.to_owned()))
+            };
+            let history = self.record_activation(check_and_choose).await?;
+            let at = history.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
+            let phases = with_playbook(phases, &with_catalogue, at);
+            node.activate_playbook(PlaybookState {
+                phases,
+                ..PlaybookState::new(with_catalogue, self.learning_since(&history))
+            });
+            return Ok(());
+        }
+        self.archive.record_change(active.as_ref(), &with_catalogue).await?;
+        self.checkpoint_phases(active.as_deref()).await?;
+        self.commit_in_cluster(next, node.ownership(), scheduled).await?;
+        // Committed. The job that follows the cluster repairs any failure from here on.
+        if let Err(error) = self.record_agreed(node.ownership()).await {
+            warn!(playbook = id, %error, "could not record the playbook's activation yet");
+        }
+        if let Err(error) = self.activate_agreed(node).await {
+            warn!(playbook = id, %error, "could not activate the playbook of the cluster yet");
+        }
+        Ok(())
+    }
+
+    /// Activates the playbook that the cluster has agreed on.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`], and cluster errors until the first
+    /// playbook is recorded.
+    pub async fn follow_cluster(&self, node: &NodeState) -> Result<(), PlaybookError> {
+        let _guard = self.change_lock.lock().await;
+        self.activate_agreed(node).await
+    }
+
+    /// Makes `id` the first playbook, unless another was ever active.
+    pub async fn set_first_playbook(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
+        if cluster.is_standalone() {
+            let if_first = async |history: &[Activation]| Ok(history.is_empty().then(|| id.to_owned()));
+            return self.record_activation(if_first).await.map(drop);
+        }
+        if cluster.view().state.playbook.is_some() {
+            return Ok(());
+        }
+        for _ in 0..ATTEMPTS_MAX {
+            let state = confirmed_state(cluster).await?;
+            if state.playbook.is_some() {
+                return self.record_agreed(cluster).await.map(drop);
+            }
+            // Rejected if another playbook was set meanwhile, which the next iteration sees.
+            let seen_version = Some(state.version);
+            match change_cluster(cluster, OperatorRequest::SetPlaybook { id: id.to_owned() }, seen_version)
+                .await
+            {
+                Ok(_) | Err(Refusal::Outdated { .. }) => {}
+                Err(refusal) => return Err(refusal.into()),
+            }
+        }
+        Err(Refusal::Overloaded.into())
+    }
+
+    /// The id of the last committed playbook: the cluster's, or else the last in the store's history. `None` before the first.
+    pub async fn last_committed(&self, cluster: &cluster::Handle) -> Result<Option<String>, PlaybookError> {
+        match cluster.view().state.playbook.clone() {
+            Some(agreed) => Ok(Some(agreed)),
+            None => Ok(self.store.activations().await?.pop().map(|last| last.playbook_id)),
+        }
+    }
+
+    /// Restores the last committed playbook and its outcome counts at startup. Returns its id, or `None` if there never was one.
+    pub async fn resume(
+        &self,
+        node: &NodeState,
+        outcome_counts: Option<Arc<OutcomeCountsTable>>,
+    ) -> Result<Option<String>, PlaybookError> {
+        let _guard = self.change_lock.lock().await;
+        // Read first, so that the playbook is at least as new.
+        let activation = node.fence.agreed();
+        let Some(id) = self.last_committed(node.ownership()).await? else { return Ok(None) };
+        let history = self.store.activations().await?;
+        let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&history));
+        active.phases = self.phases(&active.playbook, &history).await?;
+        node.activate_playbook(match outcome_counts {
+            Some(outcome_counts) => active.with_outcome_counts(outcome_counts),
+            None => active,
+        });
+        node.fence.advance_to(activation);
+        Ok(Some(id))
+    }
+
+    /// Appends the cluster's agreed playbook to the activation history, unless it is already the last entry. Returns the history.
+    pub async fn record_agreed(&self, cluster: &cluster::Handle) -> Result<Vec<Activation>, PlaybookError> {
+        self.record_activation(async |history| {
+            let agreed = cluster.view().state.playbook.clone();
+            if agreed.is_none() || agreed.as_ref() == history.last().map(|last| &last.playbook_id) {
+                return Ok(None);
+            }
+            // Confirmed after reading the history, so that any activation recorded later makes this write conflict.
+            Ok(confirmed_state(cluster).await?.playbook.clone())
+        })
+        .await
+    }
+
+    async fn activate_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
+        // Read both first, so that neither is later than the agreed playbook.
+        let activation = node.fence.agreed();
+        let mut history = self.store.activations().await?;
+        let Some(agreed) = node.ownership().view().state.playbook.clone() else { return Ok(()) };
+        let playbook = self.with_catalogue(&agreed).await?;
+        if history.is_empty() {
+            // Ensures that all nodes use the same start time for learning.
+            history = self.record_agreed(node.ownership()).await?;
+        }
+        let phases = self.phases(&playbook, &history).await?;
+        node.activate_playbook(PlaybookState {
+            phases,
+            ..PlaybookState::new(playbook, self.learning_since(&history))
+        });
+        node.fence.advance_to(activation);
+        Ok(())
+    }
+
+    /// Commits `next` through consensus, after checking that it may succeed the current playbook.
+    async fn commit_in_cluster(
+        &self,
+        next: &Playbook,
+        cluster: &cluster::Handle,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
+        for _ in 0..ATTEMPTS_MAX {
+            // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
+            let state = match confirmed_state(cluster).await {
+                Err(PlaybookError::Refused(_)) if cluster.join_state() != JoinState::Member => {
+                    return Err(PlaybookError::NotAdmitted);
+                }
+                state => state?,
+            };
+            let history = self.store.activations().await?;
+            self.check_succession(state.playbook.as_deref(), next, &history, scheduled).await?;
+            let change = OperatorRequest::SetPlaybook { id: next.id.to_string() };
+            match change_cluster(cluster, change, Some(state.version)).await {
+                Ok(_) => return Ok(()),
+                Err(Refusal::Outdated { .. }) => {}
+                Err(refusal) => return Err(refusal.into()),
+            }
+        }
+        Err(Refusal::Overloaded.into())
+    }
+
+    /// Appends the playbook that `decide` chooses, given the history so far. Writes nothing for `None` or a repeat of the last entry.
+    /// Returns the history.
+    async fn record_activation(
+        &self,
+        decide: impl AsyncFn(&[Activation]) -> Result<Option<String>, PlaybookError>,
+    ) -> Result<Vec<Activation>, PlaybookError> {
+        let mut unconfirmed_write = None;
+        for _ in 0..ATTEMPTS_MAX {
+            let attempt = async {
+                let mut history = self.store.activations().await?;
+                let last = history.last().map(|last| last.playbook_id.clone());
+                if let Some(playbook_id) = decide(&history).await?.filter(|id| last.as_ref() != Some(id)) {
+                    let next = Activation { playbook_id, at_ms: (self.clock)().ms() };
+                    self.store.activate(next.clone(), history.len() as u64).await?;
+                    history.push(next);
+                }
+                Ok(history)
+            };
+            match (attempt.await, unconfirmed_write.take()) {
+                (Ok(history), _) => return Ok(history),
+                // Another node, or the previous attempt, has appended an entry.
+                (Err(PlaybookError::Store(StoreError::Conflict { .. })), previous) => {
+                    unconfirmed_write = previous;
+                }
+                // Retry to learn from the store whether the write was applied.
+                (Err(PlaybookError::Store(StoreError::MaybeApplied(detail))), None) => {
+                    unconfirmed_write = Some(detail);
+                }
+                (Err(_), Some(detail)) => return Err(PlaybookError::Unconfirmed(detail)),
+                (Err(error), None) => return Err(error),
+            }
+        }
+        Err(StoreError::Unavailable("other nodes are activating playbooks concurrently".into()).into())
+    }
+
+    pub(crate) fn learning_since(&self, history: &[Activation]) -> Timestamp {
+        history.first().map_or_else(|| (self.clock)(), |first| Timestamp::from_ms(first.at_ms))
+    }
+}
+
+/// The current state, confirmed by a majority. Read-only, so an error is never ambiguous.
+async fn confirmed_state(cluster: &cluster::Handle) -> Result<Arc<cluster::state::State>, PlaybookError> {
+    match change_cluster(cluster, OperatorRequest::ReadBarrier, None).await {
+        Ok(_) => Ok(Arc::clone(&cluster.view().state)),
+        Err(Refusal::Unconfirmed) => Err(PlaybookError::Refused(Refusal::NoLeader)),
+        Err(refusal) => Err(PlaybookError::Refused(refusal)),
+    }
+}
+
+impl From<Refusal> for PlaybookError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Unconfirmed => PlaybookError::Unconfirmed("the cluster did not answer in time".into()),
+            refusal => PlaybookError::Refused(refusal),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors::serving::options::Clock;
+    use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+    use storage::faulty::{Fault, Faulty, Operation};
+    use storage::{Memory, PlaybookRow, PlaybookStore};
+
+    fn standalone_cluster() -> Handle {
+        let node = NodeId::new("n1").expect("a name");
+        let shards = ShardCount::new(4).expect("a power of two");
+        Handle::new(node.clone(), Placement::single_owner(&node, Epoch(1), shards), Lease::never_expiring())
+    }
+
+    /// Sets the first playbook on a standalone node with injected store faults. Returns the result and the recorded activations.
+    async fn set_first_with_faults(
+        faults: &[(Operation, Fault)],
+    ) -> (Result<(), PlaybookError>, Vec<String>) {
+        let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+        let row = PlaybookRow { id: "p1".into(), stored_at_ms: 0, body: Arc::new([]) };
+        store.put_playbook(row).await.expect("stored");
+        for (operation, fault) in faults {
+            store.queue(*operation, fault.clone());
+        }
+        let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
+        let result = Playbooks::new(Arc::clone(&store) as _, clock)
+            .set_first_playbook("p1", &standalone_cluster())
+            .await;
+        store.heal();
+        let recorded = store.activations().await.expect("read");
+        (result, recorded.into_iter().map(|activation| activation.playbook_id).collect())
+    }
+
+    #[actix_web::test]
+    async fn result_matches_the_history_or_reports_an_unknown_outcome() {
+        let unavailable = || Fault::FailBefore(StoreError::Unavailable("down".into()));
+        let read = Operation::Activations;
+        let write = Operation::Activate;
+        for ambiguous_fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
+            let (result, recorded) = set_first_with_faults(&[(write, ambiguous_fault.clone())]).await;
+            assert!(
+                result.is_ok() && recorded == ["p1"],
+                "{ambiguous_fault:?}: a retry must resolve the outcome: {result:?} {recorded:?}"
+            );
+            let (result, _) = set_first_with_faults(&[
+                (write, ambiguous_fault.clone()),
+                (read, Fault::Pass),
+                (read, unavailable()),
+            ])
+            .await;
+            assert!(matches!(result, Err(PlaybookError::Unconfirmed(_))), "{ambiguous_fault:?}: {result:?}");
+        }
+        let (result, recorded) = set_first_with_faults(&[(write, unavailable())]).await;
+        assert!(
+            matches!(result, Err(PlaybookError::Store(_))) && recorded.is_empty(),
+            "{result:?} {recorded:?}"
+        );
+    }
+}

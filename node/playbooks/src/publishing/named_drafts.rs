@@ -1,0 +1,184 @@
+//! Named drafts: edits that are collected, reviewed and published together.
+//!
+//! Each change of a draft stores a version: the active playbook with the draft's edits. Approvals, rejections and the schedule name that
+//! version, so they never cover a later change. If another version was published meanwhile, publishing applies the edits to that one and
+//! carries the approvals over, unless it changed one of the same items.
+
+use crate::files::edits::{apply_all, conflicts};
+use crate::publishing::approvals::{Person, Submission};
+use crate::versions::uploaded_files::UploadedFiles;
+use crate::{PlaybookError, PlaybookFiles, Playbooks, run_blocking};
+use node_api::limits::elide_middle;
+use node_api::playbook_edit::{EditAction, ItemEdit};
+use node_runtime::routing::Router;
+use node_runtime::store::kv::Document;
+use node_web::error::Problem;
+use playbook::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// A draft's key is this prefix followed by its id.
+const KEY_PREFIX: &str = "/drafts/";
+/// Maximum attempts to publish a draft when another version is activated concurrently.
+const ATTEMPTS_MAX: usize = 3;
+
+/// A draft as it is stored.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Draft {
+    /// Chosen by the draft's creator.
+    pub id: String,
+    pub name: String,
+    /// The playbook that the edits were applied to.
+    pub base: String,
+    /// The id of the resulting playbook.
+    pub version: String,
+    /// At most one edit per item.
+    pub edits: Vec<ItemEdit>,
+    pub authors: Vec<Person>,
+    pub(crate) updated_at: Timestamp,
+    pub(crate) is_submitted: bool,
+}
+
+impl Draft {
+    /// Adds an edit, replacing any earlier edit of the same item.
+    pub(crate) fn add(&mut self, mut edit: ItemEdit) -> Result<(), Problem> {
+        let Some(existing) =
+            self.edits.iter_mut().find(|existing| existing.section == edit.section && existing.id == edit.id)
+        else {
+            self.edits.push(edit);
+            return Ok(());
+        };
+        if edit.action == EditAction::Create && existing.item.is_some() && existing.item != edit.item {
+            let detail = format!("the draft already has {} in {}; choose another id", edit.id, edit.section);
+            return Err(Problem::conflict("item_exists", detail));
+        }
+        if edit.item.is_some() {
+            edit.action =
+                if existing.action == EditAction::Create { existing.action } else { EditAction::Replace };
+        }
+        *existing = edit;
+        Ok(())
+    }
+
+    /// The submission record for the draft's current version.
+    pub(crate) fn submission(&self) -> Submission {
+        Submission {
+            id: self.version.clone(),
+            by: self.authors.last().cloned(),
+            co_authors: self.authors.clone(),
+            at: Some(self.updated_at),
+            summary: Some(self.name.clone()),
+            base_id: Some(self.base.clone()),
+            draft: Some(self.id.clone()),
+            ..Submission::default()
+        }
+    }
+}
+
+impl Playbooks {
+    pub async fn draft(&self, id: &str) -> Result<Draft, PlaybookError> {
+        let detail = "there is no such draft; it may have been published or discarded";
+        self.draft_document(id).get().await?.ok_or_else(|| Problem::not_found("unknown_draft", detail).into())
+    }
+
+    pub(crate) async fn drafts(&self) -> Result<Vec<Draft>, PlaybookError> {
+        let records = Document::scan(&*self.store, KEY_PREFIX, (self.clock)().ms()).await?;
+        Ok(records.into_iter().map(|(_, draft)| draft).collect())
+    }
+
+    /// Stores or deletes a draft. Returns false if its version is no longer `expected`.
+    pub(crate) async fn swap_draft(
+        &self,
+        id: &str,
+        expected: Option<&str>,
+        next: Option<&Draft>,
+    ) -> Result<bool, PlaybookError> {
+        let swap = |stored: &mut Option<Draft>| {
+            let version = stored.as_ref().map(|draft| draft.version.as_str());
+            let is_current = version == expected || version == next.map(|draft| draft.version.as_str());
+            if is_current {
+                *stored = next.cloned();
+            }
+            Ok(is_current)
+        };
+        self.draft_document(id).update_option(swap).await
+    }
+
+    /// The draft's items that the active playbook has changed differently, as `SECTION/ID`.
+    pub(crate) async fn conflicts(&self, draft: &Draft, active: &str) -> Result<Vec<String>, PlaybookError> {
+        if draft.base == active {
+            return Ok(Vec::new());
+        }
+        let base = self.require_files(&draft.base).await?;
+        let active = self.require_files(active).await?;
+        let edits = draft.edits.clone();
+        run_blocking(move || conflicts(&edits, &base, &active)).await
+    }
+
+    /// Fails if the draft conflicts with `base`.
+    async fn check_conflicts(&self, draft: &Draft, base: &str) -> Result<(), PlaybookError> {
+        let conflicts = self.conflicts(draft, base).await?;
+        if !conflicts.is_empty() {
+            let detail = format!(
+                "another published change has modified {} since; remove that from the draft and edit it again",
+                conflicts.join(", ")
+            );
+            return Err(Problem::conflict("draft_conflict", elide_middle(detail)).into());
+        }
+        Ok(())
+    }
+
+    /// The files of a version with the draft's edits.
+    pub(crate) async fn draft_files(
+        &self,
+        draft: &Draft,
+        base: &str,
+    ) -> Result<PlaybookFiles, PlaybookError> {
+        self.check_conflicts(draft, base).await?;
+        let files = self.require_files(base).await?;
+        let edits = draft.edits.clone();
+        Ok(run_blocking(move || apply_all(files, &edits)).await??)
+    }
+
+    /// Applies the draft to the active playbook, activates the result, removes the draft, and returns the new version.
+    pub(crate) async fn publish_draft(
+        &self,
+        draft: &Draft,
+        router: &Router,
+    ) -> Result<String, PlaybookError> {
+        let mut attempts = 1;
+        let version = loop {
+            let base = self.last_committed(router.node().ownership()).await?.unwrap_or_default();
+            let uploaded =
+                UploadedFiles { files: self.draft_files(draft, &base).await?, base_id: Some(base.clone()) };
+            if uploaded.files == self.require_files(&base).await? {
+                break base;
+            }
+            let version = self.accept(uploaded).await?.playbook.id.to_string();
+            self.carry_over(&draft.version, &version, &base).await?;
+            match self.activate(&version, router, None).await {
+                Err(PlaybookError::OutdatedBase { .. }) if attempts < ATTEMPTS_MAX => attempts += 1,
+                // Only approvals of the draft's own version count, so the error names that one.
+                Err(PlaybookError::NotApproved { missing, .. }) => {
+                    return Err(PlaybookError::NotApproved { id: draft.version.clone(), missing });
+                }
+                activated => break activated.map(|()| version)?,
+            }
+        };
+        self.unschedule(&draft.version).await?;
+        self.remove_approved_proposals(&draft.edits).await?;
+        // A draft that was edited concurrently is kept, with its unpublished edits.
+        self.swap_draft(&draft.id, Some(&draft.version), None).await?;
+        Ok(version)
+    }
+
+    /// Like [`Playbooks::uploaded_files`], but missing files are an error.
+    pub(crate) async fn require_files(&self, id: &str) -> Result<PlaybookFiles, PlaybookError> {
+        let detail = "only the canonical form of this playbook is stored; upload its files again";
+        let uploaded = self.uploaded_files(id).await?;
+        Ok(uploaded.ok_or_else(|| Problem::not_found("files_not_kept", detail))?.files)
+    }
+
+    fn draft_document(&self, id: &str) -> Document<'_, Draft> {
+        Document::new(&*self.store, &format!("{KEY_PREFIX}{id}"))
+    }
+}

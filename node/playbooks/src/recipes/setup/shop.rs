@@ -1,0 +1,146 @@
+//! Turns an export of products into a catalogue whose offers can be ordered.
+
+use super::{CATALOGUE, Inputs, Setup, history};
+use crate::files::product_tables::refresh::Refresh;
+use crate::files::product_tables::{conventions, declaration, first_defaults};
+use crate::{PlaybookFiles, list_diagnostics};
+use compiler::compile::compile;
+use node_tables::TableError;
+use node_tables::export::Export;
+use node_tables::mapping::Mapping;
+use node_tables::products::{ProductFile, propose, usual_currency};
+use node_tables::proposal::{ProposedMapping, find_link};
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Dictionary, Formula, Timestamp};
+use serde_json::{Value as Json, json};
+use std::collections::HashMap;
+
+const KPI: &str = "clv";
+const ORDER: &str = "order-product";
+/// The best offer and twelve more.
+const LIST_LENGTH: usize = 13;
+const FAMILY_MAX_DEFAULT: usize = 3;
+const REJECTED_SHOWN_MAX: usize = 10;
+
+impl Setup {
+    /// `playbook` returns the files for a currency and a text with offers.
+    pub(super) fn add_products(
+        &mut self,
+        export: &Export,
+        inputs: &Inputs,
+        mut purchases: Option<&mut (&Export, ProposedMapping)>,
+        playbook: &dyn Fn(&str, &str) -> PlaybookFiles,
+    ) -> Result<(), TableError> {
+        let mut given = Mapping::default();
+        if let Some((purchases, mapping)) = &mut purchases {
+            let keys = propose(export, &given, KPI)?.id_candidates();
+            match find_link(export, &keys, purchases, mapping.column_of("product"))
+                .filter(|(_, column)| mapping.id != Some(*column))
+            {
+                Some((key, column)) => {
+                    given.customer = Some(export.columns()[key].clone());
+                    mapping.assign(column, "product");
+                }
+                None => {
+                    self.warnings.push("no column of the purchases has the ids of the products".to_owned());
+                }
+            }
+        }
+
+        let proposal = propose(export, &given, KPI)?;
+        if let Some(currency) = usual_currency(export, &proposal).filter(|_| inputs.currency.is_none()) {
+            currency.clone_into(&mut self.currency);
+        }
+        let mut file = ProductFile::read(export, &given, &conventions(&playbook(&self.currency, "")))?;
+        self.notes.push(format!("products: {}", proposal.describe()));
+        self.products_mapping = Some(proposal.to_string());
+
+        let mut defaults = first_defaults(&file, KPI);
+        defaults["order"] = ORDER.into();
+        defaults["channels"] = json!(["app", "desk"]);
+        let lasting =
+            purchases.and_then(|(export, mapping)| history::find_lasting(export, mapping, &file).ok());
+        if !file.columns.iter().any(|column| column == "lasts") {
+            self.notes.push(set_lasts(&lasting.unwrap_or_default(), &mut file, &mut defaults));
+        }
+
+        let sections = declaration(CATALOGUE, &inputs.table_file, &defaults) + &other_sections(&file);
+        let refresh = Refresh::new(&playbook(&self.currency, &sections), CATALOGUE, file, inputs.now)
+            .map_err(TableError::Format)?;
+        self.notes.push(format!(
+            "products: {} offers, {} rows rejected",
+            refresh.added.len(),
+            refresh.rejected.len()
+        ));
+        for reject in refresh.rejected.iter().take(REJECTED_SHOWN_MAX) {
+            self.warnings.push(format!("products, line {} is left out: {}", reject.line, reject.detail));
+        }
+
+        self.scenarios = scenario(&refresh, inputs.now).map_err(TableError::Format)?;
+        self.files = refresh.files;
+        Ok(())
+    }
+}
+
+/// Returns the note that says what was decided.
+fn set_lasts(lasting: &[bool], file: &mut ProductFile, defaults: &mut Json) -> String {
+    let count = lasting.iter().filter(|is_lasting| **is_lasting).count();
+    if count == 0 {
+        return "every product is offered to its owners again, since the history has repeats or is missing; `lasts` changes that".to_owned();
+    }
+    if count == lasting.len() {
+        defaults["lasts"] = "forever".into();
+        return "the history shows no repeats, so all products have `lasts: forever` and are not offered to their owners".to_owned();
+    }
+
+    file.columns.push("lasts".to_owned());
+    for (product, is_lasting) in file.products.iter_mut().zip(lasting) {
+        product.cells.push(if *is_lasting { "forever".to_owned() } else { String::new() });
+    }
+    format!(
+        "the history shows no repeats for {count} products, so they have `lasts: forever` and are not offered to their owners"
+    )
+}
+
+fn other_sections(file: &ProductFile) -> String {
+    let position = |name: &str| file.columns.iter().position(|column| column == name);
+    let price = if position("price").is_some() { ", price: c.price" } else { "" };
+    let mut text = format!(
+        "\norders:\n  - {{id: {ORDER}, to: charging, done_when: taken, data: {{product: c.offer{price}}}}}\n"
+    );
+
+    let mut sizes = HashMap::new();
+    for product in &file.products {
+        let family =
+            position("family").map(|index| &product.cells[index]).filter(|family| !family.is_empty());
+        *sizes.entry(family.unwrap_or(&product.id)).or_insert(0) += 1;
+    }
+    let fills_list = |max: &usize| sizes.values().map(|size| size.min(max)).sum::<usize>() > LIST_LENGTH;
+    let family_max = (FAMILY_MAX_DEFAULT..LIST_LENGTH).find(fills_list).unwrap_or(LIST_LENGTH);
+    if family_max > FAMILY_MAX_DEFAULT {
+        text += &format!(
+            "\n# With so few families, fewer offers of each would not fill a list.\nfamily_max: {family_max}\n"
+        );
+    }
+    text
+}
+
+/// A test that holds for whichever product is the best, so that it survives a refresh.
+fn scenario(refresh: &Refresh, now: Timestamp) -> Result<String, String> {
+    let compiled =
+        compile(&refresh.files, &Dictionary::default()).map_err(|errors| list_diagnostics(&errors[..1]))?;
+    let is_on_sale = |offer: &playbook::offer::Offer| {
+        offer.valid.from() <= Some(now)
+            && offer.valid.to().is_none_or(|end| end > now.plus_ms(DAY_MS))
+            && offer.value.as_ref().and_then(Formula::constant) > Some(0.0)
+    };
+    if !compiled.playbook.offers.iter().any(is_on_sale) {
+        let reason =
+            refresh.rejected.first().map(|reject| format!("; line {}: {}", reject.line, reject.detail));
+        return Err(format!(
+            "it has no product that is on sale and has a value{}",
+            reason.unwrap_or_default()
+        ));
+    }
+    Ok(include_str!("shop.test.yaml").replace("START", &now.to_string()))
+}

@@ -1,0 +1,86 @@
+use super::*;
+use crate::files::edits::find_item;
+use node_tables::export::opener;
+use node_tables::mapping::Mapping;
+use node_tables::row::Row;
+use serde_json::Value as Json;
+
+const CUSTOMERS: &str =
+    "Customer ID,Mobile,Marketing opt-in,Do not contact,Marketing e-mail opened,Terms consent
+ann,491705550001,yes,no,yes,yes
+ben,491705550002,,no,yes,yes
+cat,491705550003,no,x,yes,yes
+";
+const PRODUCTS: &str = "ID,SKU,Name,Category,Price\n1,tv,TV,Devices,$300\n2,day,Day pass,Passes,$2\n3,week,Week pass,Passes,$9\n";
+const PURCHASES: &str = "Order no,Line,Ref,Ordered on,Financial status
+1001,491705550001,tv,46095,paid
+1002,491705550001,tv,46096,Refunded
+1003,491705550002,day,46097,paid
+1004,491705550002,day,46098,
+";
+
+fn open(text: &'static str, kind: RowKind) -> Export {
+    Export::open(opener(text), &Mapping::default(), &TableSchema::plain(kind)).unwrap()
+}
+
+fn set_up() -> Setup {
+    let inputs = Inputs {
+        customers: Some(open(CUSTOMERS, RowKind::Tags)),
+        customer_id: None,
+        products: Some(open(PRODUCTS, RowKind::Products)),
+        purchases: Some(open(PURCHASES, RowKind::Purchases)),
+        table_file: "products.csv".to_owned(),
+        zone: "UTC".to_owned(),
+        currency: None,
+        now: Timestamp::from_ms(0),
+    };
+    Setup::new(&inputs).unwrap()
+}
+
+/// The values of each row that an import would send.
+fn rows(text: &'static str, kind: RowKind, mapping: &str, fields: [&str; 3]) -> Vec<String> {
+    let export = open(text, kind);
+    let table = export.table(&Mapping::parse(mapping).unwrap(), &TableSchema::plain(kind)).unwrap();
+    let rows = table.rows(export.reader().unwrap()).map(|row| {
+        let Ok(Row::Ready(row)) = row else { panic!("{row:?}") };
+        let json: Json = serde_json::from_slice(&row.json).unwrap();
+        fields.map(|field| json[field].as_str().unwrap()).join(" ")
+    });
+    rows.collect()
+}
+
+#[test]
+fn the_exports_are_linked_by_their_cells_and_refunds_are_no_purchases() {
+    let setup = set_up();
+    assert_eq!(
+        rows(PURCHASES, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        [
+            "491705550001 tv 2026-03-14T00:00:00Z",
+            "491705550002 day 2026-03-16T00:00:00Z",
+            "491705550002 day 2026-03-17T00:00:00Z"
+        ]
+    );
+    assert_eq!((&*setup.currency, setup.example_customer.as_deref()), ("USD", Some("491705550001")));
+
+    let lasts = ["tv", "day", "week"]
+        .map(|id| find_item(&setup.files, "offers", id).unwrap().1["lasts"] == "forever");
+    assert_eq!(lasts, [true, false, false]);
+}
+
+#[test]
+fn no_consent_is_invented() {
+    let setup = set_up();
+    let consents = setup
+        .consent_mappings
+        .iter()
+        .flat_map(|mapping| rows(CUSTOMERS, RowKind::Consents, mapping, ["customer", "purpose", "state"]));
+    assert_eq!(
+        Vec::from_iter(consents),
+        [
+            "491705550003 marketing withdrawn",
+            "491705550001 marketing granted",
+            "491705550003 marketing withdrawn"
+        ]
+    );
+    assert!(setup.warnings.concat().contains("no column records consent to profiling"));
+}

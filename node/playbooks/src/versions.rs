@@ -1,0 +1,17 @@
+//! Compiles, checks and stores versions, and loads them again.
+
+pub(crate) mod candidates;
+pub(crate) mod build_features;
+pub(crate) mod destinations;
+pub mod endpoints;
+pub(crate) mod text_limit;
+pub(crate) mod learning_windows;
+pub mod uploaded_files;
+pub(crate) mod chunks;
+pub(crate) mod stored;
+pub(crate) mod recent;
+pub mod catalogue_versions;
+pub(crate) mod lineage;
+pub mod active_files;
+pub(crate) mod archive;
+pub(crate) mod reconcile;

@@ -1,0 +1,112 @@
+//! Compiles each candidate once, valid or not. A review, its impact, its launch check and its publication share the result.
+
+use crate::versions::recent::Recent;
+use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, run_blocking};
+use compiler::compile::{CompiledPlaybook, InvalidPlaybook, Previous, compile_after, compile_stored};
+use compiler::source::Source;
+use playbook::base::version::ClusterVersion;
+use playbook::{Dictionary, Name, Playbook};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A node on which nobody edits for this long frees what editing needs.
+const IDLE_MAX: Duration = Duration::from_secs(3_600);
+
+/// What the requests of an editor would otherwise compute again.
+#[derive(Default)]
+pub(crate) struct EditingCache {
+    compilations: Recent<Arc<Compilation>>,
+    /// By the playbook's id.
+    sources: Recent<(Name, Arc<Source>)>,
+    /// By the hashes of their chunks.
+    pub files: Recent<(Vec<String>, Arc<PlaybookFiles>)>,
+    /// A candidate, a catalogue's sale number, and their combination.
+    pub combinations: Recent<(Arc<Playbook>, u64, Arc<Playbook>)>,
+}
+
+struct Compilation {
+    files: Arc<PlaybookFiles>,
+    /// The other inputs: the encoded dictionary, and the version that limits the language.
+    environment: (Vec<u8>, ClusterVersion),
+    result: Result<AcceptedPlaybook, InvalidPlaybook>,
+}
+
+impl EditingCache {
+    pub fn evict_idle(&self) {
+        self.compilations.evict_unused_for(IDLE_MAX);
+        self.sources.evict_unused_for(IDLE_MAX);
+        self.files.evict_unused_for(IDLE_MAX);
+        self.combinations.evict_unused_for(IDLE_MAX);
+    }
+}
+
+impl Playbooks {
+    /// Compiles files. An already stored playbook is accepted even with unresolved names, which were allowed when it was stored.
+    pub(crate) async fn compile_new_or_stored(
+        &self,
+        files: Arc<PlaybookFiles>,
+        dictionary: Dictionary,
+    ) -> Result<AcceptedPlaybook, PlaybookError> {
+        let dictionary = Arc::new(dictionary);
+        let compilation = self.compile_once(Arc::clone(&files), Arc::clone(&dictionary)).await?;
+
+        match compilation.result.clone() {
+            Ok(accepted) => Ok(accepted),
+            Err(InvalidPlaybook { id: Some(id), .. }) if self.store.playbook(&id).await?.is_some() => {
+                let compiled = run_blocking(move || compile_stored(&files, &dictionary)).await?;
+                Ok(self.adopt(compiled.map_err(PlaybookError::Invalid)?))
+            }
+            Err(invalid) => Err(PlaybookError::Invalid(invalid.diagnostics)),
+        }
+    }
+
+    /// The source of a stored playbook, for comparisons. Its positions mean nothing.
+    pub(crate) async fn source(&self, id: &str) -> Result<Arc<Source>, PlaybookError> {
+        let id = crate::versions::catalogue_versions::authored_id(id);
+        if let Some((_, source)) = self.editing.sources.find(|(other, _)| **other == *id) {
+            return Ok(source);
+        }
+
+        let source = self.with_source(id, Arc::new).await?;
+        self.remember_source(id, &source);
+        Ok(source)
+    }
+
+    /// `id` is that of a stored playbook.
+    pub(crate) fn remember_source(&self, id: &str, source: &Arc<Source>) {
+        self.editing.sources.insert((id.into(), Arc::clone(source)), |(other, _)| **other == *id);
+    }
+
+    async fn compile_once(
+        &self,
+        files: Arc<PlaybookFiles>,
+        dictionary: Arc<Dictionary>,
+    ) -> Result<Arc<Compilation>, PlaybookError> {
+        let compilations = &self.editing.compilations;
+        let environment = (dictionary.encode(), ClusterVersion::active());
+        if let Some(found) =
+            compilations.find(|other| other.environment == environment && other.files == files)
+        {
+            return Ok(found);
+        }
+
+        let last_valid = compilations.find(|other| other.result.is_ok());
+        let input = Arc::clone(&files);
+        let compiled = run_blocking(move || {
+            let previous = last_valid.as_ref().and_then(|last| {
+                Some(Previous { files: &last.files, source: &last.result.as_ref().ok()?.source })
+            });
+            compile_after(previous, &input, &dictionary)
+        });
+
+        let result = compiled.await?.map(|compiled| self.adopt(compiled));
+        let compilation = Arc::new(Compilation { files, environment, result });
+        compilations.insert(Arc::clone(&compilation), |other| other.files == compilation.files);
+        Ok(compilation)
+    }
+
+    fn adopt(&self, compiled: CompiledPlaybook) -> AcceptedPlaybook {
+        let CompiledPlaybook { playbook, canonical, warnings, source } = compiled;
+        AcceptedPlaybook { playbook: self.overrides.apply(playbook), canonical, warnings, source }
+    }
+}
