@@ -18,6 +18,7 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, Off
 use playbook::base::hold::Hold;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::value_map::ValueMap;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,9 @@ pub struct DecisionQuestion {
     pub deadline_ms: Option<u32>,
     /// Whether this is a preview: nothing is reserved or stored, and it accepts no responses.
     pub look: Option<bool>,
+    /// `false`: a preview does not explore, so that repeating it gives the same list. Only with `look`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explore: Option<bool>,
 }
 
 /// Who initiated an interaction.
@@ -125,6 +129,7 @@ impl DecisionQuestion {
             contact_key: None,
             run: None,
             explicit_origin: None,
+            skips_exploration: self.explore == Some(false) && ClusterVersion::active() >= ClusterVersion::V4,
         })
     }
 
@@ -163,6 +168,12 @@ impl DecisionQuestion {
         if self.fallback == Some(true) && deliver {
             let detail = "fallback applies only to decisions that the caller presents: omit deliver, or try again later";
             return Err(FieldError::new("bad_request", detail));
+        }
+        if self.explore == Some(false) && self.look != Some(true) {
+            return Err(FieldError::new(
+                "bad_request",
+                "only a preview can skip exploration: omit explore, or add look",
+            ));
         }
         if self.deadline_ms == Some(0) {
             let detail = "deadline_ms must be at least 1; omit it for the node's deadline";

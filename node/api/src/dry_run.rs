@@ -41,6 +41,9 @@ pub struct LookQuestion {
     /// Explain only this offer; default: all offers.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Option<Name>,
+    /// `false`: the decision does not explore, so that repeating it gives the same list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explore: Option<bool>,
     /// The files of a draft playbook to use, which are not stored; default: the active playbook.
     #[serde(default, deserialize_with = "strict::objects_or_null")]
     pub files: Option<Vec<PlaybookFile>>,
@@ -66,6 +69,7 @@ impl LookQuestion {
             limit: self.limit,
             line: self.line.clone(),
             look: Some(true),
+            explore: self.explore,
             ..DecisionQuestion::default()
         };
         params.into_request()

@@ -80,7 +80,8 @@ async fn render(
     let offer =
         context.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
     let offer = if ranking::is_open(context) { None } else { offer };
-    let request = LookQuestion { channel: DESK.into(), offer, ..LookQuestion::default() };
+    let request =
+        LookQuestion { channel: DESK.into(), offer, explore: Some(false), ..LookQuestion::default() };
     let newest = PageQuery { limit: Some(20), ..PageQuery::default() };
     let (preview, decisions, consents, data) = join4(
         context.api.post::<ExplanationAnswer>(&dry_run_path, &request),

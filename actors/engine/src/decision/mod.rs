@@ -509,6 +509,10 @@ fn exploration_seed(leading: &LeadingOffer<'_>, request: &DecisionRequest, env: 
 
 /// The share of decisions that explore: the schedule's, or that of the customer's arm.
 fn explore_share(cx: &DecisionContext<'_>, env: &DecisionEnv) -> f64 {
+    if cx.inputs.request.skips_exploration {
+        return 0.0;
+    }
+
     let arm_share = cx.assignment.and_then(|assignment| assignment.arm.explore);
     let explore = cx.inputs.playbook.explore;
     arm_share.unwrap_or_else(|| arms::explore_share(explore, env.learning_since, env.now))

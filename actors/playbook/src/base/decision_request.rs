@@ -39,6 +39,9 @@ pub struct DecisionRequest {
     /// The request's origin; `None` for an API caller. Read it with [`DecisionRequest::origin`].
     #[serde(rename = "made_by", default)]
     pub explicit_origin: Option<Box<Origin>>,
+    /// Whether a preview leads with the best offer, without exploring. Since `ClusterVersion::V4`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_exploration: bool,
 }
 
 /// The parameters that a campaign run adds to its decision requests.
@@ -103,11 +106,12 @@ impl Serialize for RunParams {
 /// Rows are positional. Unset trailing fields are omitted, so a request without them is encoded as in earlier releases.
 impl Serialize for DecisionRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_origin = self.explicit_origin.is_some();
+        let has_origin = self.skips_exploration || self.explicit_origin.is_some();
         let has_run = has_origin || self.run.is_some();
         let has_key = has_run || self.contact_key.is_some();
         let has_filter = has_key || self.offer_filter.is_some();
-        let count = 9 + [has_filter, has_key, has_run, has_origin].into_iter().filter(|has| *has).count();
+        let trailing = [has_filter, has_key, has_run, has_origin, self.skips_exploration];
+        let count = 9 + trailing.into_iter().filter(|has| *has).count();
         let mut fields = serializer.serialize_struct("DecisionRequest", count)?;
         fields.serialize_field("channel", &self.channel)?;
         fields.serialize_field("placement", &self.placement)?;
@@ -129,6 +133,9 @@ impl Serialize for DecisionRequest {
         }
         if has_origin {
             fields.serialize_field("made_by", &self.explicit_origin)?;
+        }
+        if self.skips_exploration {
+            fields.serialize_field("skips_exploration", &true)?;
         }
         fields.end()
     }
@@ -160,6 +167,7 @@ impl DecisionRequest {
             contact_key: None,
             run: None,
             explicit_origin: None,
+            skips_exploration: false,
         }
     }
 

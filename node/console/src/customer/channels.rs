@@ -59,6 +59,7 @@ async fn decide_in_each_channel(context: &PageContext) -> Result<Vec<DecisionAns
             direction: (!config.inbound_only).then_some(DirectionWord::Outbound),
             limit: Some(1),
             look: Some(true),
+            explore: Some(false),
             ..DecisionQuestion::default()
         };
         decisions.push(context.api.post(&path, &request).await?);

@@ -30,8 +30,13 @@ pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup
             let is_outbound =
                 chosen != DESK && playbook.channels.get(chosen).is_some_and(|config| !config.inbound_only);
             let direction = is_outbound.then_some(DirectionWord::Outbound);
-            let request =
-                LookQuestion { channel: chosen.into(), direction, offer, ..LookQuestion::default() };
+            let request = LookQuestion {
+                channel: chosen.into(),
+                direction,
+                offer,
+                explore: Some(false),
+                ..LookQuestion::default()
+            };
             match context.api.post::<ExplanationAnswer>(dry_run_path, &request).await {
                 Ok(preview) => {
                     html! { @for candidate in &preview.candidates { (render_candidate(context, candidate, &preview)) } }

@@ -268,7 +268,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "channel": "sms", "placement": "home", "direction": "outbound", "purpose": "service",
                 "context": {"place": {"lat": 48.1, "lon": 11.5}, "session": {"page": "plans"}, "line": "l1"},
                 "limit": 3, "request_id": "r1", "line": "l1", "deliver": false, "precomputed": false,
-                "fallback": false, "deadline_ms": 60_000, "look": false, "offers": ["data-xl"]
+                "fallback": false, "deadline_ms": 60_000, "look": false, "explore": true, "offers": ["data-xl"]
             }),
             &[
                 "offers",
@@ -285,6 +285,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "fallback",
                 "deadline_ms",
                 "look",
+                "explore",
             ],
         ),
         object(
@@ -294,9 +295,10 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             json!({
                 "channel": "sms", "placement": "home", "direction": "outbound", "purpose": "service",
                 "context": {"place": {"lat": 48.1, "lon": 11.5}, "session": {"page": "plans"}, "line": "l1"},
-                "limit": 3, "line": "l1", "offer": "data-xl", "files": [file]
+                "limit": 3, "line": "l1", "offer": "data-xl", "explore": false, "files": [file]
             }),
             &[
+                "explore",
                 "placement",
                 "direction",
                 "purpose",

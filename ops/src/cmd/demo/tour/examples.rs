@@ -107,6 +107,7 @@ fn preview(client: &Client, id: &str, channel: &str, limit: usize) -> Result<Dec
         direction: OUTBOUND.contains(&channel).then_some(DirectionWord::Outbound),
         limit: i64::try_from(limit).ok(),
         look: Some(true),
+        explore: Some(false),
         ..DecisionQuestion::default()
     };
     Ok(client.post::<DecisionAnswer>(&customer_path(id, "/decisions"), &request)?.into_inner())
