@@ -279,6 +279,8 @@ pub struct LanguagePhrases {
     pub presented_before: Name,
     /// Cites a purchase as a reason.
     pub because_bought: Name,
+    /// Joins the last two reasons of a script.
+    pub and: Option<Name>,
     /// The rendering of `true`.
     pub yes: Name,
     /// The rendering of `false`.
@@ -292,6 +294,7 @@ impl Default for LanguagePhrases {
             reasons_intro: "Why this:".into(),
             presented_before: "Already told:".into(),
             because_bought: "Because you bought {{ product }}".into(),
+            and: None,
             yes: "yes".into(),
             no: "no".into(),
             formats: FormatOverrides::default(),

@@ -48,6 +48,7 @@ pub fn languages(source: &Source, cx: &mut CompileContext<'_>) -> Languages {
             reasons_intro: text_or(&phrases.why_this, default.reasons_intro),
             presented_before: text_or(&phrases.presented_before, default.presented_before),
             because_bought: text_or(&phrases.because_bought, default.because_bought),
+            and: phrases.and.as_ref().map(|word| Name::from(&*word.value)),
             yes: text_or(&phrases.yes, default.yes),
             no: text_or(&phrases.no, default.no),
             formats: FormatOverrides {

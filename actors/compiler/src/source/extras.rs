@@ -182,5 +182,7 @@ maps! {
         money: Option<Text> as omitted = Text;
         /// The reason that cites a purchase. `{{ product }}` is the offer's title.
         because_bought: Option<Text> as omitted = Text, since(ClusterVersion::V3) => "Because you bought {{ product }}";
+        /// The word that joins the last two reasons of a script, so that they form a sentence. Without it, semicolons separate them.
+        and: Option<Text> as omitted = Text, since(ClusterVersion::V4);
     }
 }

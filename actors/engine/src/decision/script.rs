@@ -185,7 +185,12 @@ pub fn script(
         reasons.iter().map(|reason| Cow::Borrowed(&*reason.text)).collect()
     };
     if !reason_texts.is_empty() {
-        let joined = reason_texts.join("; ");
+        let joined = match (&localiser.phrases.and, &reason_texts[..]) {
+            (Some(and), [others @ .., last]) if !others.is_empty() => {
+                format!("{} {and} {last}", others.join(", "))
+            }
+            _ => reason_texts.join("; "),
+        };
         script.reserve(localiser.phrases.reasons_intro.len() + joined.len() + 3);
         script.extend([" ", &*localiser.phrases.reasons_intro, " ", &joined, "."]);
     }

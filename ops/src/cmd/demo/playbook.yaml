@@ -11,7 +11,8 @@ aliases:
 languages:
   tag: language
   words:
-    de: {why_this: "Warum:", told_before: "Schon angeboten:", "yes": ja, "no": nein}
+    default: {why_this: I suggest it because, because_bought: "you bought the {{ product }}", and: and}
+    de: {why_this: "Warum:", because_bought: "Sie haben {{ product }} gekauft", and: und, told_before: "Schon angeboten:", "yes": ja, "no": nein}
 
 # Nothing leaves this machine: messages and orders are appended to files in the data directory.
 channels:
