@@ -145,7 +145,7 @@ impl Playbook {
     }
 
     /// Tags have no type for addresses, so their id decides.
-    fn is_email_source(&self, source: AddressSource) -> bool {
+    pub fn is_email_source(&self, source: AddressSource) -> bool {
         match source {
             AddressSource::Alias(kind) => kind == AddressKind::Email,
             AddressSource::Tag(number) => {

@@ -30,6 +30,7 @@ use node_web::masks::TagMask;
 use node_web::masks::drafts::HiddenTagUsage;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
+use playbook::addresses::{AddressKind, AddressSource};
 use playbook::arms::is_in_holdout;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -51,6 +52,9 @@ const STEPS_MAX: usize = 100;
 const TURNS_MAX: usize = 3_000;
 /// The field of `data` with the reply to questions. It needs no declaration.
 const REPLY_FIELD: &str = "text";
+/// Addresses that are reserved for fiction.
+const TEST_PHONE: &str = "+12025550100";
+const TEST_EMAIL: &str = "test@example.com";
 
 /// `POST /v1/journey-previews`
 ///
@@ -178,6 +182,7 @@ impl DryRun {
             };
             let grants = PURPOSES.map(Name::from).into_iter().chain(declared).map(grant).collect();
             self.apply(&Command::PutConsents(grants))?;
+            self.add_addresses();
         }
         let (unset, set): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.params.set).into_iter().partition(|(_, value)| *value == Value::Null);
@@ -198,6 +203,33 @@ impl DryRun {
             };
         }
         Ok(())
+    }
+
+    /// Gives the test customer an address in every channel. One that the playbook rejects is left out, and shows as `no_address`.
+    fn add_addresses(&mut self) {
+        let playbook = Arc::clone(&self.simulator.active.playbook);
+
+        for channel in playbook.channels.values() {
+            match channel.to {
+                Some(AddressSource::Alias(kind)) => {
+                    let alias =
+                        CustomerId::new(if kind == AddressKind::Email { TEST_EMAIL } else { TEST_PHONE });
+                    let _ = self.simulator.add_alias(&self.id, &alias.expect("a valid id"));
+                }
+                Some(AddressSource::Tag(number)) => {
+                    let address = if playbook.is_email_source(AddressSource::Tag(number)) {
+                        TEST_EMAIL
+                    } else {
+                        TEST_PHONE
+                    };
+                    let set = vec![(playbook.tags[&number].id.to_string(), Value::Text(address.to_owned()))];
+                    let as_of = Some(self.simulator.now.plus_ms(-MINUTE_MS));
+                    let patch = TagPatch { source: "preview".into(), as_of, set, unset: Vec::new() };
+                    let _ = self.apply(&Command::PatchTags(patch));
+                }
+                None => {}
+            }
+        }
     }
 
     /// Simulates the reaction of the customer or another system at the current step. `is_new` means that the step has just been reached.
