@@ -68,6 +68,8 @@ pub struct AuditQuery {
     pub customer: Option<String>,
     /// `true`: only changes, without reads, counts, dry runs, decisions and responses.
     pub changes: Option<bool>,
+    /// `false`, with `changes`: leaves out the imports of customer data.
+    pub imports: Option<bool>,
     /// Entries on the page, 1 to 1000; default: 100.
     #[schemars(range(min = 1, max = 1000))]
     #[serde(default, deserialize_with = "strict::integer_in_query")]

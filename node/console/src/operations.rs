@@ -57,7 +57,7 @@ async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         read::<ClusterLoadAnswer>(&context, Right::Operate, "/v1/cluster/load"),
         read(&context, Right::Hold, "/v1/holds"),
         read(&context, Right::Report, "/v1/campaigns"),
-        read(&context, Right::Audit, "/v1/audit?changes=true&limit=10"),
+        read(&context, Right::Audit, "/v1/audit?changes=true&imports=false&limit=10"),
     )
     .await;
     let load = load.and_then(Result::ok);

@@ -43,8 +43,8 @@ fn every_offer_is_listed_with_its_score_or_counted_as_removed() {
         "Alternatives Offer n14",
         "Offer n4 : chosen. It is in place 12 of 13.",
         "Priority 1. Offer n15",
-        "10 % 150.00 × 1 × 1 15.00 2. Offer n14",
-        "10 % 30.00 × 1 × 1 3.00 The best list",
+        "10 % 150.00 15.00 2. Offer n14",
+        "10 % 30.00 3.00 The best list",
         "Of 17 offers, each stage removed Not eligible 2 Outranked by other offers 2 Best offer",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
@@ -109,7 +109,7 @@ fn private_factors_are_hidden_from_readers_and_agents_get_the_simple_page() {
         assert!(!reader.contains(secret) && !agent.contains(secret), "{secret}: {reader}\n{agent}");
     }
     for expected in
-        ["1. Gold Private Private Private × 1 Private", "2. Silver 10 % 2.00 × 1 × 1 0.20", "Not eligible 1"]
+        ["1. Gold Private Private Private Private", "2. Silver 10 % 2.00 × 1 0.20", "Not eligible 1"]
     {
         assert!(reader.contains(expected), "{expected}: {reader}");
     }

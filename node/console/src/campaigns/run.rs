@@ -135,6 +135,7 @@ fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waitin
         @if waiting > 0 { div { (format_count(waiting)) " waiting" } }
         @if run.journey.is_some() { div { (format_count(counts.entered)) " entered the journey" } }
         div { (format_count(counts.asked)) " evaluated, " (format_count(counts.nothing + counts.refused + counts.failed)) " excluded" }
+        @if run.every.is_some() { div { "This page counts a customer once in each round." } }
     };
     totals.tiles(context, plan::goal(context, &plan::to_body(run)).as_ref(), sent_note, budget)
 }

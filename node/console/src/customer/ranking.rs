@@ -108,7 +108,9 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
 
     table
         .column("Context weight", |item| factor(item, "context_weight", weight(item.context_weight)))
+        .shown_if_any(|item| (item.context_weight - 1.0).abs() > f64::EPSILON || !item.hidden.is_empty())
         .column("Boost", |item| weight(item.lever))
+        .shown_if_any(|item| (item.lever - 1.0).abs() > f64::EPSILON)
         .column("Priority", |item| if item.hidden.is_empty() { number(item.priority) } else { hidden() })
         .render(context)
 }

@@ -53,7 +53,7 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer, load: Option<&Cluste
             (ui::figure("Nodes up", nodes_up, format!("Version {}", cluster.version)))
             (ui::figure("Gateways up", gateways_up, &node_label))
             (ui::figure("Queued at gateways", queued, &node_label))
-            (ui::figure("Customers in memory", format_count(cluster.residency.customers), &node_label))
+            (ui::figure("Customers and aliases in memory", format_count(cluster.residency.customers), &node_label))
         }
         (node_table.render(context))
         (gateway_table.render(context))

@@ -69,6 +69,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         });
         table = list_results.columns(table, &context, |(offer, _)| &offer.id, |(_, totals)| totals.copied());
     }
+    table = table.export_column("ID", |(offer, _)| Cell::text(&offer.id));
     if may_edit {
         table = table.actions(|(offer, _)| {
             html! {

@@ -31,6 +31,8 @@ pub struct Figures {
     pub orders: u64,
     pub failed_orders: u64,
     pub cost: f64,
+    /// Whether it was presented, but never in a message.
+    pub is_inbound_only: bool,
 }
 
 impl Figures {
@@ -45,6 +47,7 @@ impl Figures {
             orders: messages.orders,
             failed_orders: messages.failed_orders,
             cost: messages.cost,
+            is_inbound_only: false,
         }
     }
 
@@ -59,6 +62,7 @@ impl Figures {
             orders: row.orders,
             failed_orders: row.failed_orders,
             cost: row.cost.unwrap_or(0.0),
+            is_inbound_only: row.funnel.impressions > 0 && row.sent + row.unsubscribed == 0,
         }
     }
 
@@ -74,6 +78,7 @@ impl Figures {
             orders: groups().map(|group| group.orders).sum(),
             failed_orders: groups().map(|group| group.failed_orders).sum(),
             cost: groups().fold(0.0, |cost, group| cost + group.cost),
+            is_inbound_only: false,
         }
     }
 
@@ -89,6 +94,7 @@ impl Figures {
             orders: self.orders + other.orders,
             failed_orders: self.failed_orders + other.failed_orders,
             cost: self.cost + other.cost,
+            is_inbound_only: false,
         }
     }
 
@@ -115,10 +121,11 @@ impl Figures {
         html! {
             div.figures.counted {
                 @if is_goal { (accepted) }
-                (ui::figure("Sent", format_count(self.sent), sent_note))
+                @if self.is_inbound_only { (ui::figure("Impressions", format_count(self.reached), "")) }
+                @else { (ui::figure("Sent", format_count(self.sent), sent_note)) }
                 @if self.clicked > 0 { (ui::figure("Clicked", format_count(self.clicked), "")) }
                 @if !is_goal && self.accepted > 0 { (accepted) }
-                @if let Some(count) = self.unsubscribed { (ui::figure("Unsubscribed", format_count(count), "")) }
+                @if let Some(count) = self.unsubscribed.filter(|_| !self.is_inbound_only) { (ui::figure("Unsubscribed", format_count(count), "")) }
                 (ui::figure("Cost", context.formatter.money(self.cost), cost_note))
             }
         }
@@ -143,14 +150,14 @@ pub fn columns<'a, T>(
     };
 
     table
-        .column("Sent", count(|figures| Some(figures.sent)))
+        .column("Sent", count(|figures| (!figures.is_inbound_only).then_some(figures.sent)))
         .column("Clicked", dash_for_zero(|figures| figures.clicked))
         .shown_if_any(|row| figures(row).is_some_and(|figures| figures.clicked > 0))
         .column("Accepted", dash_for_zero(|figures| figures.accepted))
         .shown_if_any(|row| {
             figures(row).is_some_and(|figures| figures.accepted > 0) && !shows_acceptances(row)
         })
-        .column("Unsubscribed", count(|figures| figures.unsubscribed))
+        .column("Unsubscribed", count(|figures| figures.unsubscribed.filter(|_| !figures.is_inbound_only)))
         .column("Cost", move |row| Cell::money(&context.formatter, figures(row).map(|figures| figures.cost)))
 }
 

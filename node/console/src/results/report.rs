@@ -212,7 +212,7 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
     Table::new("groups", &report.groups)
         .title(&format!("{noun}s"))
         .column(noun, name)
-        .column("Customers", |group| Cell::count(group.customers))
+        .column(customers_title(report), |group| Cell::count(group.customers))
         .column("Clicked", |group| Cell::count(group.clicked))
         .shown_if_any(|group| group.clicked > 0)
         .column("Accepted", |group| Cell::count(group.accepted))
@@ -223,6 +223,10 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
         .optional_count("Failed orders", |group| group.failed_orders)
         .column("Cost", |group| Cell::money(&context.formatter, group.cost))
         .render(context)
+}
+
+fn customers_title(report: &ResultsAnswer) -> &'static str {
+    if *report.kind == *"campaign" { "Customers, once per round" } else { "Customers" }
 }
 
 fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
@@ -236,7 +240,7 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
     let table = Table::new("segments", &rows)
         .title("By segment and audience")
         .column("Segment", |(id, _)| Cell::text(segment_name(context, id)))
-        .column("Customers", |(_, group)| Cell::count(group.customers))
+        .column(customers_title(report), |(_, group)| Cell::count(group.customers))
         .column("Accepted", |(_, group)| Cell::count(group.accepted))
         .shown_if_any(|(_, group)| group.accepted > 0);
     let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);

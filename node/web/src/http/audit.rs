@@ -20,7 +20,7 @@ const EXPORT_PAGE_SIZE: usize = 1_000;
 /// 400 `bad_limit`, `bad_cursor` or `bad_customer_id`, a store error, or a failed call to the customer.
 pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> ApiResult<AuditPage> {
     let entries_max = query.entries_max()?;
-    let AuditQuery { from, to, who: actor, customer, changes, cursor, .. } = query.into_inner();
+    let AuditQuery { from, to, who: actor, customer, changes, imports, cursor, .. } = query.into_inner();
     let is_valid_cursor =
         |cursor: &String| cursor.len() <= 128 && cursor.get(..13).is_some_and(|ms| ms.parse::<u64>().is_ok());
     if cursor.as_ref().is_some_and(|cursor| !is_valid_cursor(cursor)) {
@@ -34,8 +34,11 @@ pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> ApiRe
         None => None,
     };
     let time_range = (from.map(|at| at.0), to.map(|at| at.0));
+    let is_listed = |route: &Route| {
+        is_change(route) && !(imports == Some(false) && route.path.starts_with("/v1/imports/"))
+    };
     let operations = (changes == Some(true))
-        .then(|| core.routes.iter().filter(|route| is_change(route)).map(|route| route.operation).collect());
+        .then(|| core.routes.iter().filter(|route| is_listed(route)).map(|route| route.operation).collect());
     let filter = AuditFilter { time_range, actor, customer, operations, before: cursor, entries_max };
     Ok(reply::json(&core.audit.read(filter, (core.clock)()).await?))
 }
