@@ -13,10 +13,14 @@ use futures_util::future::try_join;
 use maud::{Markup, html};
 use node_api::customer::CustomerAnswer;
 use node_api::identity::MatchesAnswer;
+use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
+
+/// The entries that are scanned for the list. Some of them are aliases.
+const SCANNED: i64 = 40;
 
 /// `GET /console/customers`
 pub(super) async fn page(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -28,7 +32,8 @@ pub(super) async fn page(context: PageContext) -> Result<HttpResponse, ApiError>
     if form.has("id") {
         form.fail("id", "This is too long for an ID, a phone number or an e-mail address.");
     }
-    let body = html! { (search(&context, &form)) (privacy::requests(&context).await) };
+    let body =
+        html! { (search(&context, &form)) (examples(&context).await) (privacy::requests(&context).await) };
     Ok(context.form_page("Customers", MenuItem::Customers, &body, &form))
 }
 
@@ -70,6 +75,21 @@ pub(super) async fn resolve(context: &PageContext) -> Result<Result<CustomerAnsw
 /// The URL of a customer's page, in its embedded form if the current page is embedded.
 pub(super) fn page_url(context: &PageContext, id: &str) -> String {
     format!("{CONSOLE_PREFIX}/{}/{}", if is_framed(context) { "frame" } else { "customers" }, encode(id))
+}
+
+/// The first customers of a scan, for a user who may list them.
+async fn examples(context: &PageContext) -> Markup {
+    if !context.may(Right::List) {
+        return html! {};
+    }
+
+    let query = SegmentQuery { limit: Some(SCANNED), ..SegmentQuery::default() };
+    let page = context.api.query::<SegmentPage>("/v1/customers", &query).await;
+    let ids = page.map(|page| page.customers).unwrap_or_default();
+    let links =
+        html! { div.actions { @for id in &ids { (ui::link_button(&page_url(context, id), id, "small")) } } };
+
+    html! { @if !ids.is_empty() { (ui::card("Some of your customers", links)) } }
 }
 
 fn search(context: &PageContext, form: &Form) -> Markup {

@@ -23,6 +23,8 @@ use node_web::page_session::CONSOLE_PREFIX;
 
 /// Up to this day of the month, Home defaults to the previous month.
 const LAST_MONTH_DEFAULT_UNTIL_DAY: i8 = 7;
+/// How often the page is refreshed while the demo's history plays.
+const REFRESH_S: u32 = 5;
 
 /// `GET /console/home`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -66,6 +68,8 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
             }
         }
     };
+    let is_changing = context.core.embedding.banner().is_some_and(|banner| banner.progress.is_some());
+    let body = html! { div #home data-refresh=[is_changing.then_some(REFRESH_S)] { (body) } };
     Ok(context.page("Home", MenuItem::Home, &body))
 }
 

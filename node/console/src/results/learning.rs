@@ -30,14 +30,15 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let run = history::latest_run(&context).await?;
     let learning: LearningAnswer = context.api.get("/v1/learning?limit=1").await?;
     let ModelsAnswer { mut models } = context.api.get("/v1/learning/models").await?;
-    let days =
-        load_kpis(&context, &Period::from_key("last-91-days", context.formatter.now().date()), "day").await?;
+    let period = Period::from_key("last-91-days", context.formatter.now().date());
+    let days = load_kpis(&context, &period, "day").await?;
+    let offers = load_kpis(&context, &period, "offer").await?;
 
     // What the summaries show is taken out of the cards.
     let tier = &*learning.model.decides;
     let scoring = models.iter_mut().find(|card| !card.imported && *card.id == *tier);
     let attributes = scoring.map(|card| std::mem::take(&mut card.importance)).unwrap_or_default();
-    let knowledge = summary::knowledge(&context, &learning, &attributes);
+    let knowledge = summary::knowledge(&context, &learning, &attributes, &offers);
 
     // The channel model refines `interactions`, and is compared with that instead of the base rates.
     let compared_tier = if tier == "touchpoint" { "interactions" } else { tier };

@@ -1,7 +1,7 @@
 //! What the models know, and what they gain over popularity, in plain words.
 
 use super::model_card::{comparison, importance, model_title, ranking};
-use crate::formatting::{capitalize, format_decimal, pluralize};
+use crate::formatting::{capitalize, format_count, format_decimal, pluralize};
 use crate::page_context::PageContext;
 use crate::results::rate;
 use crate::ui::{self, Tone};
@@ -9,12 +9,14 @@ use maud::{Markup, html};
 use node_api::learning::LearningAnswer;
 use node_api::learning_history::HistoryModelAnswer;
 use node_api::model::{ModelCard, TagImportance};
+use node_api::report::KpisAnswer;
 
 /// `attributes` are those of the model that scores offers.
 pub(super) fn knowledge(
     context: &PageContext,
     learning: &LearningAnswer,
     attributes: &[TagImportance],
+    offers: &KpisAnswer,
 ) -> Markup {
     let history = learning.history.as_ref();
     let personalised_offers =
@@ -50,6 +52,7 @@ pub(super) fn knowledge(
     let properties = [
         ("Offers are scored by", html! { strong { (model_title(&learning.model.decides)) } }),
         ("Why", html! { (capitalize(&reason)) }),
+        ("Coverage", coverage(context, offers)),
     ];
 
     let body = html! {
@@ -59,11 +62,24 @@ pub(super) fn knowledge(
         } @else {
             ul { @for statement in &statements { li { (statement) } } }
         }
-        @if !attributes.is_empty() { (importance(context, attributes)) }
+        // Beside a model from history, these attributes only correct it, and may carry little of the reasons' weight.
+        @if !attributes.is_empty() && personalised_offers == 0 { (importance(context, attributes)) }
         (ui::properties(&properties))
         p.quiet.small { "It never learns from private attributes, nor from those of customers without consent to profiling." }
     };
     ui::card("What the model knows", body)
+}
+
+/// How much of the catalogue has been a top recommendation.
+fn coverage(context: &PageContext, offers: &KpisAnswer) -> Markup {
+    let Some(playbook) = context.formatter.playbook() else { return html! {} };
+    let shown =
+        offers.items.iter().filter(|row| row.funnel.impressions > 0 && playbook.offer(&row.id).is_some());
+
+    html! {
+        (format_count(shown.count() as u64)) " of " (pluralize(playbook.offers.len() as u64, "offer"))
+        " came first for somebody in the last 91 days"
+    }
 }
 
 /// `live` is the model in use that was compared with the base rates.
