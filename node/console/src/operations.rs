@@ -3,6 +3,7 @@
 mod nodes;
 mod messages;
 mod changes;
+mod traffic;
 mod events;
 pub mod pauses;
 
@@ -66,6 +67,7 @@ async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         div #live data-refresh=(REFRESH_S) {
             @if is_empty { (first_run::no_playbook(&context)) } @else { (section("The cluster", &cluster, health)) }
             (section("Sending pauses", &holds, |holds| pauses::list(&context, holds)))
+            @if context.may(Right::Metrics) { (traffic::charts(&context)) }
             @if let Some(Ok(cluster)) = &cluster { (nodes::show(&context, cluster, load.as_ref())) }
             @if !is_empty { (section("Campaigns", &campaigns, |campaigns| messages::campaigns(&context, campaigns))) }
             (section("Recent changes", &audit, |audit| changes::table(&context, audit)))

@@ -28,6 +28,7 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::{self, Body};
+use node_web::traffic::RecentDecision;
 use node_web::{Core, path_parameter};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::customer_id::CustomerId;
@@ -87,8 +88,14 @@ pub struct DecisionReply {
 }
 
 impl DecisionReply {
-    /// Builds the HTTP response.
+    /// Builds the HTTP response, and lists the decision among the latest.
     pub fn to_response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
+        core.traffic.record_decision(RecentDecision {
+            at: self.decision.at,
+            channel: self.decision.channel.clone(),
+            best_offer: self.decision.items.first().map(|item| item.offer.clone()),
+        });
+
         let normalised_names = self.normalised_names.clone();
         let body = with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));
         let body = DecisionAnswer { understood: normalised_names, ..body };

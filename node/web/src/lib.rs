@@ -45,6 +45,7 @@ pub mod jobs;
 pub mod journal;
 mod http;
 pub mod metrics;
+pub mod traffic;
 pub mod server;
 
 use crate::access::audit::{AuditLog, AuditWriter};
@@ -122,6 +123,7 @@ pub struct Core {
     /// The provider of single sign-on, if there is one.
     pub sign_on: Option<SignOn>,
     pub audit: AuditLog,
+    pub traffic: traffic::Traffic,
     /// Counts the bodies and responses in memory.
     pub buffer_budget: Arc<BufferBudget>,
     /// Runs work that is too slow for the HTTP worker threads.
@@ -180,6 +182,7 @@ impl Core {
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),
             file_passes: file_erasure::Passes::default(),
+            traffic: traffic::Traffic::default(),
             read_throttle: scan::ScanThrottle::for_reads(&options),
             scan_throttle: scan::ScanThrottle::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
@@ -361,7 +364,11 @@ pub async fn observe_request(
         core.routes
             .metrics_of(direct_route.map(|route| route.path).or_else(|| response.request().match_name()))
     };
-    route.record(response.status().as_u16(), stopwatch.elapsed());
+    let latency = stopwatch.elapsed();
+    route.record(response.status().as_u16(), latency);
+    if response.request().path().starts_with("/v1/") {
+        core.traffic.record_call(latency);
+    }
     page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());
     let origin = response.request().headers().get(ORIGIN).cloned();
     let headers = response.headers_mut();

@@ -21,6 +21,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let refused = filled("refused").map(|refused| refused == "true");
     let query =
         RecentEventsQuery { customer: filled("customer"), kind: filled("kind"), refused, limit: Some(100) };
+    let is_filtered = query.customer.is_some() || query.kind.is_some() || refused.is_some();
     let response = context.api.query("/v1/events/recent", &query).await;
     let body = html! {
         form.card.fields.filters {
@@ -30,6 +31,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
             div.actions { button { "Apply" } }
         }
         div #live data-refresh=(REFRESH_S) {
+            @if context.may(Right::Report) && !is_filtered { (super::traffic::decisions(&context)) }
             @match &response {
                 Ok(response) => { (tables(&context, response)) }
                 Err(error) => { (error_notice("Events", error)) }
