@@ -34,6 +34,7 @@ pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
 pub use process::background::BackgroundNode;
 pub use process::{Node, run};
+pub use storage::EmbeddedOptions;
 pub use storage::transfer::CopyStats;
 pub use storage::{ScyllaOptions, Tablets};
 pub use test_clock::TestClock;

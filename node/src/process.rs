@@ -124,7 +124,7 @@ impl Node {
 
         let node_store = match &environment.store {
             Some(store) => NodeStore::Provided(Arc::clone(store)),
-            None => NodeStore::open(&options, &wait).await?,
+            None => NodeStore::open(&options, environment.embedded, &wait).await?,
         };
         let store = node_runtime::store::tracked::track_writes(node_store.as_dyn());
         let member_clock = is_member.then(|| environment.compare_clock_in_cluster());

@@ -112,6 +112,12 @@ impl Embedded {
 
         let readers = (0..options.reader_count).map(|_| open_reader(&file)).collect::<Result<Vec<_>, _>>()?;
         let checkpointer = schema::connect_checkpointer(&file)?;
+        if !options.is_durable {
+            for conn in [&writer, &checkpointer] {
+                conn.pragma_update(None, "synchronous", "off")
+                    .map_err(|error| schema::open_error(&file, &error))?;
+            }
+        }
         Embedded::start(directory, disk, writer, readers, checkpointer, &options)
     }
 

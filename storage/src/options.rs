@@ -34,6 +34,9 @@ pub struct EmbeddedOptions {
     /// Reserved disk space. With less free, writes are rejected up front. Default 64 MiB, so that the log can always be checkpointed and an
     /// operator can still erase, purge and change the playbook.
     pub free_bytes_min: u64,
+    /// Whether commits and checkpoints wait for the disk. Default `true`. Otherwise the store survives a crash of the process, but a crash
+    /// of the machine may corrupt it, which suits only simulated data.
+    pub is_durable: bool,
 }
 
 impl Default for EmbeddedOptions {
@@ -49,6 +52,7 @@ impl Default for EmbeddedOptions {
             wal_bytes_max: 256 << 20,
             idle_after_ms: 1000,
             free_bytes_min: 64 << 20,
+            is_durable: true,
         }
     }
 }

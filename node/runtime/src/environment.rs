@@ -10,7 +10,7 @@ use cluster::options::Timings;
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
-use storage::Store;
+use storage::{EmbeddedOptions, Store};
 
 /// A node's dependencies. Tests replace them to run whole nodes in one process.
 #[derive(Clone)]
@@ -25,6 +25,8 @@ pub struct Environment {
     pub timings: Timings,
     /// The store; `None`: the one that the options name. Nodes that share one and have a peer address form a cluster.
     pub store: Option<Arc<dyn Store>>,
+    /// The settings of an embedded store that the node's options do not cover.
+    pub embedded: EmbeddedOptions,
     /// The epoch at which a new cluster on `store` starts: higher than any that has written to it.
     pub first_epoch: Epoch,
     /// The peer network; `None`: TCP.
@@ -43,6 +45,7 @@ impl Environment {
             uptime: clock::uptime(),
             timings: timings(),
             store: None,
+            embedded: EmbeddedOptions::default(),
             first_epoch: Epoch(1),
             network: None,
             embedding: Embedding::default(),

@@ -63,11 +63,15 @@ pub enum NodeStore {
 impl NodeStore {
     /// Opens the configured store. For a shared store, waits for the servers and retries failed requests until [`NodeStore::mark_started`]
     /// is called.
-    pub async fn open(options: &NodeOptions, wait: &StartWait) -> Result<NodeStore, NodeError> {
+    pub async fn open(
+        options: &NodeOptions,
+        embedded: EmbeddedOptions,
+        wait: &StartWait,
+    ) -> Result<NodeStore, NodeError> {
         match options.store {
             StoreKind::Embedded => {
                 let dir = options.data_dir.clone();
-                let embedded = embedded_options(options);
+                let embedded = embedded_options(options, embedded);
                 let open = move || Embedded::open(&dir, embedded);
                 let result = spawn_blocking(open).await;
                 Ok(NodeStore::Embedded(Arc::new(
@@ -190,8 +194,7 @@ impl NodeStore {
 }
 
 /// Scales the store's caches with the node's memory limit: half of `resident_bytes_max`.
-fn embedded_options(options: &NodeOptions) -> EmbeddedOptions {
-    let defaults = EmbeddedOptions::default();
+fn embedded_options(options: &NodeOptions, defaults: EmbeddedOptions) -> EmbeddedOptions {
     let half = usize::try_from(options.resident_bytes_max / 2).unwrap_or(usize::MAX);
     let cache_bytes = half.clamp(CACHE_BYTES_MIN, defaults.cache_bytes);
     let changes_bytes_max = half.min(defaults.changes_bytes_max);
@@ -236,7 +239,11 @@ mod tests {
     fn page_cache_scales_with_the_memory_limit() {
         let check = |resident_bytes_max: u64, expected: usize| {
             let options = NodeOptions { resident_bytes_max, ..NodeOptions::default() };
-            assert_eq!(embedded_options(&options).cache_bytes, expected, "{resident_bytes_max}");
+            assert_eq!(
+                embedded_options(&options, EmbeddedOptions::default()).cache_bytes,
+                expected,
+                "{resident_bytes_max}"
+            );
         };
         check(1, 8 << 20);
         check(16 << 20, 8 << 20);

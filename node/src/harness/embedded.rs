@@ -13,9 +13,8 @@ pub struct SharedEmbedded {
 
 impl SharedEmbedded {
     /// Opens the store of a standalone node with these options. That node can't serve it afterwards, because its epoch is outdated.
-    pub fn open(options: &NodeOptions) -> Result<SharedEmbedded, NodeError> {
-        let limits =
-            EmbeddedOptions { free_bytes_min: options.free_disk_bytes_min, ..EmbeddedOptions::default() };
+    pub fn open(options: &NodeOptions, defaults: EmbeddedOptions) -> Result<SharedEmbedded, NodeError> {
+        let limits = EmbeddedOptions { free_bytes_min: options.free_disk_bytes_min, ..defaults };
         let store = Arc::new(Embedded::open(&options.data_dir, limits)?);
 
         let invalid = || NodeError::Options("node_id or shard_count is wrong".into());

@@ -44,7 +44,7 @@ use clap::Args;
 use gateway::Gateway;
 use history::History;
 use living::Living;
-use node::{Embedding, Environment, NodeOptions, TestClock};
+use node::{EmbeddedOptions, Embedding, Environment, NodeOptions, TestClock};
 use nodes::{NODES_MAX, Nodes};
 use progress::Progress;
 use saved::Saved;
@@ -146,6 +146,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     let environment = Environment {
         clock: Arc::new(move || simulated_now().min(system_now())),
         embedding: embedding.clone(),
+        embedded: if is_new { history_store() } else { EmbeddedOptions::default() },
         ..Environment::system()
     };
     // A node that is reachable from other machines requires a token.
@@ -371,6 +372,17 @@ impl Demo<'_> {
             Ok(tour) => self.embedding.set_tour(tour),
             Err(error) => print_status(&format_args!("warning: the console offers no tour: {error}")),
         }
+    }
+}
+
+/// The history rewrites the same pages many times. Without flushes, most of those writes never reach the disk.
+fn history_store() -> EmbeddedOptions {
+    EmbeddedOptions {
+        is_durable: false,
+        checkpoint_bytes: 8 << 20,
+        wal_bytes_max: 32 << 20,
+        idle_after_ms: 60_000,
+        ..EmbeddedOptions::default()
     }
 }
 

@@ -85,6 +85,7 @@ pub(super) struct Checkpoints {
     pending_bytes_max: u64,
     used_bytes_max: u64,
     idle_after: Duration,
+    is_durable: bool,
 }
 
 #[derive(Default)]
@@ -178,6 +179,7 @@ impl Checkpoints {
             pending_bytes_max: options.checkpoint_bytes,
             used_bytes_max: options.wal_bytes_max,
             idle_after: Duration::from_millis(options.idle_after_ms),
+            is_durable: options.is_durable,
         }
     }
 
@@ -309,6 +311,7 @@ pub(super) fn run(
         } else {
             Ok(())
         };
+        let main_file = (checkpoints.is_durable || round.is_last).then_some(main_file);
         let outcome =
             outcome.and_then(|()| checkpoint(conn, main_file, checkpoints, flushes, round.checkpoint));
         if let Err(error) = flushes.check() {
@@ -368,7 +371,7 @@ fn log_failure(conn: &Connection, failure: &CheckpointError, elapsed: Duration) 
 /// Starts with a passive checkpoint, so that the writer is paused only to copy the commits made meanwhile.
 fn checkpoint(
     conn: &Connection,
-    main_file: &File,
+    main_file: Option<&File>,
     checkpoints: &Checkpoints,
     flushes: &Flushes,
     kind: Checkpoint,
@@ -399,11 +402,13 @@ fn checkpoint(
 /// writer paused, which would then wait for the pages of all earlier checkpoints.
 fn passive_checkpoint(
     conn: &Connection,
-    main_file: &File,
+    main_file: Option<&File>,
     flushes: &Flushes,
 ) -> Result<CheckpointProgress, CheckpointError> {
     let progress = run_checkpoint(conn, flushes, Checkpoint::Passive)?;
-    flushes.observe(main_file.sync_data()).map_err(|error| CheckpointError::Failed(error.to_string()))?;
+    flushes
+        .observe(main_file.map_or(Ok(()), File::sync_data))
+        .map_err(|error| CheckpointError::Failed(error.to_string()))?;
     Ok(progress)
 }
 

@@ -50,7 +50,8 @@ impl Nodes {
             return Ok(Nodes { cluster: RwLock::new(cluster), store: None, options, environment });
         }
 
-        let store = SharedEmbedded::open(&options).map_err(|error| node_failure(&error))?;
+        let store =
+            SharedEmbedded::open(&options, environment.embedded).map_err(|error| node_failure(&error))?;
         let environment = store.provide(environment);
         let nodes = Nodes { cluster: RwLock::default(), store: Some(store), options, environment };
         match nodes.start_members(member_count, count.into()) {
