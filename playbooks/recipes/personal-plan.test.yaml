@@ -15,3 +15,16 @@ scenarios:
       - {at: 1h, customer: ann, message: sms, contains: [8 GB, "10.99"]}
       - {at: 1d, customer: ann, order: add-personal-plan, data: {gb: 8, price: 10.99}}
       - {at: 1d, customer: ann, message: sms, contains: 8 GB is active}
+
+  - name: only a customer who would save gets the offer
+    start: 2027-03-10T09:00
+    customers:
+      ann:
+        tags: {phone: "+491705550100", monthly_charges: 26.7, usage_mb_month_1: 30000, usage_mb_month_2: 30000, usage_mb_month_3: 30000}
+        consents: [marketing, profiling]
+      bob:
+        tags: {phone: "+491705550101", monthly_charges: 35, usage_mb_month_1: 30000, usage_mb_month_2: 30000, usage_mb_month_3: 30000}
+        consents: [marketing, profiling]
+    until: 2d
+    expect:
+      - {at: 1h, customer: bob, message: sms, contains: [30 GB, "27.49"]}

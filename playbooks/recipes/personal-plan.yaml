@@ -1,6 +1,6 @@
 # Personal plan
-# Offers a plan whose volume and price are computed from the customer's last three months of usage.
-# Needs: data.used for three months, or an import of usage_mb_month_1, usage_mb_month_2 and usage_mb_month_3.
+# Offers a plan whose volume and price are computed from the customer's last three months of usage, unless they already pay less.
+# Needs: data.used for three months, or an import of usage_mb_month_1, usage_mb_month_2 and usage_mb_month_3. It compares with the attribute monthly_charges.
 price_plans:
   - id: made-to-measure
     unit: GB
@@ -27,6 +27,13 @@ orders:
 
 journeys:
   - id: personal-plan
-    entry: {when: "min(t.usage_mb_month_1, t.usage_mb_month_2, t.usage_mb_month_3) >= 2000", daily: "10:00", reentry: 90d}
+    entry:
+      # The last line is the plan's price, with its volume rounded up.
+      when: >-
+        min(t.usage_mb_month_1, t.usage_mb_month_2, t.usage_mb_month_3) >= 2000
+        && (!has(t.monthly_charges) || t.monthly_charges
+        > 4.99 + 0.75 * (1 + (t.usage_mb_month_1 + t.usage_mb_month_2 + t.usage_mb_month_3) / 3000))
+      daily: "10:00"
+      reentry: 90d
     steps:
       - {id: offer, offer: made-to-measure, send: sms, on_ignore: {after: 7d, then: end}}

@@ -15,6 +15,7 @@ tags:
   - {id: topups_90d, type: int, text: top-ups in 90 days}
   - {id: topups_month, type: int, text: top-ups this month}
   - {id: bundle_ends_at, type: time, text: end of the bundle}
+  - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} a month"}
   - {id: data_allowance_mb, type: number, text: monthly data allowance (MB)}
   - {id: data_level, type: int, text: data warning level (%)}
   - {id: usage_mb_month_1, type: number, text: data used last month (MB), reason: "you used {{ value }} MB last month"}

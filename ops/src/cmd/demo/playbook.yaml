@@ -32,7 +32,6 @@ tags:
   - {id: language, type: string}
   - {id: city, type: string}
   - {id: tenure_months, type: int, text: months as a customer, reason: "you have been with us for {{ value }} months"}
-  - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} EUR a month"}
   - {id: data_gb, type: int, text: typical monthly data (GB), reason: "you use about {{ value }} GB a month"}
   - {id: household_size, type: int, text: people in the household, reason: "there are {{ value }} of you at home"}
   - {id: trips_per_year, type: int, text: trips abroad per year, reason: "you travel abroad {{ value }} times a year"}
