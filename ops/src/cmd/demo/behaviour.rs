@@ -5,8 +5,9 @@
 //! outcomes with and without these effects, so the difference is the true effect that the node's reports estimate.
 
 use super::events::{self, Event};
+use super::purchases::EarlierPurchases;
 use super::subscribers::{Persona, Subscriber};
-use super::tastes::Tastes;
+use super::tastes::{Tastes, repeat_factor};
 use super::world::{Stream, World};
 use crate::rng::Rng;
 use node_api::response::ResponseWord;
@@ -52,6 +53,8 @@ pub struct Customer {
     pub untreated: Outcomes,
     /// Whether a visitor has erased the customer, who then makes no more calls.
     pub is_erased: bool,
+    /// The partners' families of which the customer has a product.
+    owned_families: Vec<usize>,
     /// A factor on all probabilities of acceptance.
     openness: f64,
     /// The day on which the contract ends without marketing, mostly far beyond the simulation.
@@ -105,8 +108,20 @@ impl Outcomes {
 }
 
 impl Customer {
-    /// Customer `number` before the first day.
-    pub fn new(world: &World, number: u32) -> Self {
+    /// All customers before the first day.
+    pub fn all(world: &World) -> Vec<Customer> {
+        let earlier = EarlierPurchases::new(world);
+        let family = |product| Some(world.catalogue.position(world.playbook.offer(product)?)?.family);
+
+        let mut customers = Vec::from_iter((0..world.customers).map(|number| Customer::new(world, number)));
+        for customer in &mut customers {
+            customer.owned_families =
+                earlier.of(&customer.subscriber).into_keys().filter_map(family).collect();
+        }
+        customers
+    }
+
+    fn new(world: &World, number: u32) -> Self {
         let subscriber = Subscriber::new(world, number);
         let mut rng = world.rng(number, 0, Stream::Preferences);
         let hazard = CHURN_PROBABILITY * subscriber.churn_risk.powi(2);
@@ -116,6 +131,7 @@ impl Customer {
             actual: Outcomes::default(),
             untreated: Outcomes::default(),
             is_erased: false,
+            owned_families: Vec::new(),
             openness: rng.between(0.4, 1.6),
             leaves_on: subscriber.joins_on.saturating_add((-(1.0 - rng.unit()).ln() / hazard) as u32),
             ports_out: subscriber.persona == Persona::Prepaid || rng.random_bool(0.5),
@@ -229,6 +245,7 @@ impl Customer {
                 events.push(("contract.renewed", json!({"ends_at": world.time(day + 730, 0).to_string()})));
             }
         } else if let Some(commission) = offer.extras.as_ref().and_then(|extras| extras.partner_pays) {
+            self.owned_families.extend(world.catalogue.position(offer).map(|position| position.family));
             self.actual.worth += commission;
             self.sales.push(Sale { offer: offer.id.clone(), worth: commission });
             events.push(("commission.earned", json!({"amount": commission})));
@@ -264,7 +281,9 @@ impl Customer {
             (OfferKind::Retention, _) => 0.4 * self.subscriber.churn_risk,
             _ => self.tastes.for_choice(world, rng).acceptance(world, offer),
         };
-        (interest * self.openness).min(1.0)
+        let family = world.catalogue.position(offer).map(|position| position.family);
+        let need = family.filter(|family| self.owned_families.contains(family)).map_or(1.0, repeat_factor);
+        (interest * need * self.openness).min(1.0)
     }
 
     fn notice_day(&self) -> u32 {

@@ -64,7 +64,7 @@ impl History<'_> {
     /// Plays all days under the published playbook, and leaves the node on the system's clock.
     pub fn play(&self) -> Result<GroundTruth, Failure> {
         let History { world, client, progress, .. } = *self;
-        let mut customers: Vec<_> = (0..world.customers).map(|number| Customer::new(world, number)).collect();
+        let mut customers = Customer::all(world);
         playbook::add_voucher_codes(client, world)?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;

@@ -1,6 +1,6 @@
 //! The partners' offers. The playbook gets their names, prices and commissions, but nothing about who buys them.
 
-use super::interests::{FAMILIES_PER_INTEREST, INTERESTS};
+use super::interests::{FAMILIES_PER_INTEREST, INTERESTS, Interest};
 use crate::rng::Rng;
 use playbook::offer::Offer;
 use std::collections::HashMap;
@@ -9,6 +9,19 @@ use std::fmt::Write;
 pub const FAMILY_COUNT: usize = INTERESTS.len() * FAMILIES_PER_INTEREST;
 /// Below the number of distinct names.
 pub const OFFERS_MAX: u32 = 30_000;
+
+const DECLARATION: &str = r#"catalogues:
+  - id: partners
+    file: partners.csv
+    defaults:
+      order: refer-to-partner
+      lasts: forever
+      prior: {default: 0.05}
+      channels: [app, web, desk]
+      content: {default: {title: "{{ title }}"}}
+"#;
+const HEADER: &str =
+    "id,title,owner,family,group,price,partner_pays,value.clv,value.revenue_30d,content.default.body\n";
 
 const BRANDS: [&str; 16] = [
     "Aldmoor",
@@ -98,43 +111,33 @@ impl Catalogue {
         })
     }
 
-    /// One playbook file for each partner that has offers.
-    pub fn files(&self) -> impl Iterator<Item = (String, String)> {
-        let partners = INTERESTS.iter().zip(self.families.chunks(FAMILIES_PER_INTEREST));
-        partners.filter(|(_, families)| !families[0].offers.is_empty()).map(|(interest, families)| {
-            let partner = slug(interest.partner);
-            let mut text = format!("partners:\n  - {{id: {partner}}}\n\noffers:\n");
+    /// The playbook's files: the product table, and the declarations of it and of its partners.
+    pub fn files(&self) -> Vec<(String, String)> {
+        let mut declarations = format!("{DECLARATION}\npartners:\n");
+        let mut rows = Vec::new();
 
-            for family in families {
-                let mut offers = Vec::from_iter(&family.offers);
-                offers.sort_unstable_by_key(|offer| &offer.id);
+        for (interest, families) in INTERESTS.iter().zip(self.families.chunks(FAMILIES_PER_INTEREST)) {
+            let Interest { topic, partner: name, .. } = interest;
+            let partner = slug(name);
+            let _ = writeln!(declarations, "  - {{id: {partner}}}");
 
-                for PartnerOffer { id, title, price } in offers {
-                    let commission = (5.0 + 0.12 * price).round();
-                    let _ = writeln!(
-                        text,
-                        "  - id: {id}
-    title: {title}
-    owner: \"partner:{partner}\"
-    family: {family}
-    group: {topic}
-    price: {price:.2}
-    partner_pays: {commission}
-    order: refer-to-partner
-    value: {{clv: {commission}, revenue_30d: {commission}}}
-    prior: {{default: 0.05}}
-    rules: {{applicable: \"!owns('{id}')\"}}
-    channels: [app, web, desk]
-    content:
-      default: {{title: {title}, body: From our partner {name}.}}",
-                        family = family.id,
-                        topic = interest.topic,
-                        name = interest.partner,
-                    );
-                }
+            for Family { id: family, offers } in families {
+                rows.extend(offers.iter().map(|PartnerOffer { id, title, price }| {
+                    let fee = (12.0 + 0.06 * price).round();
+                    format!("{id},{title},partner:{partner},{family},{topic},{price:.2},{fee},{fee},{fee},From our partner {name}.\n")
+                }));
             }
-            (format!("partners/{partner}.yaml"), text)
-        })
+        }
+        if rows.is_empty() {
+            return Vec::new();
+        }
+
+        // The order must not reveal how well an offer sells.
+        rows.sort_unstable();
+        vec![
+            ("partners.yaml".to_owned(), declarations),
+            ("partners.csv".to_owned(), HEADER.to_owned() + &rows.concat()),
+        ]
     }
 }
 

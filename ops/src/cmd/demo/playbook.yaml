@@ -58,7 +58,9 @@ quiet_hours:
 
 suppress:
   - {on: rejected, match: "c.kind != 'retention'", scope: offer, then: 90d}
-  - {on: accepted, scope: family, match: "c.group in ['plans', 'devices', 'loyalty']", then: 365d}
+  - {on: accepted, scope: family, match: "c.group in ['plans', 'devices', 'loyalty'] || c.owner != 'own'", then: 365d}
+
+family_max: 2
 
 pauses:
   - {id: open-complaint, when: "t.open_complaints > 0 && c.kind != 'retention'"}

@@ -1,7 +1,9 @@
-//! What customers bought before the history began: about what they would accept if they were shown every offer once.
+//! What customers bought before the history began, by the same tastes as their responses.
 
 use super::subscribers::{README_CUSTOMER, Subscriber};
-use super::tastes::{TAIL_EXPONENT, TASTE_MAX, Tastes, popularity, rank_weight};
+use super::tastes::{
+    SEGMENT_FAMILY, TAIL_EXPONENT, TASTE_MAX, Tastes, popularity, rank_weight, repeat_factor,
+};
 use super::world::{Stream, World};
 use crate::rng::Rng;
 use crate::zipf::Zipf;
@@ -14,6 +16,8 @@ use std::collections::BTreeMap;
 
 /// How far back the shop's records go.
 const RECORDED_DAYS: u32 = 730;
+/// The part of the demand for durable goods that was met before the history.
+const SATISFIED_SHARE: f64 = 0.45;
 
 /// The lines of an import of purchases, for customers who are registered at `now`.
 pub fn lines<'a>(
@@ -47,7 +51,8 @@ impl<'a> EarlierPurchases<'a> {
                 && offer.channels.iter().any(|channel| &**channel == "app")
         };
         let demands_max = world.catalogue.families.iter().enumerate().map(|(ix, family)| {
-            TASTE_MAX * popularity(world, ix) * (0..family.offers.len()).map(rank_weight).sum::<f64>()
+            let share = if ix == SEGMENT_FAMILY { 1.0 } else { SATISFIED_SHARE };
+            share * TASTE_MAX * popularity(world, ix) * (0..family.offers.len()).map(rank_weight).sum::<f64>()
         });
 
         EarlierPurchases {
@@ -95,8 +100,10 @@ impl<'a> EarlierPurchases<'a> {
 
         for (ix, family) in world.catalogue.families.iter().enumerate() {
             let Some(ranks) = Zipf::new(family.offers.len() as u64, TAIL_EXPONENT) else { continue };
+            let earlier_count = products.len();
             for _ in 0..rng.poisson(self.demands_max[ix]) {
-                let taste = tastes.for_choice(world, rng).for_family(world, ix);
+                let need = if products.len() > earlier_count { repeat_factor(ix) } else { 1.0 };
+                let taste = need * tastes.for_choice(world, rng).for_family(world, ix);
                 let rank = rng.random_bool(taste / TASTE_MAX).then(|| ranks.sample(rng) as usize);
                 products.extend(rank.filter(|rank| *rank >= rank_min).map(|rank| &*family.offers[rank].id));
             }
@@ -124,7 +131,6 @@ impl<'a> EarlierPurchases<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::demo::tastes::SEGMENT_FAMILY;
     use crate::cmd::demo::world::Settings;
 
     /// The shares of the hidden segment, and of the other customers, who have bought the segment's best seller.

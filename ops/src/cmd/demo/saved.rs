@@ -55,12 +55,13 @@ impl Saved {
 
     /// All customers, with their contracts as recorded.
     pub fn restore_customers(&self, world: &World) -> Vec<Customer> {
-        let restore = |number| {
-            let mut customer = Customer::new(world, number);
-            customer.restore(self.contracts.get(&number).copied().unwrap_or(Contract::Running));
-            customer
-        };
-        (0..world.customers).map(restore).collect()
+        let mut customers = Customer::all(world);
+        for customer in &mut customers {
+            customer.restore(
+                self.contracts.get(&customer.subscriber.number).copied().unwrap_or(Contract::Running),
+            );
+        }
+        customers
     }
 }
 

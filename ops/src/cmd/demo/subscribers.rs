@@ -91,11 +91,11 @@ const PERSONAS: [(Persona, u32); 6] = [
 ];
 
 const MARKETING: [(MarketingConsent, u32); 5] = [
-    (MarketingConsent::AllChannels, 72),
+    (MarketingConsent::AllChannels, 88),
     (MarketingConsent::NotBySms, 8),
-    (MarketingConsent::Withdrawn, 4),
-    (MarketingConsent::Denied, 9),
-    (MarketingConsent::NeverAsked, 7),
+    (MarketingConsent::Withdrawn, 1),
+    (MarketingConsent::Denied, 2),
+    (MarketingConsent::NeverAsked, 1),
 ];
 
 impl Subscriber {
@@ -152,7 +152,7 @@ impl Subscriber {
             marketing: if is_typical { rng.pick_weighted(&MARKETING) } else { MarketingConsent::AllChannels },
             profiling: !is_typical || rng.random_bool(0.9),
             age,
-            phone_age_months: rng.int_between(1, 48),
+            phone_age_months: if is_typical { rng.int_between(1, 48) } else { 33 },
         }
     }
 

@@ -109,3 +109,8 @@ pub fn popularity(world: &World, family: usize) -> f64 {
 pub fn rank_weight(rank: usize) -> f64 {
     ((rank + 1) as f64).powf(-TAIL_EXPONENT)
 }
+
+/// The factor on the demand of a customer who has a product of the family. Few need a second trampoline, but power banks get lost.
+pub fn repeat_factor(family: usize) -> f64 {
+    if family == SEGMENT_FAMILY { 1.0 } else { 0.05 }
+}
