@@ -105,7 +105,7 @@ fn check_whole_demo(seed: &str) {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
         let [measured, low, high, truth] = numbers[..] else { panic!("{line}") };
-        // The whole width of a 95 % interval is four standard errors, so chance alone fails this less than once in 10,000 runs.
+        // The whole width of a 95 % interval is over four standard errors, so chance alone fails this less than once in 10,000 runs.
         assert!((measured - truth).abs() <= high - low, "{line}");
     }
     let report = |path: &str| demo.client.get(&format!("/v1/reports/{path}")).ok()["groups"].take();

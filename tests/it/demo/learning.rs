@@ -30,8 +30,6 @@ pub fn check_learning(demo: &Demo) {
 
     let [gain, ..] = figures::<3>(demo, "as often as the best sellers");
     assert!(gain >= 1.5, "{output}");
-    let [with_reason, profiled] = figures(demo, "have a learned reason");
-    assert!(profiled > 500.0 && with_reason >= 0.8 * profiled, "{output}");
     let [members, true_members] = figures(demo, "are in the hidden segment");
     assert!(members >= 40.0 && true_members >= 0.8 * members, "{output}");
 

@@ -6,13 +6,12 @@ use super::tastes::SEGMENT_FAMILY;
 use super::world::{Stream, World};
 use crate::client::{Client, pages};
 use crate::error::Failure;
-use node_api::decision::{DecisionAnswer, DecisionQuestion, ItemAnswer};
+use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::discovery::DiscoveryAnswer;
 use node_api::learning::LearningAnswer;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::customer_path;
 use playbook::Name;
-use playbook::affinity::Term;
 use playbook::offer::Offer;
 use serde_json::json;
 use std::cmp::Reverse;
@@ -36,9 +35,6 @@ pub struct Learning {
     /// The acceptances that are truly to be expected: of the node's first places, and of the best seller that each customer may get.
     pub acceptances: f64,
     pub popular_acceptances: f64,
-    /// The customers who consent to profiling, and those of them whose first place has a learned reason.
-    pub profiled: u64,
-    pub with_learned_reason: u64,
 }
 
 /// The group with the highest lift among the buyers of an offer.
@@ -71,11 +67,6 @@ impl Learning {
             learning.customers += 1;
             learning.acceptances += customer.acceptance(world, first, rng);
             learning.popular_acceptances += customer.acceptance(world, popular, rng);
-
-            if customer.subscriber.profiling {
-                learning.profiled += 1;
-                learning.with_learned_reason += u64::from(has_learned_reason(world, item));
-            }
         }
         Ok(learning)
     }
@@ -157,17 +148,4 @@ fn preview(client: &Client, customer: &Customer, only: Option<&Offer>) -> Result
     };
     let path = customer_path(&customer.subscriber.id, "/decisions");
     Ok(client.post::<DecisionAnswer>(&path, &request)?.into_inner())
-}
-
-/// Whether a reason names a purchase, or an attribute for which the playbook gives the offer no affinity.
-fn has_learned_reason(world: &World, item: &ItemAnswer) -> bool {
-    let playbook = &world.playbook;
-    let affinities = &playbook.index.affinity;
-    let row = playbook.offer_ix(&item.offer).into_iter().flat_map(|ix| affinities.exact_row(ix as u32));
-    let declared = Vec::from_iter(row.map(|(feature, _)| affinities.features[feature as usize].term()));
-
-    item.reasons.iter().any(|reason| {
-        let tag = reason.tag.as_deref().and_then(|id| playbook.tag(id));
-        tag.is_none_or(|tag| !declared.contains(&Term::Tag(tag.number)))
-    })
 }

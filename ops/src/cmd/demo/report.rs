@@ -70,11 +70,6 @@ fn learning(world: &World, findings: &Findings) -> String {
             percent(learning.acceptances),
             percent(learning.popular_acceptances),
         ));
-        lines.push(format!(
-            "In a sample of customers who consent to profiling, {} of {} best offers have a learned reason.",
-            format_count(learning.with_learned_reason),
-            format_count(learning.profiled),
-        ));
     }
 
     lines.push(match &findings.segment {

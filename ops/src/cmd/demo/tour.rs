@@ -146,7 +146,7 @@ fn loses_money(net_value: &Effect) -> bool {
 
 fn note<const N: usize>(path: String, tables: [(&str, Vec<NoteRow>); N]) -> PageNote {
     let table = |(subject, rows): (&str, Vec<NoteRow>)| NoteTable {
-        columns: [subject, "Measured", "95 % confidence interval", "True"].map(str::to_owned).into(),
+        columns: [subject, "Measured", "True"].map(str::to_owned).into(),
         rows,
     };
     let tables = tables.into_iter().filter(|(_, rows)| !rows.is_empty()).map(table).collect();
@@ -165,10 +165,9 @@ fn row(name: &str, effect: &Effect) -> NoteRow {
             format!("{sign}{size:.digits$}")
         }
     };
-    let interval = format!("{} to {}", figure(effect.low), figure(effect.high));
 
     NoteRow {
-        cells: vec![name.to_owned(), figure(effect.measured), interval, figure(effect.truth)],
+        cells: vec![name.to_owned(), figure(effect.measured), figure(effect.truth)],
         ..NoteRow::default()
     }
 }

@@ -81,7 +81,8 @@ fn programme_effects(client: &Client, truth: &GroundTruth) -> Result<Vec<Effect>
 
     let lift = |measure, outcome: &str, extra_customers: f64| {
         let result = treated.outcomes.get(outcome)?;
-        let shares = [result.lift?, result.low?, result.high?, extra_customers / treated.customers as f64];
+        let [low, high] = result.interval()?;
+        let shares = [result.lift?, low, high, extra_customers / treated.customers as f64];
         let [measured, low, high, truth] = shares.map(|share| share * 100.0);
         Some(Effect { measure, measured, low, high, truth })
     };
@@ -116,7 +117,8 @@ fn campaign_effect(
 fn net_value(treated: &GroupAnswer, worth: f64) -> Option<Effect> {
     let net = treated.net_value.as_ref()?;
     let truth = worth - net.costs;
-    Some(Effect { measure: Measure::NetValue, measured: net.total, low: net.low, high: net.high, truth })
+    let [low, high] = net.interval();
+    Some(Effect { measure: Measure::NetValue, measured: net.total, low, high, truth })
 }
 
 fn treated_group(client: &Client, report: &str) -> Result<Option<GroupAnswer>, Failure> {
