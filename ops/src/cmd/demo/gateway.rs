@@ -2,6 +2,7 @@
 //!
 //! A channel of kind `file` flushes each message to disk, which takes minutes for a whole history, and reports no results.
 
+use crate::clock::Stopwatch;
 use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
@@ -12,6 +13,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 /// Far above any message of the demo.
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
@@ -33,12 +35,15 @@ pub struct Message {
 #[derive(Deserialize)]
 pub struct Order {
     customer: String,
-    order_id: String,
+    pub order_id: String,
     ordered_at: String,
     pub order: String,
     pub offer: Option<String>,
     #[serde(default)]
     pub data: Value,
+    /// Whether the CRM has taken it, and has yet to report it done.
+    #[serde(skip)]
+    pub needs_report: bool,
 }
 
 /// What a customer has received and not yet read.
@@ -59,7 +64,9 @@ pub struct Gateway {
 #[derive(Default)]
 struct Queue {
     capacity: usize,
-    unread: VecDeque<Received>,
+    unread: VecDeque<Message>,
+    /// Each with the time since its arrival.
+    orders: Vec<(Stopwatch, Order)>,
     declined: u64,
     /// The node repeats an attempt that has timed out. Like a real gateway, this one delivers it once, if its id is still among these.
     ids: HashSet<String>,
@@ -100,20 +107,18 @@ impl Gateway {
         self.queue.lock().declined
     }
 
-    /// The oldest unread messages and orders, by customer.
-    pub fn take_inboxes(&self, count_max: usize) -> HashMap<String, Inbox> {
-        let unread = &mut self.queue.lock().unread;
+    /// The oldest unread messages, and the orders, by customer. The CRM's orders are included once they have waited for `crm_delay`.
+    pub fn take_inboxes(&self, messages_max: usize, crm_delay: Duration) -> HashMap<String, Inbox> {
+        let Queue { unread, orders, .. } = &mut *self.queue.lock();
         let mut inboxes = HashMap::<String, Inbox>::new();
-        for received in unread.drain(..count_max.min(unread.len())) {
-            match received {
-                Received::Message(message) => {
-                    inboxes.entry(message.customer.clone()).or_default().messages.push(message);
-                }
-                Received::Fulfilled(order) => {
-                    inboxes.entry(order.customer.clone()).or_default().orders.push(order);
-                }
-                Received::Declined(_) => {}
-            }
+
+        for message in unread.drain(..messages_max.min(unread.len())) {
+            inboxes.entry(message.customer.clone()).or_default().messages.push(message);
+        }
+        for (_, order) in
+            orders.extract_if(.., |(arrival, order)| !order.needs_report || arrival.elapsed() >= crm_delay)
+        {
+            inboxes.entry(order.customer.clone()).or_default().orders.push(order);
         }
         inboxes
     }
@@ -132,28 +137,33 @@ impl Queue {
             self.older_ids = std::mem::take(&mut self.ids);
         }
 
-        if matches!(received, Received::Declined(_)) {
-            self.declined += 1;
-        } else if self.unread.len() < self.capacity {
-            self.unread.push_back(received);
+        match received {
+            Received::Declined(_) => self.declined += 1,
+            _ if self.unread.len() + self.orders.len() >= self.capacity => {}
+            Received::Message(message) => self.unread.push_back(message),
+            Received::Fulfilled(order) => self.orders.push((Stopwatch::start(), order)),
         }
     }
 }
 
 impl Received {
-    fn parse(body: &[u8], declines_until: Timestamp) -> serde_json::Result<Received> {
+    fn parse(body: &[u8], is_for_crm: bool, declines_until: Timestamp) -> serde_json::Result<Received> {
         let Ok(order) = serde_json::from_slice::<Order>(body) else {
             return serde_json::from_slice(body).map(Received::Message);
         };
         let is_declined = order.order == "change-contract"
             && CustomerId::hash_of(&order.customer).is_multiple_of(DECLINED_ONE_IN)
             && Timestamp::parse(&order.ordered_at).is_some_and(|at| at < declines_until);
-        Ok(if is_declined { Received::Declined(order) } else { Received::Fulfilled(order) })
+        Ok(if is_declined {
+            Received::Declined(order)
+        } else {
+            Received::Fulfilled(Order { needs_report: is_for_crm, ..order })
+        })
     }
 
     fn response(&self) -> &'static str {
         match self {
-            Received::Message(_) => "{}",
+            Received::Message(_) | Received::Fulfilled(Order { needs_report: true, .. }) => "{}",
             Received::Fulfilled(_) => r#"{"state": "done"}"#,
             Received::Declined(_) => r#"{"state": "failed", "reason": "the credit check failed"}"#,
         }
@@ -166,11 +176,13 @@ fn serve(mut stream: &TcpStream, queue: &Mutex<Queue>, declines_until: Timestamp
         let mut request = (&mut reader).take(REQUEST_BYTES_MAX);
         let mut line = String::new();
         let mut length = 0;
+        let mut is_for_crm = false;
         while line != "\r\n" {
             line.clear();
             if request.read_line(&mut line)? == 0 {
                 return Ok(());
             }
+            is_for_crm |= line.starts_with("POST /sent-crm");
             if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
                 length = value.trim().parse().map_err(io::Error::other)?;
             }
@@ -178,7 +190,7 @@ fn serve(mut stream: &TcpStream, queue: &Mutex<Queue>, declines_until: Timestamp
         let mut body = Vec::new();
         request.take(length).read_to_end(&mut body)?;
         // A visitor may send other things here, such as a feed.
-        let received = Received::parse(&body, declines_until).ok();
+        let received = Received::parse(&body, is_for_crm, declines_until).ok();
         let result = received.as_ref().map_or("{}", Received::response);
         if let Some(received) = received {
             queue.lock().push(received);
@@ -199,7 +211,7 @@ mod tests {
             let body = format!(
                 r#"{{"customer": "c", "contact_id": "m-{number}", "channel": "sms", "offer": "o", "content": {{}}}}"#
             );
-            queue.push(Received::parse(body.as_bytes(), Timestamp::MIN).unwrap());
+            queue.push(Received::parse(body.as_bytes(), false, Timestamp::MIN).unwrap());
             assert_eq!(queue.unread.len(), queue.capacity.min(number + 1));
             assert!(queue.ids.len() + queue.older_ids.len() < 2 * queue.capacity);
         }

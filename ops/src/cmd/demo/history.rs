@@ -137,7 +137,7 @@ impl History<'_> {
         // Each day a second earlier. Otherwise an offer that is open for whole days would end in the very instant in which a customer responds.
         let end = start.plus_ms(ROUND_MS);
         self.advance_to(end.plus_ms(-1_000 * i64::from(day + 1)))?;
-        let inboxes = self.gateway.take_inboxes(usize::MAX);
+        let inboxes = self.gateway.take_inboxes(usize::MAX, Duration::ZERO);
         let empty = Inbox::default();
         self.for_each_batch(customers, day, &|player, batch| {
             batch.iter_mut().try_for_each(|customer| {

@@ -36,8 +36,10 @@ const ROUTINE: [(Activity, u64); 6] = [
     (Activity::Occasion(Occasion::LowBalance), 110),
     (Activity::Occasion(Occasion::Cart), 170),
 ];
-/// The messages and orders that are read in one tick. A campaign's responses therefore arrive over minutes.
-const RECEIVED_PER_TICK: usize = 10;
+/// The messages that are read in one tick. A campaign's responses therefore arrive over minutes.
+const MESSAGES_PER_TICK: usize = 10;
+/// How long the CRM works on an order.
+const CRM_DELAY: Duration = Duration::from_secs(2);
 /// The most customers who live their day in one tick. The others skip it, as they do while the demo is not running.
 const DAYS_PER_TICK_MAX: u64 = 10;
 /// The draws for a customer whom an activity suits.
@@ -107,7 +109,7 @@ impl Living<'_> {
         let mut steps = self.routine(tick, day, rng);
         let due = due_customers(self.world, next_turn, now).into_iter();
         steps.extend(due.map(|number| Step { number, activity: Activity::Day, inbox: Inbox::default() }));
-        for (id, inbox) in self.gateway.take_inboxes(RECEIVED_PER_TICK) {
+        for (id, inbox) in self.gateway.take_inboxes(MESSAGES_PER_TICK, CRM_DELAY) {
             let number = self.world.customer_number(&id);
             steps.extend(number.map(|number| Step { number, activity: Activity::Reading, inbox }));
         }

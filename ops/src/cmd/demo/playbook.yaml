@@ -46,7 +46,7 @@ events:
   - {type: contract.ended, updates: [{tag: has_left, set: "true"}]}
 
 orders:
-  - {id: add-subscription, to: crm, done_when: taken, data: {product: c.offer, price: c.price}}
+  - {id: add-subscription, to: crm, data: {product: c.offer, price: c.price}}
   - {id: ship-article, to: shop, done_when: taken, data: {article: c.offer, price: c.price}}
   - {id: refer-to-partner, to: shop, done_when: taken, data: {partner: c.owner, article: c.offer}}
 

@@ -10,7 +10,7 @@ use super::world::World;
 use crate::error::Failure;
 use crate::rng::Rng;
 use node_api::response::{ResponseReport, ResponseWord};
-use node_api::url::customer_path;
+use node_api::url::{customer_path, encode};
 use playbook::Playbook;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use serde::de::IgnoredAny;
@@ -147,6 +147,12 @@ impl<'a> Player<'a> {
 
         let mut events = Vec::new();
         for order in &inbox.orders {
+            if order.needs_report {
+                let path =
+                    customer_path(&customer.subscriber.id, &format!("/orders/{}", encode(&order.order_id)));
+                self.calls.post::<IgnoredAny>(&path, &json!({"state": "done"}))?;
+            }
+
             // A journey's later orders, such as a call-back, also name the offer that was accepted.
             let offer = order.offer.as_deref().and_then(|id| self.playbook.offer(id));
             if let Some(offer) = offer.filter(|offer| offer.order().is_some_and(|id| **id == *order.order)) {
