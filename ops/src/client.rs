@@ -4,7 +4,6 @@
 //! times. A retry may deliver a request twice, so callers make writes idempotent with an id or a timestamp.
 
 use crate::output::{OutputFormat, print, print_json, print_status};
-use node::embedding::EMBEDDER_HEADER;
 use node_api::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
 use node_api::event::EventsAnswer;
 use node_api::page::Page;
@@ -78,7 +77,6 @@ pub struct Client {
     agent: ureq::Agent,
     server: String,
     token: Option<Secret>,
-    is_embedder: bool,
     call_timeout: Duration,
     response_bytes_max: u64,
     retries_max: u32,
@@ -242,7 +240,6 @@ impl Client {
             agent,
             server: server.trim_end_matches('/').to_owned(),
             token: credentials.token,
-            is_embedder: false,
             call_timeout: CALL_TIMEOUT,
             response_bytes_max: RESPONSE_BYTES_MAX,
             retries_max: RETRIES_MAX,
@@ -257,11 +254,6 @@ impl Client {
             response_bytes_max: PLAYBOOK_RESPONSE_BYTES_MAX,
             ..self
         }
-    }
-
-    /// Marks its calls as those of the program that embeds the node, so that they pass a change freeze.
-    pub fn for_embedder(self) -> Self {
-        Client { is_embedder: true, ..self }
     }
 
     /// A client for another node, with the same settings and connection pool.
@@ -403,7 +395,6 @@ impl Client {
             Some(Secret(token)) => request.header("authorization", format!("Bearer {token}")),
             None => request,
         };
-        let request = if self.is_embedder { request.header(EMBEDDER_HEADER, "true") } else { request };
         let response = match body {
             Body::None => request.body(()).map_err(ureq::Error::from).and_then(|request| self.run(request)),
             Body::Json(bytes) => self.send(request.header("content-type", "application/json"), bytes),

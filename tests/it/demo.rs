@@ -129,7 +129,7 @@ fn check_operations(demo: &Demo) {
     let numbers = line.split(' ').filter_map(|word| word.replace([',', '.'], "").parse::<u64>().ok());
     let [placed, failed, declined] = Vec::from_iter(numbers)[..] else { panic!("{line}") };
     assert!(placed > 0 && failed == declined, "{line}");
-    assert!(!demo.output.contains("refused"), "{}", demo.output);
+    assert!(!demo.output.contains("refused") && !demo.output.contains("warning:"), "{}", demo.output);
     assert_eq!(demo.client.get("/v1/attention").ok()["items"], json!([]));
 }
 

@@ -1,4 +1,4 @@
-//! What a program that embeds nodes, such as the demo, supplies while they run: the console's banner, a change freeze and a tour.
+//! What a program that embeds nodes, such as the demo, supplies while they run: the console's banner and a tour.
 //!
 //! None of it is stored or replicated. The nodes of one process share the handle.
 
@@ -7,9 +7,6 @@ use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-
-/// Marks the embedding program's own requests, which pass a change freeze. It is no credential: a freeze only prevents accidents.
-pub const EMBEDDER_HEADER: &str = "x-rapport-embedder";
 
 /// The erased ids that may wait for the embedding program. It misses further ones.
 const ERASURES_MAX: usize = 16_384;
@@ -21,7 +18,6 @@ pub struct Embedding(Arc<RwLock<Supplied>>);
 #[derive(Debug, Default)]
 struct Supplied {
     banner: Option<Banner>,
-    freeze_reason: Option<String>,
     tour: Arc<Tour>,
     erasures: Option<SyncSender<CustomerId>>,
 }
@@ -91,21 +87,6 @@ impl Embedding {
 
     pub fn set_banner(&self, banner: Option<Banner>) {
         self.0.write().banner = banner;
-    }
-
-    /// Why changes are refused; `None` if they are not.
-    pub fn freeze_reason(&self) -> Option<String> {
-        self.0.read().freeze_reason.clone()
-    }
-
-    /// Refuses publications, launches, pauses and administration, unless a request has [`EMBEDDER_HEADER`]. `reason` is the error's
-    /// message, so it says when to try again.
-    pub fn freeze(&self, reason: &str) {
-        self.0.write().freeze_reason = Some(reason.to_owned());
-    }
-
-    pub fn unfreeze(&self) {
-        self.0.write().freeze_reason = None;
     }
 
     pub fn tour(&self) -> Arc<Tour> {

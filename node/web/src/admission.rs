@@ -14,7 +14,7 @@ use crate::metrics;
 use crate::page_session;
 use crate::request::{customer_id, percent_decoded};
 use crate::routes::{Method, Route};
-use crate::{Core, freeze, origins, revocation};
+use crate::{Core, origins, revocation};
 use actix_web::body::BoxBody;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::StatusCode;
@@ -185,9 +185,7 @@ pub async fn authorize_and_handle(
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("the server registers the core");
 
-    let mut allowed = require(&caller, route.right)
-        .and_then(|()| require_loaded(&core, route))
-        .and_then(|()| freeze::check_route(&core, route, request.request()));
+    let mut allowed = require(&caller, route.right).and_then(|()| require_loaded(&core, route));
     if allowed.is_ok() && core.node.fence.is_behind() && waits_for_activation(route, request.request()) {
         let timeout = Duration::from_millis(core.options.deadline_ms);
         allowed = Box::pin(core.node.fence.wait(timeout)).await.map_err(Problem::from);

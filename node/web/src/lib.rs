@@ -12,7 +12,6 @@ pub mod routes;
 pub mod page_session;
 pub mod sealed_row;
 pub mod admission;
-pub mod freeze;
 mod origins;
 mod revocation;
 pub mod channel_access;

@@ -35,14 +35,13 @@ use crate::clock::now;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
 use crate::output::{format_count, print, print_status};
-use ::playbook::Timestamp;
 use ::playbook::base::customer_id::CustomerId;
 use ::playbook::base::timestamp::DAY_MS;
-use behaviour::Customer;
+use ::playbook::{Playbook, Timestamp};
 use calls::Calls;
 use clap::Args;
 use gateway::Gateway;
-use history::History;
+use history::{GroundTruth, History};
 use living::Living;
 use node::{EmbeddedOptions, Embedding, Environment, NodeOptions, TestClock};
 use nodes::{NODES_MAX, Nodes};
@@ -51,15 +50,13 @@ use saved::Saved;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::mpsc::Receiver;
+use std::sync::{Arc, Once};
 use std::thread;
 use truth::Findings;
 use world::{Settings, World};
 
 const BANNER: &str = "Demo: all customers and results are simulated.";
-const FREEZE_REASON: &str =
-    "the demo is still playing its history; publish, launch or pause once it is ready";
 /// The period that "Needs attention" covers. Its few orders are all fulfilled, because one in a handful would count as an outage.
 const ATTENTION_MS: i64 = 8 * DAY_MS;
 /// The messages and orders per customer that the gateway holds: more than a round of the history sends.
@@ -134,10 +131,8 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     let simulation = if is_new {
         let simulation = Simulation::new(args)?;
         simulated.set(simulation.world.start());
-        embedding.freeze(FREEZE_REASON);
         Ok(simulation)
     } else {
-        embedding.freeze("the demo is starting; try again in a moment");
         Simulation::read(&data_dir)
     };
 
@@ -237,7 +232,10 @@ impl Demo<'_> {
             report::address_message(client.server(), self.token_file)
         ));
 
+        let active_playbook = || nodes.playbook();
+        let mut living = self.living(saved, &world, &gateway, &active_playbook, erasures);
         let progress = Progress::new(&world, embedding);
+        let announcement = Once::new();
         let history = History {
             world: &world,
             client,
@@ -246,25 +244,45 @@ impl Demo<'_> {
             clock,
             nodes,
             progress: &progress,
-            erasures: &erasures,
+            on_trained: &|| {
+                self.offer_tour();
+                announcement.call_once(|| {
+                    progress.print("The first model is trained: take the tour on the console's Home page.")
+                });
+            },
             interrupt,
         };
-        let truth = history.play()?;
-        // Before the next publication, whose preflight would compete with it.
-        let findings = Findings::measure(client, &world, &truth)?;
-        self.route_channels(&mut saved, self.is_living().then_some(gateway.address))?;
-        playbook::submit_price_change(client)?;
-        drop(progress);
-        print(&report::summary(client, &world, &truth, &findings)?);
-        tour::save(self.data_dir, &findings)?;
+        history.play(&mut living)?;
 
-        for customer in &truth.customers {
-            saved.record(customer);
+        let truth = GroundTruth {
+            customers: &living.customers,
+            declined_orders: gateway.declined(),
+            refusals: calls.refusals(),
+        };
+        let summary = Findings::measure(client, &world, &truth).and_then(|findings| {
+            tour::save(self.data_dir, &findings)?;
+            report::summary(client, &world, &truth, &findings)
+        });
+        interrupt.check()?;
+
+        // A visitor's changes may make any of these fail.
+        let routed = self.route_channels(&mut living.saved, self.is_living().then_some(gateway.address));
+        let submitted = playbook::submit_price_change(client).map_err(Failure::from);
+        drop(progress);
+        for (subject, result) in
+            [("channels", routed), ("draft", submitted), ("summary", summary.map(|text| print(&text)))]
+        {
+            if let Err(failure) = result {
+                print_status(&format_args!("warning: the demo could not complete its {subject}: {failure}"));
+            }
         }
-        saved.is_complete = true;
-        saved.write(self.data_dir)?;
-        embedding.unfreeze();
-        self.serve_living(Simulation { saved, world, gateway }, truth.customers, erasures)
+
+        for customer in &living.customers {
+            living.saved.record(customer);
+        }
+        living.saved.is_complete = true;
+        living.saved.write(self.data_dir)?;
+        self.serve_living(living)
     }
 
     /// Serves a directory that has data, with living customers if it can.
@@ -273,22 +291,20 @@ impl Demo<'_> {
         simulation: Result<Simulation, Failure>,
         erasures: Receiver<CustomerId>,
     ) -> Result<(), Failure> {
+        let nodes = self.nodes;
         let directory = self.data_dir.display();
         let advice = "For a new history, name an empty directory.";
         let simulation = simulation.and_then(|simulation| self.reconnect(simulation));
-        self.embedding.unfreeze();
 
         match simulation {
-            Ok(simulation) => {
-                let world = &simulation.world;
+            Ok(Simulation { saved, world, gateway }) => {
                 let state = if self.is_living() { "whose customers go on living" } else { "served as it is" };
                 print_status(&format_args!(
                     "{directory} already holds a demo of {} customers with seed {}, {state}. {advice}",
                     format_count(world.customers.into()),
                     world.seed
                 ));
-                let customers = simulation.saved.restore_customers(world);
-                self.serve_living(simulation, customers, erasures)?;
+                self.serve_living(self.living(saved, &world, &gateway, &|| nodes.playbook(), erasures))?;
             }
             Err(reason) => {
                 print_status(&format_args!(
@@ -324,26 +340,30 @@ impl Demo<'_> {
         !self.args.exit && !self.args.still
     }
 
-    /// Serves, while the customers live unless a flag says otherwise.
-    fn serve_living(
-        &self,
-        simulation: Simulation,
-        customers: Vec<Customer>,
+    fn living<'a>(
+        &'a self,
+        saved: Saved,
+        world: &'a World,
+        gateway: &'a Gateway,
+        active_playbook: &'a (dyn Fn() -> Option<Arc<Playbook>> + Sync),
         erasures: Receiver<CustomerId>,
-    ) -> Result<(), Failure> {
-        let Simulation { saved, world, gateway } = simulation;
-        let nodes = self.nodes;
-        let mut living = Living {
-            world: &world,
-            customers,
+    ) -> Living<'a> {
+        Living {
+            world,
+            customers: saved.restore_customers(world),
             calls: self.calls,
-            gateway: &gateway,
-            active_playbook: &|| nodes.playbook(),
+            gateway,
+            active_playbook,
             erasures,
             saved,
             data_dir: self.data_dir,
             acknowledged_log: self.args.acknowledged.as_deref(),
-        };
+            tick_count: 0,
+        }
+    }
+
+    /// Serves, while the customers live unless a flag says otherwise.
+    fn serve_living(&self, mut living: Living<'_>) -> Result<(), Failure> {
         let interrupt = self.interrupt;
         thread::scope(|scope| {
             if self.is_living() {
@@ -358,6 +378,9 @@ impl Demo<'_> {
     fn serve(&self) {
         if !self.args.exit {
             self.offer_tour();
+            if self.nodes.playbook().is_some_and(|playbook| playbook.quiet_hours.is_empty()) {
+                print(&"\nThe demo has no quiet hours, so your campaigns send at any time of day.");
+            }
             terminal::introduction(self.nodes).inspect(|introduction| print(introduction));
             let address = report::address_message(self.client.server(), self.token_file);
             print(&format_args!("\nThe demo is ready. {address}\nPress Ctrl-C to stop."));
@@ -393,7 +416,7 @@ fn connect(nodes: &Nodes, token_file: Option<&Path>) -> Result<Client, Failure> 
     let credentials = Credentials { token, ..Credentials::default() };
     let address = nodes.addresses().into_iter().next();
     let address = address.ok_or_else(|| Failure::Failed("no node is running".to_owned()))?;
-    Ok(Client::with_credentials(&format!("http://{address}"), credentials).for_embedder())
+    Ok(Client::with_credentials(&format!("http://{address}"), credentials))
 }
 
 fn is_loopback(address: &str) -> bool {

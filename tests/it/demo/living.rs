@@ -19,11 +19,6 @@ pub fn check_resumption(home: &Path) {
     let deadline = Deadline::after_s(280);
     let demo = Demo::start(home, &[], deadline);
     assert!(demo.output.contains("200 customers with seed 7, whose customers go on"), "{}", demo.output);
-    assert_eq!(
-        demo.client.get("/v1/playbooks/preflight").status,
-        404,
-        "switching channels costs a preflight"
-    );
 
     erase(&demo.client);
     publish_offer(&demo.client);
@@ -58,6 +53,11 @@ fn a_visitor_does_not_disturb_the_history_of_the_demo() {
     demo.wait_for("Playing day 3 of 4", deadline);
     erase(&demo.client);
 
+    publish_offer(&demo.client);
+    let slow = json!({"run": "slow", "channel": "email", "rate": 1});
+    demo.client.json("POST", "/v1/campaigns", &slow).ok();
+    demo.client.json("POST", "/v1/holds", &json!({"scope": "all", "reason": "a visitor"})).ok();
+
     while !demo.has_printed(READY) {
         for customer in ["ann", "c-000001"] {
             demo.client.decide(customer, &json!({"channel": "desk"})).ok();
@@ -71,9 +71,11 @@ fn a_visitor_does_not_disturb_the_history_of_the_demo() {
     assert!(positions[0].is_some() && positions.is_sorted(), "{}", demo.output);
     assert_eq!(demo.client.view(ERASED)["revision"], 0);
     assert_eq!(read_saved(home.path())["contracts"]["3"], "erased");
+    assert!(!demo.output.contains("warning"), "{}", demo.output);
 
-    drop(demo);
-    check_resumption(home.path());
+    assert_eq!(demo.client.get("/v1/holds").ok()["holds"][0]["reason"], "a visitor");
+    demo.client.send("DELETE", "/v1/holds/all", &[], b"").ok();
+    launch_and_wait(&demo.client, "first", "accepted");
 }
 
 #[test]
@@ -101,7 +103,7 @@ fn read_saved(home: &Path) -> Json {
     serde_json::from_slice(&fs::read(home.join("data/demo.json")).unwrap()).unwrap()
 }
 
-/// Its purpose is exempt from quiet hours, so that the test passes at night.
+/// Its purpose is exempt from caps, which a short history has used up.
 fn publish_offer(client: &Client) {
     let offer = json!({
         "title": "Voicemail", "purpose": "service", "price": 1, "order": "add-subscription", "value": {"clv": 4},

@@ -15,7 +15,6 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::error::Problem;
-use node_web::freeze::require_unfrozen;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
@@ -96,7 +95,6 @@ async fn edit(
     let PlaybookEdit { edits, began_from: base_id, summary, activate, accept_breaks } = body;
     if activate && mode == EditMode::Store {
         require(&caller, Right::Publish)?;
-        require_unfrozen(&core, &request)?;
     }
     let mut attempts = 1;
     let (EditedFiles { active, before, after }, mut playbook) = loop {

@@ -26,7 +26,6 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::{audit_change, audit_dry_run, audit_subject, audit_summary, require};
 use node_web::error::Problem;
-use node_web::freeze::require_unfrozen;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
@@ -57,7 +56,6 @@ pub async fn post(
     let upload = body.read_playbook(&core, read).await?;
     if !query.dry_run && (upload.activate || upload.at.is_some()) {
         require(&caller, Right::Publish)?;
-        require_unfrozen(&core, &request)?;
     }
     check_optional_name("summary", upload.summary.as_deref(), SUMMARY_BYTES_MAX)?;
     if let Some(base_id) = &upload.began_from {

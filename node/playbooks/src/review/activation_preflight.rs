@@ -30,13 +30,7 @@ pub(crate) fn job() -> Job {
 }
 
 /// Requests the preflight of a playbook that was just activated. Returns its id; `None` if the store failed, which is logged.
-///
-/// There is none during a change freeze, when only the embedding program publishes.
 pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
-    if core.embedding.freeze_reason().is_some() {
-        return None;
-    }
-
     let playbook = authored_id(playbook);
     let id = format!("pf-{:x}-{playbook:.8}", (core.clock)().ms());
     let requested = PreflightAnswer {

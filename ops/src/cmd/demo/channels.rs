@@ -5,8 +5,21 @@ use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer, PlaybookUpload, Play
 use serde::de::IgnoredAny;
 use std::net::SocketAddr;
 
+const ATTEMPTS_MAX: u32 = 5;
+
 /// Publishes the active playbook with other destinations, each a gateway or `None` for files. It keeps whatever a visitor has changed.
 pub fn switch(client: &Client, from: Option<SocketAddr>, to: Option<SocketAddr>) -> Result<(), CallError> {
+    for _ in 1..ATTEMPTS_MAX {
+        match try_switch(client, from, to) {
+            // A visitor has published meanwhile.
+            Err(CallError::Refused(problem)) if problem.status == 409 => {}
+            result => return result,
+        }
+    }
+    try_switch(client, from, to)
+}
+
+fn try_switch(client: &Client, from: Option<SocketAddr>, to: Option<SocketAddr>) -> Result<(), CallError> {
     let client = client.clone().for_playbooks();
     let Some(id) = client.get::<PlaybooksAnswer>("/v1/playbooks")?.into_inner().active else { return Ok(()) };
     let active = client.get::<PlaybookFilesAnswer>(&format!("/v1/playbooks/{id}/files"))?.into_inner();

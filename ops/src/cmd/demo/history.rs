@@ -1,10 +1,13 @@
 //! Simulates the days in order, advancing the node's clock with them.
 //!
 //! The clock moves only while the node has nothing in flight. Otherwise an attempt would be too old by the time it leaves the queue.
+//!
+//! A visitor may change anything meanwhile. The history therefore waits only for its own work, and skips what the node refuses.
 
-use super::behaviour::{Contract, Customer};
+use super::behaviour::Customer;
 use super::calls::Calls;
 use super::gateway::{Gateway, Inbox};
+use super::living::Living;
 use super::nodes::Nodes;
 use super::player::{Activity, Player};
 use super::progress::Progress;
@@ -14,17 +17,17 @@ use crate::client::{CallError, Client};
 use crate::clock::Stopwatch;
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
+use crate::output::print_status;
 use ::playbook::Timestamp;
-use ::playbook::base::customer_id::CustomerId;
 use node::TestClock;
-use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
+use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer};
+use node_api::hold::HoldsAnswer;
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::mpsc::Receiver;
 use std::thread;
 use std::time::Duration;
 
@@ -35,6 +38,7 @@ const BATCH_SIZE: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The experiment that runs only in the last days of the history.
 const SECOND_TEST: &str = "insurance-first";
+const OWN_HOLD_REASON: &str = "starts later";
 
 /// A simulation and the node that it drives.
 pub struct History<'a> {
@@ -47,12 +51,13 @@ pub struct History<'a> {
     pub calls: &'a Calls<'a>,
     pub gateway: &'a Gateway,
     pub progress: &'a Progress<'a>,
-    pub erasures: &'a Receiver<CustomerId>,
+    /// Called whenever there is a new model, and so new examples for the tour.
+    pub on_trained: &'a dyn Fn(),
 }
 
 /// What really happened, for comparison with the node's reports.
-pub struct GroundTruth {
-    pub customers: Vec<Customer>,
+pub struct GroundTruth<'a> {
+    pub customers: &'a [Customer],
     pub declined_orders: u64,
     /// Refused calls and acceptances, by code.
     pub refusals: BTreeMap<String, u64>,
@@ -62,46 +67,81 @@ type Work<'a> = dyn Fn(&mut Player<'_>, &mut [Customer]) -> Result<(), Failure> 
 
 impl History<'_> {
     /// Plays all days under the published playbook, and leaves the node on the system's clock.
-    pub fn play(&self) -> Result<GroundTruth, Failure> {
+    pub fn play(&self, living: &mut Living<'_>) -> Result<(), Failure> {
         let History { world, client, progress, .. } = *self;
-        let mut customers = Customer::all(world);
         playbook::add_voucher_codes(client, world)?;
-        // Publishing it later instead would start a preflight, which costs as much as a month of visits.
-        self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;
+        // Publishing it later could conflict with a visitor's changes.
+        self.post(
+            "/v1/holds",
+            &json!({"scope": "experiment", "id": SECOND_TEST, "reason": OWN_HOLD_REASON}),
+        )?;
         let _deferred = self.nodes.defer_jobs();
         for day in 0..=world.days {
             progress.show_day(day);
             for (round, start) in world.rounds(day).enumerate() {
                 if round == 0 {
-                    self.prepare_day(day, &mut customers)?;
+                    self.prepare_day(day, living)?;
                 }
-                self.play_round(day, round, start, &mut customers)?;
+                self.play_round(day, round, start, living)?;
+                if (day, round) == (0, 0) {
+                    (self.on_trained)();
+                }
             }
             // The learner is deferred, so it trains after the first week and then every other, however fast the machine is.
             if day % 14 == 6 && day < world.days {
-                self.wait_for_jobs()?;
+                self.wait_for_jobs();
+                (self.on_trained)();
             }
         }
-        self.advance_to(Timestamp::MAX)?;
-        self.wait_for_deliveries()?;
+
+        self.advance_to(Timestamp::MAX);
+        self.wait_for_deliveries();
+        self.fulfil_last_orders(living)?;
         // The second pass is for the jobs that read what the first has counted.
-        self.wait_for_jobs()?;
-        self.wait_for_jobs()?;
-        campaigns::planned(world).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
-        Ok(GroundTruth {
-            customers,
-            declined_orders: self.gateway.declined(),
-            refusals: self.calls.refusals(),
-        })
+        self.wait_for_jobs();
+        self.wait_for_jobs();
+        campaigns::planned(world).iter().try_for_each(|run| self.launch(run))
+    }
+
+    /// Otherwise they would stay open in a demo whose customers stop.
+    fn fulfil_last_orders(&self, living: &mut Living<'_>) -> Result<(), Failure> {
+        let day = self.world.days;
+        let inboxes = self.gateway.take_inboxes(0, Duration::ZERO);
+        self.for_each_batch(living, day, &|player, batch| {
+            batch.iter_mut().try_for_each(|customer| {
+                let Some(inbox) = inboxes.get(&customer.subscriber.id) else { return Ok(()) };
+                let rng = &mut self.world.response_rng(customer.subscriber.number, day, 0);
+                player.play(customer, Activity::Reading, inbox, rng)
+            })
+        })?;
+        self.wait_for_deliveries();
+        Ok(())
+    }
+
+    /// A visitor's run with the same id stays as it is.
+    fn launch(&self, run: &CampaignBody) -> Result<(), Failure> {
+        let exists = self.client.get::<IgnoredAny>(&format!("/v1/campaigns/{}", run.run)).is_ok();
+        if exists { Ok(()) } else { self.post("/v1/campaigns", run) }
+    }
+
+    /// Whether the history has a hold of its own, and whether a visitor has one.
+    fn holds(&self) -> [bool; 2] {
+        let holds = self
+            .client
+            .get::<HoldsAnswer>("/v1/holds")
+            .map(|answer| answer.into_inner().holds)
+            .unwrap_or_default();
+        [true, false].map(|is_own| holds.iter().any(|hold| (&*hold.reason == OWN_HOLD_REASON) == is_own))
     }
 
     /// Makes the imports of the night before a day.
-    fn prepare_day(&self, day: u32, customers: &mut [Customer]) -> Result<(), Failure> {
-        if day == self.world.day_at(88) {
-            self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"))?;
+    fn prepare_day(&self, day: u32, living: &mut Living<'_>) -> Result<(), Failure> {
+        if day == self.world.day_at(88) && matches!(self.holds(), [true, _]) {
+            // A visitor may have been faster.
+            let _ = self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"));
         }
         let has_price_rise = day == self.world.day_at(45);
-        self.for_each_batch(customers, day, &|player, batch| {
+        self.for_each_batch(living, day, &|player, batch| {
             player.register(batch)?;
             player.import_tags(batch)?;
             if has_price_rise { player.import_price_rise(batch) } else { Ok(()) }
@@ -110,8 +150,8 @@ impl History<'_> {
         // The node repeats this run every week.
         if day == 0 {
             self.post("/v1/learning/history", &json!({}))?;
-            self.wait_for_jobs()?;
-            self.wait_for_jobs()?;
+            self.wait_for_jobs();
+            self.wait_for_jobs();
         }
         Ok(())
     }
@@ -122,24 +162,22 @@ impl History<'_> {
         day: u32,
         round: usize,
         start: Timestamp,
-        customers: &mut [Customer],
+        living: &mut Living<'_>,
     ) -> Result<(), Failure> {
         let previous = self.now();
-        self.advance_to(start)?;
+        self.advance_to(start);
         self.wait_for_daily_entries(day, previous)?;
         if round == 0 {
-            campaigns::starting_on(self.world, day)
-                .iter()
-                .try_for_each(|run| self.post("/v1/campaigns", run))?;
+            campaigns::starting_on(self.world, day).iter().try_for_each(|run| self.launch(run))?;
             self.wait_for_campaigns()?;
         }
 
         // Each day a second earlier. Otherwise an offer that is open for whole days would end in the very instant in which a customer responds.
         let end = start.plus_ms(ROUND_MS);
-        self.advance_to(end.plus_ms(-1_000 * i64::from(day + 1)))?;
+        self.advance_to(end.plus_ms(-1_000 * i64::from(day + 1)));
         let inboxes = self.gateway.take_inboxes(usize::MAX, Duration::ZERO);
         let empty = Inbox::default();
-        self.for_each_batch(customers, day, &|player, batch| {
+        self.for_each_batch(living, day, &|player, batch| {
             batch.iter_mut().try_for_each(|customer| {
                 let inbox = inboxes.get(&customer.subscriber.id).unwrap_or(&empty);
                 let number = customer.subscriber.number;
@@ -149,13 +187,13 @@ impl History<'_> {
             })
         })?;
 
-        self.advance_to(end)
+        self.advance_to(end);
+        Ok(())
     }
 
-    fn for_each_batch(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {
-        for number in self.erasures.try_iter().filter_map(|id| self.world.customer_number(id.as_str())) {
-            customers[number as usize].restore(Contract::Erased);
-        }
+    fn for_each_batch(&self, living: &mut Living<'_>, day: u32, work: &Work<'_>) -> Result<(), Failure> {
+        living.forget_erased()?;
+        let customers = &mut living.customers;
         let playbook =
             self.nodes.playbook().ok_or_else(|| Failure::Failed("the node has stopped".to_owned()))?;
 
@@ -186,6 +224,11 @@ impl History<'_> {
     /// Waits for the scans of the journeys whose daily time has passed since `previous`.
     fn wait_for_daily_entries(&self, day: u32, previous: Timestamp) -> Result<(), Failure> {
         let now = self.now();
+        let minutes = || {
+            self.nodes
+                .playbook()
+                .map_or_else(Vec::new, |playbook| Vec::from_iter(playbook.journeys.daily_minutes()))
+        };
         for minute in self.world.playbook.journeys.daily_minutes() {
             let at = self.world.time(day, minute);
             if at <= previous || at > now {
@@ -198,32 +241,44 @@ impl History<'_> {
                 "the daily entries of journeys",
                 &|| match self.client.get::<ScanAnswer>(&path) {
                     Ok(scan) => Ok(scan.state != ScanState::Running),
-                    // The scan has not started yet.
-                    Err(CallError::Refused(problem)) if problem.code == "unknown_job" => Ok(false),
-                    Err(error) => Err(error.into()),
+                    // The scan has not started yet, unless a visitor has removed its journeys.
+                    Err(CallError::Refused(problem)) if problem.code == "unknown_job" => {
+                        Ok(!minutes().contains(&minute))
+                    }
+                    Err(error) => Err(error),
                 },
             )?;
         }
         Ok(())
     }
 
-    /// Waits until every campaign round that is due has been evaluated and sent.
+    /// Waits until every due round of the history's own campaigns has been evaluated. A pause may hold any of them up.
     fn wait_for_campaigns(&self) -> Result<(), Failure> {
         let now = self.now();
+        let own =
+            Vec::from_iter((0..=self.world.days).flat_map(|day| campaigns::starting_on(self.world, day)));
         let is_busy = |run: &CampaignAnswer| {
             let is_due = run.next_start.as_ref().is_some_and(|start| start.0 <= now);
-            run.state == "running" || run.job.is_some() || run.waiting > 0 || is_due
+            own.iter().any(|own| own.run == run.run)
+                && !["paused", "ended"].contains(&&*run.state)
+                && (run.state == "running" || run.job.is_some() || is_due)
         };
         self.wait_until("the campaigns", &|| {
-            Ok(!self.client.get::<CampaignsAnswer>("/v1/campaigns")?.campaigns.iter().any(is_busy))
+            let runs = self.client.get::<CampaignsAnswer>("/v1/campaigns")?;
+            Ok(!runs.campaigns.iter().any(is_busy) || matches!(self.holds(), [_, true]))
         })
     }
 
-    fn wait_until(&self, subject: &str, is_done: &dyn Fn() -> Result<bool, Failure>) -> Result<(), Failure> {
+    fn wait_until(
+        &self,
+        subject: &str,
+        is_done: &dyn Fn() -> Result<bool, CallError>,
+    ) -> Result<(), Failure> {
         let stopwatch = Stopwatch::start();
-        while !is_done()? {
+        while matches!(is_done(), Ok(false)) {
             if stopwatch.elapsed() > self.timeout() {
-                return Err(Failure::Failed(format!("{subject} did not finish on {}", self.now())));
+                self.warn(&format!("{subject} did not finish"));
+                break;
             }
             self.interrupt.check()?;
             thread::sleep(POLL_INTERVAL);
@@ -232,14 +287,18 @@ impl History<'_> {
     }
 
     /// Fires the timers that are due, and waits until every message and order has its result.
-    fn wait_for_deliveries(&self) -> Result<(), Failure> {
-        self.nodes.settle(self.timeout()).map_err(Failure::Failed)
+    fn wait_for_deliveries(&self) {
+        self.nodes.settle(self.timeout()).unwrap_or_else(|problem| self.warn(&problem));
     }
 
-    fn wait_for_jobs(&self) -> Result<(), Failure> {
+    fn wait_for_jobs(&self) {
         self.nodes
             .catch_up(self.timeout())
-            .map_err(|jobs| Failure::Failed(format!("the node's background jobs did not finish: {jobs}")))
+            .unwrap_or_else(|jobs| self.warn(&format!("background jobs did not finish: {jobs}")));
+    }
+
+    fn warn(&self, problem: &str) {
+        print_status(&format_args!("warning: the history goes on at {}, although {problem}", self.now()));
     }
 
     /// The longest wait for the node. It allows for an unoptimised build on a busy machine.
@@ -248,17 +307,16 @@ impl History<'_> {
     }
 
     fn now(&self) -> Timestamp {
-        self.clock.clock()()
+        self.clock.clock()().min(crate::clock::now())
     }
 
     /// Moves the clock once nothing is in flight.
-    fn advance_to(&self, at: Timestamp) -> Result<(), Failure> {
-        self.wait_for_deliveries()?;
-        self.clock.advance(Duration::from_millis(at.since_ms(self.now()).try_into().unwrap_or(0)));
-        Ok(())
+    fn advance_to(&self, at: Timestamp) {
+        self.wait_for_deliveries();
+        self.clock.set(at.max(self.now()));
     }
 
     fn post(&self, path: &str, body: &impl Serialize) -> Result<(), Failure> {
-        Ok(self.client.post::<IgnoredAny>(path, body).map(drop)?)
+        self.calls.post::<IgnoredAny>(path, body).map(drop)
     }
 }

@@ -26,11 +26,11 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-const TICK: Duration = Duration::from_secs(1);
-/// What some customer does, and once in how many ticks. A dropped call earns a credit and an apology, also during quiet hours.
+pub const TICK: Duration = Duration::from_secs(1);
+/// What some customer does, and once in how many ticks. A dropped call earns a credit and an apology.
 const ROUTINE: [(Activity, u64); 6] = [
     (Activity::Occasion(Occasion::DataSession), 1),
-    (Activity::Visit, 10),
+    (Activity::Visit, 2),
     (Activity::Occasion(Occasion::TopUp), 45),
     (Activity::Occasion(Occasion::DroppedCall), 80),
     (Activity::Occasion(Occasion::LowBalance), 110),
@@ -45,7 +45,7 @@ const DAYS_PER_TICK_MAX: u64 = 10;
 /// The draws for a customer whom an activity suits.
 const DRAWS_MAX: usize = 100;
 
-/// The customers of a demo whose history has ended.
+/// The customers, and what they need to live in real time.
 pub struct Living<'a> {
     pub world: &'a World,
     pub customers: Vec<Customer>,
@@ -57,6 +57,8 @@ pub struct Living<'a> {
     pub data_dir: &'a Path,
     /// The file to which acknowledged events are appended.
     pub acknowledged_log: Option<&'a Path>,
+    /// The ticks so far.
+    pub tick_count: u64,
 }
 
 /// What one customer does in a tick.
@@ -72,8 +74,9 @@ impl Living<'_> {
         let mut next_turn = turn_at(self.world, now());
         let mut acknowledged = 0;
         let mut is_failing = false;
-        for tick in 0.. {
-            let result = self.tick(tick, now(), &mut next_turn);
+        loop {
+            let now = now();
+            let result = self.tick(now, &due_customers(self.world, &mut next_turn, now));
             acknowledged += result.as_ref().map_or(0, |count| *count as u64);
             if let Some(failure) = result.as_ref().err().filter(|_| !is_failing && !interrupt.is_raised()) {
                 print_status(&format_args!("The simulated customers will try again: {failure}"));
@@ -99,16 +102,20 @@ impl Living<'_> {
         if has_changed { self.saved.write(self.data_dir) } else { Ok(()) }
     }
 
-    /// Returns the number of events that were acknowledged.
-    fn tick(&mut self, tick: u64, now: Timestamp, next_turn: &mut u64) -> Result<usize, Failure> {
+    /// Lives one [`TICK`], in which the `due` customers live their day. Returns the number of events that were acknowledged.
+    pub fn tick(&mut self, now: Timestamp, due: &[u32]) -> Result<usize, Failure> {
         self.forget_erased()?;
         let Some(playbook) = (self.active_playbook)() else { return Ok(0) };
         let rng = &mut Rng::new(self.world.seed, now.ms().unsigned_abs());
         let day = day_at(self.world, now);
 
-        let mut steps = self.routine(tick, day, rng);
-        let due = due_customers(self.world, next_turn, now).into_iter();
-        steps.extend(due.map(|number| Step { number, activity: Activity::Day, inbox: Inbox::default() }));
+        let mut steps = self.routine(self.tick_count, day, rng);
+        self.tick_count += 1;
+        steps.extend(due.iter().map(|&number| Step {
+            number,
+            activity: Activity::Day,
+            inbox: Inbox::default(),
+        }));
         for (id, inbox) in self.gateway.take_inboxes(MESSAGES_PER_TICK, CRM_DELAY) {
             let number = self.world.customer_number(&id);
             steps.extend(number.map(|number| Step { number, activity: Activity::Reading, inbox }));
@@ -137,7 +144,8 @@ impl Living<'_> {
         let choose = |(activity, _): (Activity, u64)| {
             let suits = |number: &u32| {
                 let customer = &self.customers[*number as usize];
-                !matches!(customer.contract(), Contract::Ended | Contract::Erased)
+                (!customer.subscriber.is_new() || customer.subscriber.joins_on < day)
+                    && !matches!(customer.contract(), Contract::Ended | Contract::Erased)
                     && !matches!(activity, Activity::Occasion(occasion) if !occasion.suits(&customer.subscriber, day))
             };
             let number = (0..DRAWS_MAX).map(|_| rng.int_between(0, self.world.customers - 1)).find(suits)?;

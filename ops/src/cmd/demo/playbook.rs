@@ -90,7 +90,7 @@ fn files(demo_yaml: String, catalogue: &Catalogue) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Gives a recipe's offers a value in the second KPI, and its partner a commission.
+/// Gives a recipe's offers a value in the second KPI, and its partner a commission. Removes its quiet hours.
 fn adapt_recipe(text: &str) -> String {
     let adapt_line = |line: &str| {
         if let Some(clv) = line.strip_prefix("    value: {clv: ").and_then(|rest| rest.strip_suffix('}')) {
@@ -102,7 +102,8 @@ fn adapt_recipe(text: &str) -> String {
             format!("{line}\n")
         }
     };
-    text.lines().map(adapt_line).collect()
+    let paragraphs = text.split_inclusive("\n\n").filter(|paragraph| !paragraph.contains("quiet_hours:"));
+    paragraphs.flat_map(str::lines).map(adapt_line).collect()
 }
 
 #[cfg(test)]

@@ -53,8 +53,7 @@ orders:
 caps:
   - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 3, window: {rolling: 7d}}
 
-quiet_hours:
-  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+# There are no quiet hours, so that a campaign sends whenever a visitor launches it. The history plays only by day.
 
 suppress:
   - {on: rejected, match: "c.kind != 'retention'", scope: offer, then: 90d}

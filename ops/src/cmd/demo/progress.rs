@@ -21,6 +21,11 @@ impl<'a> Progress<'a> {
         Progress { world, embedding, bar: progress_bar(world.days.into(), "days") }
     }
 
+    /// Prints a line above the bar.
+    pub fn print(&self, text: &str) {
+        self.bar.suspend(|| print_status(&text));
+    }
+
     /// Shows the day that is being played, which counts from 0.
     pub fn show_day(&self, day: u32) {
         let days = self.world.days;

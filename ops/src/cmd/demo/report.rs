@@ -15,10 +15,10 @@ use std::path::Path;
 pub fn summary(
     client: &Client,
     world: &World,
-    truth: &GroundTruth,
+    truth: &GroundTruth<'_>,
     findings: &Findings,
 ) -> Result<String, Failure> {
-    let customers = &truth.customers;
+    let customers = truth.customers;
     let purchases = customers.iter().map(|customer| u64::from(customer.actual.purchases)).sum();
     let cancellations = customers.iter().filter(|customer| customer.actual.has_left).count() as u64;
     let totals = format!(
@@ -83,7 +83,7 @@ fn learning(world: &World, findings: &Findings) -> String {
 }
 
 /// The messages and orders, with everything that went wrong.
-fn operations(client: &Client, world: &World, truth: &GroundTruth) -> Result<String, Failure> {
+fn operations(client: &Client, world: &World, truth: &GroundTruth<'_>) -> Result<String, Failure> {
     let kpis = client.get::<KpisAnswer>(&format!("/v1/kpis?by=origin&from={}", world.date(0)))?;
     let has_reached_customers = |journey: &str| {
         let origin = format!("journey:{journey}/");

@@ -21,7 +21,7 @@ const FILE_NAME: &str = "tour.json";
 const PROGRAMME_PAGE: &str = "/console/experiments/id/universal";
 const NOTE_TITLE: &str = "Measured and true uplift";
 const NOTE_TEXT: &str = "Rapport measures against a control group. The true effect is known only because the customers are simulated. \
-                         Both are as of the end of the simulated history.";
+                         Both are as of the end of the simulated history, and include what you changed until then.";
 
 /// The part of the tour that comes from the history's [`Findings`].
 #[derive(Default, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ pub fn build(data_dir: &Path, client: &Client, playbook: &Playbook) -> Result<To
         customer_stop("One customer's 13 offers", text, id, "?whole=1")
     });
     let channels = examples::with_one_offer_everywhere(client)?.map(|id| {
-        let text = "The app, the website and the help desk lead with one offer at one price. Messages also obey caps and quiet hours.";
+        let text = "The app, the website and the help desk lead with one offer at one price. Messages also obey caps.";
         customer_stop("The same offer in every channel", text, id, "?channels=1")
     });
     let plan = examples::with_personal_plan(client)?.map(|id| {

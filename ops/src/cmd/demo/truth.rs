@@ -43,17 +43,21 @@ pub struct CampaignEffect {
 }
 
 impl Findings {
-    pub fn measure(client: &Client, world: &World, truth: &GroundTruth) -> Result<Findings, Failure> {
+    pub fn measure(client: &Client, world: &World, truth: &GroundTruth<'_>) -> Result<Findings, Failure> {
         let mut campaigns = Vec::new();
-        for run in client.get::<CampaignsAnswer>("/v1/campaigns")?.campaigns.iter().rev() {
+        let runs = client.get::<CampaignsAnswer>("/v1/campaigns")?.into_inner().campaigns;
+        // A visitor's run may sell the same offer.
+        let is_only_seller =
+            |run: &&CampaignAnswer| runs.iter().filter(|other| other.offers == run.offers).count() == 1;
+        for run in runs.iter().rev().filter(is_only_seller) {
             campaigns.extend(campaign_effect(client, world, truth, run)?);
         }
 
         Ok(Findings {
             programme: programme_effects(client, truth)?,
             campaigns,
-            learning: Learning::evaluate(client, world, &truth.customers)?,
-            segment: Segment::discover(client, world, &truth.customers)?,
+            learning: Learning::evaluate(client, world, truth.customers)?,
+            segment: Segment::discover(client, world, truth.customers)?,
         })
     }
 }
@@ -73,7 +77,7 @@ impl Measure {
     }
 }
 
-fn programme_effects(client: &Client, truth: &GroundTruth) -> Result<Vec<Effect>, Failure> {
+fn programme_effects(client: &Client, truth: &GroundTruth<'_>) -> Result<Vec<Effect>, Failure> {
     let Some(treated) = treated_group(client, "experiment/universal")? else { return Ok(Vec::new()) };
     let true_effect = |figure: fn(&Outcomes) -> f64| -> f64 {
         truth.customers.iter().map(|customer| figure(&customer.actual) - figure(&customer.untreated)).sum()
@@ -97,7 +101,7 @@ fn programme_effects(client: &Client, truth: &GroundTruth) -> Result<Vec<Effect>
 fn campaign_effect(
     client: &Client,
     world: &World,
-    truth: &GroundTruth,
+    truth: &GroundTruth<'_>,
     run: &CampaignAnswer,
 ) -> Result<Option<CampaignEffect>, Failure> {
     // What a retention offer prevents may lie beyond the report's window.

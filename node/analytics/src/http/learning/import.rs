@@ -12,7 +12,6 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::{audit_dry_run, require};
 use node_web::error::Problem;
-use node_web::freeze::require_unfrozen;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use playbook::{Playbook, Timestamp};
@@ -33,7 +32,6 @@ pub async fn import(
         audit_dry_run(&request);
     } else {
         require(&caller, Right::Publish)?;
-        require_unfrozen(&core, &request)?;
     }
     let playbook = core.node.require_playbook()?.playbook;
     let now = (core.clock)();
