@@ -21,7 +21,7 @@ pub fn to_timestamp(at: SystemTime) -> Timestamp {
 }
 
 /// Measures elapsed time.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {

@@ -3,6 +3,7 @@
 mod cluster;
 mod learning;
 mod living;
+mod phone;
 mod tour;
 
 use crate::harness::node::free_ports;

@@ -71,6 +71,7 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/import", web::get().to(import::show))
         .route("/import", web::post().to(import::submit))
         .route("/banner", web::get().to(banner::fragment))
+        .route("/demo/{name}", web::get().to(tour::embedded_page))
         .route("/search", web::get().to(search::page))
         .route("/search/offers", web::get().to(search::offer_suggestions))
         .configure(customer::configure)

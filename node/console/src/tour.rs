@@ -1,10 +1,30 @@
-//! Shows the [`Tour`] of a program that embeds the node. Without one, these sections are empty.
+//! Shows the [`Tour`] and the pages of a program that embeds the node. Without one, these sections are empty.
 
+use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
-use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Tour};
+use actix_web::{HttpResponse, web};
+use maud::{Markup, PreEscaped, html};
+use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Resource, Tour};
+use node_web::access::rights::Right;
+
+/// `GET /console/demo/{name}`
+pub async fn embedded_page(context: PageContext, name: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    context.require(Right::SeeCustomer)?;
+    let query = context.query();
+    let pages = context.core.embedding.pages();
+
+    Ok(match pages.and_then(|pages| pages.get(&name, &|parameter| query.text(parameter).to_owned())) {
+        Some(Resource::Page { title, html }) => {
+            context.page(title, MenuItem::Home, &PreEscaped(html.to_owned()))
+        }
+        Some(Resource::File { content_type, body }) => {
+            HttpResponse::Ok().content_type(content_type).body(body)
+        }
+        None => crate::no_such_page(context).await,
+    })
+}
 
 /// The list of stops, for Home.
 pub fn overview(context: &PageContext) -> Markup {

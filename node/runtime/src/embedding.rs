@@ -1,4 +1,4 @@
-//! What a program that embeds nodes, such as the demo, supplies while they run: the console's banner and a tour.
+//! What a program that embeds nodes, such as the demo, supplies while they run: the console's banner, a tour and pages of its own.
 //!
 //! None of it is stored or replicated. The nodes of one process share the handle.
 
@@ -19,7 +19,27 @@ pub struct Embedding(Arc<RwLock<Supplied>>);
 struct Supplied {
     banner: Option<Banner>,
     tour: Arc<Tour>,
+    pages: Option<Arc<dyn Pages>>,
     erasures: Option<SyncSender<CustomerId>>,
+}
+
+/// What the console serves below `/console/demo/`, to users who may see customers.
+pub trait Pages: std::fmt::Debug + Send + Sync {
+    /// The resource with this name, for a request with these query parameters.
+    fn get(&self, name: &str, parameter: &dyn Fn(&str) -> String) -> Option<Resource>;
+}
+
+/// A response of [`Pages`].
+pub enum Resource {
+    /// Trusted HTML, which the console puts into its layout.
+    Page {
+        title: &'static str,
+        html: &'static str,
+    },
+    File {
+        content_type: &'static str,
+        body: String,
+    },
 }
 
 /// A line at the top of every page, after the option `console_banner`.
@@ -95,6 +115,14 @@ impl Embedding {
 
     pub fn set_tour(&self, tour: Tour) {
         self.0.write().tour = Arc::new(tour);
+    }
+
+    pub fn pages(&self) -> Option<Arc<dyn Pages>> {
+        self.0.read().pages.clone()
+    }
+
+    pub fn set_pages(&self, pages: Arc<dyn Pages>) {
+        self.0.write().pages = Some(pages);
     }
 
     /// Receives the ids of erased customers, some more than once, so that the program's calls do not create them again.

@@ -16,6 +16,7 @@ mod events;
 mod behaviour;
 mod nodes;
 mod terminal;
+mod phone;
 mod gateway;
 mod channels;
 mod calls;
@@ -247,7 +248,7 @@ impl Demo<'_> {
             on_trained: &|| {
                 self.offer_tour();
                 announcement.call_once(|| {
-                    progress.print("The first model is trained: take the tour on the console's Home page.")
+                    progress.print("The first model is trained: take the tour on the console's Home page.");
                 });
             },
             interrupt,
@@ -348,6 +349,11 @@ impl Demo<'_> {
         active_playbook: &'a (dyn Fn() -> Option<Arc<Playbook>> + Sync),
         erasures: Receiver<CustomerId>,
     ) -> Living<'a> {
+        // Without living customers, nobody would fulfil the visitor's orders.
+        if self.is_living() {
+            self.embedding.set_pages(Arc::clone(&gateway.phone) as _);
+        }
+
         Living {
             world,
             customers: saved.restore_customers(world),
@@ -391,7 +397,7 @@ impl Demo<'_> {
     /// The demo is worth serving without its tour.
     fn offer_tour(&self) {
         let Some(playbook) = self.nodes.playbook() else { return };
-        match tour::build(self.data_dir, self.client, &playbook) {
+        match tour::build(self.data_dir, self.client, &playbook, self.embedding.pages().is_some()) {
             Ok(tour) => self.embedding.set_tour(tour),
             Err(error) => print_status(&format_args!("warning: the console offers no tour: {error}")),
         }

@@ -104,7 +104,7 @@ fn read_saved(home: &Path) -> Json {
 }
 
 /// Its purpose is exempt from caps, which a short history has used up.
-fn publish_offer(client: &Client) {
+pub fn publish_offer(client: &Client) {
     let offer = json!({
         "title": "Voicemail", "purpose": "service", "price": 1, "order": "add-subscription", "value": {"clv": 4},
         "channels": ["sms"], "content": {"sms": {"text": "Reply YES for voicemail."}},
@@ -114,7 +114,7 @@ fn publish_offer(client: &Client) {
 }
 
 /// Launches a campaign for that offer, and waits until a customer has responded in this way.
-fn launch_and_wait(client: &Client, run: &str, response: &str) {
+pub fn launch_and_wait(client: &Client, run: &str, response: &str) {
     let campaign = json!({"run": run, "channel": "sms", "purpose": "service", "offers": ["voicemail"]});
     client.json("POST", "/v1/campaigns", &campaign).ok();
 

@@ -2,6 +2,7 @@
 //!
 //! A channel of kind `file` flushes each message to disk, which takes minutes for a whole history, and reports no results.
 
+use super::phone::Phone;
 use crate::clock::Stopwatch;
 use parking_lot::Mutex;
 use playbook::Timestamp;
@@ -57,6 +58,7 @@ pub struct Inbox {
 /// A gateway that listens until the process ends.
 pub struct Gateway {
     pub address: SocketAddr,
+    pub phone: Arc<Phone>,
     queue: Arc<Mutex<Queue>>,
 }
 
@@ -64,6 +66,7 @@ pub struct Gateway {
 #[derive(Default)]
 struct Queue {
     capacity: usize,
+    phone: Arc<Phone>,
     unread: VecDeque<Message>,
     /// Each with the time since its arrival.
     orders: Vec<(Stopwatch, Order)>,
@@ -99,7 +102,8 @@ impl Gateway {
                 thread::spawn(move || serve(&stream, &queue, declines_until));
             }
         });
-        Ok(Gateway { address, queue })
+        let phone = Arc::clone(&queue.lock().phone);
+        Ok(Gateway { address, phone, queue })
     }
 
     /// The number of orders that were declined.
@@ -139,6 +143,11 @@ impl Queue {
 
         match received {
             Received::Declined(_) => self.declined += 1,
+            Received::Message(message) if message.customer == self.phone.customer() => {
+                if message.channel == "sms" {
+                    self.phone.receive(&message.contact_id, &message.content["text"]);
+                }
+            }
             _ if self.unread.len() + self.orders.len() >= self.capacity => {}
             Received::Message(message) => self.unread.push_back(message),
             Received::Fulfilled(order) => self.orders.push((Stopwatch::start(), order)),

@@ -7,7 +7,7 @@
 use super::behaviour::Customer;
 use super::calls::Calls;
 use super::gateway::{Gateway, Inbox};
-use super::living::Living;
+use super::living::{Living, TICK};
 use super::nodes::Nodes;
 use super::player::{Activity, Player};
 use super::progress::Progress;
@@ -52,7 +52,7 @@ pub struct History<'a> {
     pub gateway: &'a Gateway,
     pub progress: &'a Progress<'a>,
     /// Called whenever there is a new model, and so new examples for the tour.
-    pub on_trained: &'a dyn Fn(),
+    pub on_trained: &'a (dyn Fn() + Sync),
 }
 
 /// What really happened, for comparison with the node's reports.
@@ -86,10 +86,11 @@ impl History<'_> {
                 if (day, round) == (0, 0) {
                     (self.on_trained)();
                 }
+                self.rest(day, living)?;
             }
             // The learner is deferred, so it trains after the first week and then every other, however fast the machine is.
             if day % 14 == 6 && day < world.days {
-                self.wait_for_jobs();
+                self.wait_for_jobs(living)?;
                 (self.on_trained)();
             }
         }
@@ -98,9 +99,29 @@ impl History<'_> {
         self.wait_for_deliveries();
         self.fulfil_last_orders(living)?;
         // The second pass is for the jobs that read what the first has counted.
-        self.wait_for_jobs();
-        self.wait_for_jobs();
+        self.wait_for_jobs(living)?;
+        self.wait_for_jobs(living)?;
         campaigns::planned(world).iter().try_for_each(|run| self.launch(run))
+    }
+
+    /// While somebody uses the phone, the days do not race on, so that their offers stay valid.
+    fn rest(&self, day: u32, living: &mut Living<'_>) -> Result<(), Failure> {
+        if self.gateway.phone.is_in_use() {
+            self.progress.show_rest(day);
+            while self.gateway.phone.is_in_use() {
+                self.live_in_real_time(living)?;
+            }
+            self.progress.show_day(day);
+        }
+        Ok(())
+    }
+
+    fn live_in_real_time(&self, living: &mut Living<'_>) -> Result<(), Failure> {
+        self.interrupt.sleep(TICK)?;
+        if self.clock.clock()() < Timestamp::MAX {
+            self.clock.advance(TICK);
+        }
+        living.tick(self.now(), &[]).map(drop)
     }
 
     /// Otherwise they would stay open in a demo whose customers stop.
@@ -150,8 +171,8 @@ impl History<'_> {
         // The node repeats this run every week.
         if day == 0 {
             self.post("/v1/learning/history", &json!({}))?;
-            self.wait_for_jobs();
-            self.wait_for_jobs();
+            self.wait_for_jobs(living)?;
+            self.wait_for_jobs(living)?;
         }
         Ok(())
     }
@@ -177,12 +198,13 @@ impl History<'_> {
         self.advance_to(end.plus_ms(-1_000 * i64::from(day + 1)));
         let inboxes = self.gateway.take_inboxes(usize::MAX, Duration::ZERO);
         let empty = Inbox::default();
+        let visitor = self.gateway.phone.customer();
         self.for_each_batch(living, day, &|player, batch| {
             batch.iter_mut().try_for_each(|customer| {
                 let inbox = inboxes.get(&customer.subscriber.id).unwrap_or(&empty);
                 let number = customer.subscriber.number;
-                let activity =
-                    if round == World::active_round(number) { Activity::Day } else { Activity::Reading };
+                let is_active = round == World::active_round(number) && customer.subscriber.id != visitor;
+                let activity = if is_active { Activity::Day } else { Activity::Reading };
                 player.play(customer, activity, inbox, &mut self.world.response_rng(number, day, round))
             })
         })?;
@@ -291,10 +313,22 @@ impl History<'_> {
         self.nodes.settle(self.timeout()).unwrap_or_else(|problem| self.warn(&problem));
     }
 
-    fn wait_for_jobs(&self) {
-        self.nodes
-            .catch_up(self.timeout())
-            .unwrap_or_else(|jobs| self.warn(&format!("background jobs did not finish: {jobs}")));
+    /// Training takes a while, during which the phone must work.
+    fn wait_for_jobs(&self, living: &mut Living<'_>) -> Result<(), Failure> {
+        thread::scope(|scope| {
+            let jobs = scope.spawn(|| {
+                let result = self.nodes.catch_up(self.timeout());
+                result.unwrap_or_else(|jobs| self.warn(&format!("background jobs did not finish: {jobs}")));
+            });
+            while !jobs.is_finished() {
+                if self.gateway.phone.is_in_use() {
+                    self.live_in_real_time(living)?;
+                } else {
+                    thread::sleep(POLL_INTERVAL);
+                }
+            }
+            Ok(())
+        })
     }
 
     fn warn(&self, problem: &str) {

@@ -97,6 +97,7 @@ impl Living<'_> {
         for number in self.erasures.try_iter().filter_map(|id| self.world.customer_number(id.as_str())) {
             let customer = &mut self.customers[number as usize];
             customer.restore(Contract::Erased);
+            self.gateway.phone.forget(&customer.subscriber.id);
             has_changed |= self.saved.record(customer);
         }
         if has_changed { self.saved.write(self.data_dir) } else { Ok(()) }
@@ -123,11 +124,13 @@ impl Living<'_> {
 
         let mut player = Player::new(self.world, &playbook, self.calls, day, now);
         let mut has_changed = false;
+        let visitor = self.gateway.phone.customer();
         for Step { number, activity, inbox } in steps {
             let customer = &mut self.customers[number as usize];
             if activity == Activity::Day && !customer.is_erased {
                 player.import_tags(std::slice::from_ref(customer))?;
             }
+            let activity = if customer.subscriber.id == visitor { Activity::Reading } else { activity };
             player.play(customer, activity, &inbox, rng)?;
             has_changed |= self.saved.record(customer);
         }

@@ -337,6 +337,31 @@ offers:
       default: {title: "Our best camera yet", body: "Trade in your phone, and get this year's flagship for {{ price | money }} a month over 24 months."}
       desk: {script: "If you trade in your phone, this year's flagship is {{ price | money }} a month over 24 months."}
 
+  # After a survey
+  - id: goodwill-data
+    title: "10 GB as an apology"
+    group: feedback
+    order: grant-reward
+    lasts: 365d
+    value: {clv: 15, revenue_30d: 1}
+    rules: {eligible: "t.nps <= 6"}
+    channels: [app, web, desk]
+    content:
+      default: {title: "We can do better", body: "Here are 10 GB on us, while we put things right."}
+      desk: {script: "I am sorry that we have let you down. May I add 10 GB, free of charge?"}
+
+  - id: invite-a-friend
+    title: "Invite a friend"
+    group: feedback
+    order: grant-reward
+    lasts: 365d
+    value: {clv: 30, revenue_30d: 5}
+    rules: {eligible: "t.nps >= 7"}
+    channels: [app, web, desk]
+    content:
+      default: {title: "Glad you like us", body: "Invite a friend, and you both get a month free."}
+      desk: {script: "Thank you for your rating. If you invite a friend, you both get a month free."}
+
   # Prepaid
   - id: weekend-data
     title: "Unlimited weekend"

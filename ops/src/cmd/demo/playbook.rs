@@ -18,6 +18,8 @@ use std::net::SocketAddr;
 /// The voucher pool of the recipe `nearby-coupon`, and the most codes that one request takes.
 const VOUCHER_POOL: &str = "shop-coupons";
 const CODES_MAX: u32 = 50_000;
+/// The steps that a visitor with the phone would otherwise wait for.
+const SHORTENED_WAITS: [&str; 3] = ["first-week", "after-warning", "after-arrival"];
 
 /// Publishes the playbook. Messages go to `gateway`, or without one to files.
 pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> Result<(), CallError> {
@@ -90,12 +92,18 @@ fn files(demo_yaml: String, catalogue: &Catalogue) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Gives a recipe's offers a value in the second KPI, and its partner a commission. Removes its quiet hours.
+/// Gives a recipe's offers a value in the second KPI, and its partner a commission. Removes its quiet hours, and shortens waits.
 fn adapt_recipe(text: &str) -> String {
     let adapt_line = |line: &str| {
         if let Some(clv) = line.strip_prefix("    value: {clv: ").and_then(|rest| rest.strip_suffix('}')) {
             // A year's margin is a third of the revenue of twelve months.
             format!("    value: {{clv: {clv}, revenue_30d: \"{} / 4\"}}\n", clv.trim_matches('"'))
+        } else if line.contains("{id: after-purchase, wait: ") {
+            // The insurance follows a purchase at once.
+            String::new()
+        } else if SHORTENED_WAITS.iter().any(|step| line.contains(&format!("{{id: {step}, wait: "))) {
+            let (step, rest) = line.split_once("wait: ").unwrap_or_default();
+            format!("{step}wait: {{for: 2s{}\n", rest.trim_start_matches(|ch| ch != '}'))
         } else if line.starts_with("    owner: \"partner:") {
             format!("{line}\n    partner_pays: 25\n")
         } else {

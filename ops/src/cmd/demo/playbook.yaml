@@ -47,11 +47,12 @@ events:
 
 orders:
   - {id: add-subscription, to: crm, data: {product: c.offer, price: c.price}}
+  - {id: grant-reward, to: charging, done_when: taken, data: {reward: c.offer}}
   - {id: ship-article, to: shop, done_when: taken, data: {article: c.offer, price: c.price}}
   - {id: refer-to-partner, to: shop, done_when: taken, data: {partner: c.owner, article: c.offer}}
 
 caps:
-  - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 3, window: {rolling: 7d}}
+  - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention' && !(c.offer in ['device-insurance', 'phone-insurance'])", limit: 3, window: {rolling: 7d}}
 
 # There are no quiet hours, so that a campaign sends whenever a visitor launches it. The history plays only by day.
 
@@ -60,6 +61,16 @@ suppress:
   - {on: accepted, scope: family, match: "c.group in ['plans', 'devices', 'loyalty'] || c.owner != 'own'", then: 365d}
 
 family_max: 2
+
+# What the customer is looking at comes first, and on the home screen whatever follows from their last step.
+context_weights:
+  - {when: "c.section == 'phones'", group: devices, first: true}
+  - {when: "c.section == 'entertainment'", group: entertainment, first: true}
+  - {when: "c.section == 'travel'", group: travel, first: true}
+  - {when: "!has(c.section)", offer: phone-insurance, first: true}
+  - {when: "!has(c.section)", offer: extra-data, first: true}
+  - {when: "!has(c.section)", offer: travel-pass, first: true}
+  - {when: "!has(c.section)", group: feedback, first: true}
 
 pauses:
   - {id: open-complaint, when: "t.open_complaints > 0 && c.kind != 'retention'"}
@@ -77,8 +88,8 @@ outcomes:
   - {id: complaint, on: complaint.opened, better: less}
   - {id: nps, on: survey.answered, amount: data.score, score: nps, within: 90d}
 
-# A new tenant explores much at first, and trusts its priors little.
-explore: {start: 0.6, steady: 0.1, ramp: 60d}
+# A new tenant explores more at first, and trusts its priors little.
+explore: {start: 0.25, steady: 0.1, ramp: 60d}
 learning: {enabled: true, strength: 30}
 
 audiences:

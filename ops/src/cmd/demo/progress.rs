@@ -40,7 +40,17 @@ impl<'a> Progress<'a> {
         if self.bar.is_hidden() && (day.is_multiple_of(days.div_ceil(LINES)) || day == days) {
             print_status(&text);
         }
-        let progress = Some(f64::from(day) / f64::from(days + 1));
+        self.show_banner(day, text);
+    }
+
+    pub fn show_rest(&self, day: u32) {
+        let text = format!("The history rests on {} while the phone is in use.", self.world.date(day));
+        self.print(&text);
+        self.show_banner(day, text);
+    }
+
+    fn show_banner(&self, day: u32, text: String) {
+        let progress = Some(f64::from(day) / f64::from(self.world.days + 1));
         self.embedding.set_banner(Some(Banner { text, progress }));
     }
 }

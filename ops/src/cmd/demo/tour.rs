@@ -40,12 +40,21 @@ pub fn save(data_dir: &Path, findings: &Findings) -> Result<(), Failure> {
 }
 
 /// Puts the tour together for the active playbook.
-pub fn build(data_dir: &Path, client: &Client, playbook: &Playbook) -> Result<Tour, Failure> {
+pub fn build(
+    data_dir: &Path,
+    client: &Client,
+    playbook: &Playbook,
+    has_phone: bool,
+) -> Result<Tour, Failure> {
     let SavedTour { segment, uplift, notes } = load(data_dir)?;
     let customer_stop = |title: &str, text: &str, id: String, query: &str| {
         stop(title, text, format!("/console/customers/{}{query}", encode(&id)))
     };
 
+    let phone = has_phone.then(|| {
+        let text = "Be the customer: open Phones and buy one, take what the banner offers next, and answer the SMS with a score.";
+        stop("A subscriber's phone", text, super::phone::PATH.to_owned())
+    });
     let offers = examples::with_most_reasons(client)?.map(|id| {
         let text = "The best of the whole catalogue, ranked by propensity and value, with the reasons.";
         customer_stop("One customer's 13 offers", text, id, "?whole=1")
@@ -59,7 +68,7 @@ pub fn build(data_dir: &Path, client: &Client, playbook: &Playbook) -> Result<To
         customer_stop("A personal price plan", text, id, "")
     });
 
-    let stops = [offers, channels, segment, kpi_stop(playbook), plan, uplift];
+    let stops = [phone, offers, channels, segment, kpi_stop(playbook), plan, uplift];
     Ok(Tour { stops: stops.into_iter().flatten().collect(), notes })
 }
 
