@@ -9,7 +9,7 @@ use crate::decision::ranking::kernel::Kernel;
 use crate::state::Customer;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
-use playbook::base::decision_request::DecisionRequest;
+use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::offer::{Offer, OfferKind};
 
 /// The part of the customer's history to use.
@@ -79,7 +79,14 @@ pub(crate) fn eligible_offers<'p>(
             && cx.policy.has_consent(&cx.candidate(offer))
             && rule.is_none_or(|rule| rule.holds(&cx.inputs.with_offer(offer)) == Some(true))
     };
-    (0..playbook.offers.len()).filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()
+
+    let mut requested: Vec<usize> = match &request.offer_filter {
+        Some(OfferFilter::Offers(ids)) => ids.iter().filter_map(|id| playbook.offer_ix(id)).collect(),
+        _ => (0..playbook.offers.len()).collect(),
+    };
+    requested.sort_unstable();
+    requested.dedup();
+    requested.into_iter().filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()
 }
 
 /// Purposes whose consent was withdrawn, perhaps because of a message.
