@@ -154,7 +154,7 @@ fn next_steps(args: &InitArgs, setup: &Setup) -> String {
         } else {
             let consents = import("consents", file, "consents");
             format!(
-                "Check that the consents mean what is said above, and import your customers:\n\n{tags}{consents}\n"
+                "Check that the consents were read correctly, and import your customers:\n\n{tags}{consents}\n"
             )
         };
     }

@@ -14,7 +14,7 @@ use playbook::fields::BRACE;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 
-/// Whoever edits a table decides neither who gets an offer, nor on what legal basis, nor what an acceptance causes.
+/// The editor of a table decides neither who gets an offer, nor on what legal basis, nor what an acceptance causes.
 const DEFAULTS_ONLY: [&str; 8] =
     ["rules", "purpose", "order", "price_plan", "trigger", "accepted_by", "on_done", "on_failed"];
 

@@ -43,7 +43,7 @@ impl Customer {
             .then_some(ALREADY_ORDERED)
     }
 
-    /// Whether the order is done, and the operator has not said since whether the customer owns the product.
+    /// Whether the order is done, and the operator has not reported since whether the customer owns the product.
     fn awaits_ownership(&self, product: &Name, order: &Order, turn: Turn<'_>) -> bool {
         if order.state != OrderState::Done || turn.now.since_ms(order.changed_at) >= REPORT_WAIT_MS {
             return false;
