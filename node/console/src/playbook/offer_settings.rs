@@ -161,3 +161,17 @@ fn expand(item: &Json, path: &str) -> Vec<String> {
     };
     keys.iter().flat_map(|key| expand(item, &format!("{prefix}.{key}{rest}"))).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use compiler::source::KeyPath;
+
+    #[test]
+    fn every_field_is_a_key_of_an_offer() {
+        for (path, ..) in GROUPS.iter().flat_map(|group| group.2) {
+            let mut keys = ["offers"].into_iter().chain(path.split('.').take_while(|key| *key != "*"));
+            assert!(keys.try_fold(KeyPath::ROOT, KeyPath::join).is_some(), "{path}");
+        }
+    }
+}

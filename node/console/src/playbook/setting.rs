@@ -251,3 +251,47 @@ impl Options {
         fixed.iter().map(|(id, label)| ((*id).to_owned(), (*label).to_owned())).chain(declared).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use compiler::source::KeyPath;
+
+    /// The beginnings of the fields that [`view`] derives from other keys.
+    const DERIVED: &[&str] = &[
+        "aliases.kinds",
+        "approvals.count",
+        "campaign_approvals.count",
+        "aliases.country",
+        "holdouts.match.",
+        "caps.match.",
+        "quiet_hours.match.",
+        "quiet_hours.from",
+        "quiet_hours.until",
+        "tags.min",
+        "tags.max",
+        "events.fields.",
+        "events.updates.#.operation",
+        "events.updates.#.value",
+        "channels.NAME.translated_footers",
+    ];
+
+    #[test]
+    fn every_field_is_a_key_of_its_section() {
+        let settings = SETTINGS.iter().map(|setting| (setting.section, setting.groups));
+        let channels = CHANNEL_KINDS.iter().map(|kind| ("channels", kind.2));
+
+        let mut unknown = Vec::new();
+        for (section, groups) in settings.chain(channels) {
+            let name = if ["channels", "replies"].contains(&section) { ".NAME" } else { "" };
+            for (key, ..) in groups.iter().flat_map(|group| group.1) {
+                let path = format!("{section}{name}.{key}");
+                let found = path.split('.').filter(|key| *key != "#").try_fold(KeyPath::ROOT, KeyPath::join);
+                if found.is_none() && !DERIVED.iter().any(|start| path.starts_with(start)) {
+                    unknown.push(path);
+                }
+            }
+        }
+        assert!(unknown.is_empty(), "{unknown:?}");
+    }
+}
