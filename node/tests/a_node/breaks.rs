@@ -58,6 +58,48 @@ fn a_renamed_blocklist_is_refused_and_keeps_blocking() {
 }
 
 #[test]
+fn pauses_and_quiet_hours_use_their_audience_and_protect_their_tag() {
+    let operator = Operator::start();
+    let text = PLAYBOOK.replace("has(t.in_debt) && t.in_debt", "in_audience('exempt')")
+        + "quiet_hours: [{match: \"t.in_debt || in_audience('exempt')\", local: ['20:00-08:00']}]\n";
+    operator.publish(&text, &json!({})).ok();
+
+    let uses = operator.client.get("/v1/playbooks/active/uses?section=audiences&id=exempt").ok().to_string();
+    assert!(uses.contains("debtors") && uses.contains("quiet_hours"), "{uses}");
+    assert!(operator.refusal(&text.replace("in_debt", "owes")).contains("in_debt"));
+    operator.stop();
+}
+
+#[test]
+fn a_renamed_stock_is_refused() {
+    let operator = Operator::start();
+    let text = format!(
+        "{PLAYBOOK}caps: [{{id: stock, match: \"c.offer == 'pack'\", subject: offer_total, counts: accepted, limit: 1, window: {{calendar: month}}}}]\n"
+    );
+    operator.publish(&text, &json!({})).ok();
+
+    assert!(operator.refusal(&text.replace("id: stock", "id: units")).contains("stock"));
+    operator.stop();
+}
+
+#[test]
+fn a_price_of_zero_and_a_kpi_that_stops_a_journey_are_named() {
+    let operator = Operator::start();
+    let text = PLAYBOOK
+        .replace("title: Data,", "title: Data, price: 10,")
+        .replace("{clv: 1}", "{clv: 1, reach: 1}")
+        + "  - {id: save, entry: {on: spare_event}, steps: [{id: offer, offer: pack, on_ignore: {after: 1d, then: end}}]}\n"
+        + "kpi: {active: clv}\n";
+    operator.publish(&text, &json!({})).ok();
+
+    assert_eq!(operator.check(&text.replace("price: 10", "price: 11")), "");
+    assert_eq!(operator.check(&text.replace("price: 10", "price: 0")), "offer pack large_price_change");
+    let switched = operator.check(&text.replace("active: clv", "active: reach"));
+    assert!(switched.contains("journey save"), "{switched}");
+    operator.stop();
+}
+
+#[test]
 fn a_renamed_event_is_refused_while_a_journey_waits_for_it() {
     let operator = Operator::start();
     let renamed = PLAYBOOK.replace("payment", "paid");
