@@ -60,6 +60,23 @@ fn text(text: &str) -> Value {
 }
 
 #[test]
+fn a_conjunction_joins_the_reasons_into_a_sentence() {
+    let words = "words: {default: {why_this: It suits you because, and: and}, ";
+    let playbook = PLAYBOOK
+        .replace("words: {", words)
+        .replace("text: years with us", "reason: 'you came {{ value }} years ago'");
+    let mut ann = Subject::consenting(playbook_of(&playbook));
+    ann.tag("usage_mb", Value::Number(12_400.0));
+    ann.tag("years", Value::Int(3));
+
+    let script = ann.decide("desk", Direction::Inbound).items.remove(0).script;
+    assert!(
+        script.ends_with("It suits you because you use about 12,400 MB a month and you came 3 years ago."),
+        "{script}"
+    );
+}
+
+#[test]
 fn script_matches_the_expected_text() {
     let check = |tags: &[(&str, Value)], expected: &str| assert_eq!(item(tags, "desk").script, expected);
     let heavy = ("usage_mb", Value::Number(12_400.5));

@@ -76,3 +76,25 @@ fn answers_are_edited_drawn_and_followed_in_a_dry_run() {
     }
     node.stop().unwrap();
 }
+
+#[test]
+fn the_test_customer_of_a_dry_run_has_an_address() {
+    for source in ["t.phone", "{alias: phone}", "{alias: email}"] {
+        let dir = tempfile::tempdir().unwrap();
+        let (_, journeys) = PLAYBOOK.split_once("journeys:").unwrap();
+        let playbook = format!(
+            "tags: [{{id: phone, type: string}}]
+events: [{{type: closed}}]
+offers: [{{id: pack, value: {{clv: 1}}}}]
+aliases: [{{kind: phone, country: DE}}, {{kind: email}}]
+channels: {{sms: {{kind: file, path: sent.ndjson, to: {source}}}}}
+journeys:{}",
+            journeys.replace("      - {id: bad, goal: bad, then: end}\n", "")
+        );
+        let (node, client) = super::start_with(dir.path(), &playbook);
+
+        let preview = client.json("POST", "/v1/journey-previews", &json!({"journey": "survey"})).json();
+        assert_eq!(preview["steps"][0]["content"]["text"], "How did we do?", "{source}: {preview}");
+        node.stop().unwrap();
+    }
+}
