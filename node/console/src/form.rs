@@ -142,18 +142,30 @@ impl Form {
         }
     }
 
-    /// Records an API error. `fields` maps a keyword in its messages to the field that should show them.
+    /// Records each message of an API error at the one of `fields` that its path ends with, or else whose keyword it contains.
     pub fn add_api_error(&self, error: &ApiError, fields: &[(&str, &str)]) {
         let errors = error.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error");
         let mut messages: Vec<_> = errors
-            .map(|diagnostic| format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix)))
+            .map(|diagnostic| {
+                (
+                    diagnostic.path.as_deref(),
+                    format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix)),
+                )
+            })
             .collect();
         if messages.is_empty() {
-            messages.push(capitalize(error.detail()));
+            messages.push((None, capitalize(error.detail())));
         }
-        for message in messages {
+
+        for (path, message) in messages {
+            let path = format!(".{}", path.unwrap_or_default());
             let lower = message.to_lowercase();
-            let field = fields.iter().find(|(keyword, _)| lower.contains(&keyword.to_lowercase()));
+            let by_path = fields
+                .iter()
+                .filter(|(_, field)| path.ends_with(&format!(".{field}")))
+                .max_by_key(|(_, field)| field.len());
+            let field = by_path
+                .or_else(|| fields.iter().find(|(keyword, _)| lower.contains(&keyword.to_lowercase())));
             self.fail(field.map_or("", |(_, field)| field), message);
         }
     }
