@@ -74,7 +74,7 @@
 # A notice at the top of every page of the console, such as `Staging: test data only`. Default none.
 #console_banner: null
 
-# Holds all sending at every start, until `rapport message release all`. Set it for the first start after a restore, and remove it
+# Holds all sending at every start, until `rapport message resume all`. Set it for the first start after a restore, and remove it
 # afterwards. Default false.
 #start_paused: false
 

@@ -180,7 +180,7 @@ impl Findings {
             self.warning("certificate", None, warning);
         }
         for hold in &status.holds {
-            let detail = format!("the hold {0} is active; `rapport message release {0}` ends it", hold.hold);
+            let detail = format!("the hold {0} is active; `rapport message resume {0}` ends it", hold.hold);
             self.warning("hold", None, &detail);
         }
     }

@@ -46,7 +46,7 @@ use remote::Remote;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Getting started", &["demo", "init"]),
     ("Marketers", &["playbook", "recipe", "campaign", "journey", "customer", "voucher", "partner", "report"]),
-    ("Data scientists", &["learning", "audience", "experiment", "backtest", "tags"]),
+    ("Data scientists", &["learning", "audience", "backtest", "tags"]),
     ("Integrators", &["import", "export", "feed", "hub", "plan"]),
     (
         "Operators",
@@ -100,7 +100,7 @@ pub enum Command {
     #[command(subcommand)]
     Audience(Remote<audience::AudienceCommand>),
     /// Compare the arms of an experiment (A/B test)
-    #[command(subcommand)]
+    #[command(subcommand, hide = true)]
     Experiment(Remote<experiment::ExperimentCommand>),
     /// Report results against control groups, and KPIs over time
     #[command(subcommand)]
@@ -224,7 +224,11 @@ mod tests {
     #[test]
     fn help_lists_every_command_in_exactly_one_group() {
         let command = Cli::command();
-        let mut declared: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        let mut declared: Vec<&str> = command
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+            .map(clap::Command::get_name)
+            .collect();
         let mut grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
         declared.sort_unstable();
         grouped.sort_unstable();
@@ -335,6 +339,12 @@ mod tests {
         check("campaign run --run r --journey j --offer a", false);
         check("campaign run --run r", false);
         check("message hold --run r --reason x", true);
+        check("message pause --run r --reason x", true);
+        check("message resume all", true);
+        check("customer history ann", true);
+        check("customer events ann", true);
+        check("customer decide ann --dry-run", true);
+        check("import attributes file.csv", true);
         check("message waiting --channel sms --json", true);
         check("feed list --json", true);
         check("feed replay dwh --after p", true);

@@ -163,6 +163,9 @@ fn a_run_is_paused_resumed_and_ended_by_command_and_survives_a_kill() {
     assert_eq!(say(&node, "resume").assert_success().json()["state"], "running");
     let before = gateway.received().len();
     until("it to go on", || (gateway.received().len() > before + 10).then_some(()));
+    rapport(&["message", "pause", "--campaign", "slow", "--reason", "a test", "--server", node.server()])
+        .assert_success();
+    rapport(&["message", "resume", "run:slow", "--server", node.server()]).assert_success();
     assert_eq!(say(&node, "end").assert_success().json()["ended_by"], "stopped");
     let again = say(&node, "resume");
     assert!(again.exit_code == 1 && again.stderr.contains("slow has ended"), "{again:?}");

@@ -66,7 +66,7 @@ pub async fn prepare(core: &Core) -> Result<(), NodeError> {
     if is_restored || core.options.start_paused {
         let reason = if is_restored { "restored from a backup" } else { "started with start_paused" };
         core.state::<HoldRegistry>().hold_for_recovery(reason, (core.clock)()).await?;
-        warn!(reason, "all sending is held: run `rapport store replay`, then `rapport message release all`");
+        warn!(reason, "all sending is held: run `rapport store replay`, then `rapport message resume all`");
     }
     if is_restored {
         fs::remove_file(marker)

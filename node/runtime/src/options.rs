@@ -75,7 +75,7 @@ pub struct NodeOptions {
     pub links_url: Option<String>,
     /// A notice at the top of every page of the console, such as `Staging: test data only`. Default none.
     pub console_banner: Option<String>,
-    /// Holds all sending at every start, until `rapport message release all`. Set it for the first start after a restore, and remove it
+    /// Holds all sending at every start, until `rapport message resume all`. Set it for the first start after a restore, and remove it
     /// afterwards. Default false.
     pub start_paused: bool,
     /// The secret, of at least 16 bytes, under which the journal hashes the ids of erased customers; the same for all nodes. Keep it

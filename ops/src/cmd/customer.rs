@@ -42,7 +42,8 @@ pub enum CustomerCommand {
     /// Decide the next best action, with its script and reasons. An outbound decision reserves a contact
     Decide(DecideArgs),
     /// List recent contacts and decisions
-    Events {
+    #[command(alias = "events")]
+    History {
         /// The customer's id
         id: String,
         /// Maximum number of contacts, and of decisions, to list
@@ -55,7 +56,7 @@ pub enum CustomerCommand {
     Explain {
         /// The customer's id
         id: String,
-        /// A contact, a message of a journey, or a decision, as `customer events` lists them
+        /// A contact, a message of a journey, or a decision, as `customer history` lists them
         what: String,
         /// Also explain why this offer was chosen, or why not
         #[arg(long, value_name = "OFFER")]
@@ -112,7 +113,7 @@ pub fn run(command: CustomerCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
         CustomerCommand::Show { id } => show(&id, call),
         CustomerCommand::Decide(args) => decide::run(&args, call),
-        CustomerCommand::Events { id, limit } => history(&id, limit, call),
+        CustomerCommand::History { id, limit } => history(&id, limit, call),
         CustomerCommand::Deliveries(args) => deliveries::run(&args, call),
         CustomerCommand::Explain { id, what: subject_id, offer } => {
             explain::run(&id, &subject_id, offer.as_deref(), call)

@@ -1,5 +1,6 @@
-//! `rapport message hold|release`: pauses and resumes sending on every node.
+//! `rapport message pause|resume`: pauses and resumes sending on every node.
 
+use crate::client::CallError;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Show;
@@ -8,38 +9,38 @@ use node_api::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord};
 use node_api::url::encode;
 use playbook::Name;
 
-/// `rapport message hold`.
+/// `rapport message pause`.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("what").required(true).args(["all", "channel", "campaign", "offer", "journey", "experiment", "run"]))]
 pub struct HoldArgs {
-    /// Hold every message
+    /// Pause every message
     #[arg(long)]
     all: bool,
-    /// Hold messages on this channel
+    /// Pause messages on this channel
     #[arg(long, value_name = "ID")]
     channel: Option<Name>,
-    /// Hold offers of this calendar campaign
+    /// Pause the offers of this calendar entry, or else the campaign run of this name
     #[arg(long, value_name = "ID")]
     campaign: Option<Name>,
-    /// Hold this offer
+    /// Pause this offer
     #[arg(long, value_name = "ID")]
     offer: Option<Name>,
-    /// Hold messages and offers of this journey
+    /// Pause messages and offers of this journey
     #[arg(long, value_name = "ID")]
     journey: Option<Name>,
     /// Stop this experiment: all customers are treated as if it did not exist
     #[arg(long, value_name = "ID")]
     experiment: Option<Name>,
-    /// Hold this campaign run, and the messages that it has decided or deferred
+    /// Pause this campaign run, and the messages that it has decided or deferred
     #[arg(long, value_name = "NAME")]
     run: Option<Name>,
-    /// Also hold orders, such as rewards. They wait without expiring
+    /// Also pause orders, such as rewards. They wait without expiring
     #[arg(long, conflicts_with = "experiment")]
     orders: bool,
     /// The reason, visible to all users
     #[arg(long)]
     reason: Name,
-    /// Who requests the hold [default: you]. With a token, its name is recorded instead
+    /// Who requests the pause [default: you]. With a token, its name is recorded instead
     #[arg(long, env = "USER", default_value = "somebody", hide_env_values = true)]
     by: Name,
 }
@@ -65,7 +66,17 @@ pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
     let (scope, id) = args.scope();
     let body =
         HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()), orders: args.orders };
-    let response = client.post::<HeldAnswer>("/v1/holds", &body)?;
+    let response = match client.post::<HeldAnswer>("/v1/holds", &body) {
+        Err(CallError::Refused(problem)) if problem.code == "unknown_campaign" => {
+            match client.post("/v1/holds", &HoldBody { scope: HoldScopeWord::Run, ..body }) {
+                Err(CallError::Refused(other)) if other.code == "unknown_run" => {
+                    Err(CallError::Refused(problem))
+                }
+                result => result,
+            }
+        }
+        result => result,
+    }?;
     response.print(format, &describe_hold(&response));
     Ok(())
 }
@@ -90,7 +101,7 @@ fn describe_hold(response: &HeldAnswer) -> String {
         }
     };
     format!(
-        "{}{in_flight}\n`rapport message release {}` undoes this",
+        "{}{in_flight}\n`rapport message resume {}` undoes this",
         hold_line(&response.hold),
         response.hold.hold
     )
@@ -115,7 +126,7 @@ mod tests {
                           "in_flight": 2});
         let text = describe_hold(&fixture(hold));
         for expected in
-            ["channel:sms", "by ann: wrong price", "2 were already in flight", "message release channel:sms"]
+            ["channel:sms", "by ann: wrong price", "2 were already in flight", "message resume channel:sms"]
         {
             assert!(text.contains(expected), "{expected:?} in\n{text}");
         }

@@ -36,7 +36,7 @@ pub enum LearningCommand {
     Alike(lookalike::AlikeArgs),
     /// Train a policy offline from a log of steps (reinforcement learning), as the central policy does; needs
     /// no node
-    #[command(after_help = train::TRAIN_HELP)]
+    #[command(name = "train-policy", alias = "train", after_help = train::TRAIN_HELP)]
     Train(train::TrainArgs),
 }
 

@@ -17,10 +17,12 @@ use playbook::Name;
 #[derive(Debug, Subcommand)]
 pub enum MessageCommand {
     /// Pause sending immediately on every node: everything, or one channel, campaign, offer or journey
-    Hold(HoldArgs),
-    /// Release a hold and resume sending
-    Release {
-        /// The hold, such as channel:sms; `rapport cluster status` lists them
+    #[command(alias = "hold")]
+    Pause(HoldArgs),
+    /// Resume sending after a pause
+    #[command(alias = "release")]
+    Resume {
+        /// The pause, such as channel:sms; `rapport cluster status` lists them
         hold: String,
     },
     /// List queued messages and why each is waiting
@@ -67,8 +69,8 @@ pub enum MessageCommand {
 pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     match command {
-        MessageCommand::Hold(args) => hold::hold(args, call)?,
-        MessageCommand::Release { hold } => hold::release(hold, call)?,
+        MessageCommand::Pause(args) => hold::hold(args, call)?,
+        MessageCommand::Resume { hold } => hold::release(hold, call)?,
         MessageCommand::Waiting { channel } => waiting::run(channel.as_deref(), call)?,
         MessageCommand::Unsent(filter) => unsent::list(filter, call)?,
         MessageCommand::Test { offer, to, customer, channel } => {

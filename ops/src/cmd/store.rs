@@ -18,7 +18,7 @@ pub enum StoreCommand {
     /// Copy the embedded store of a node, also while it runs
     #[command(
         after_help = "The copy is a data directory. A node that starts from it pauses all sending until \
-         `rapport message release all`."
+         `rapport message resume all`."
     )]
     Backup {
         /// The node's data directory

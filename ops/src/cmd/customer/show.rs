@@ -141,7 +141,7 @@ fn purchases(view: &CustomerAnswer) -> Table {
     table
 }
 
-/// Builds the contacts table, which `rapport customer events` also uses.
+/// Builds the contacts table, which `rapport customer history` also uses.
 pub fn contacts(contacts: &[ContactAnswer], responses: &[GivenAnswer]) -> Table {
     let mut table = Table::new(&["at", "about", "channel", "purpose", "status", "contact"]).indented(2);
     for contact in contacts {

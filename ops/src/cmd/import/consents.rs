@@ -136,7 +136,7 @@ fn import(args: &ConsentsArgs, mut mapping: Mapping) -> Result<(), Failure> {
     let Some(hold) = hold else { return result.and_then(|()| args.transfer.check_rejected(&counts)) };
     result.map_err(|failure| {
         Failure::Failed(format!(
-            "{failure}. Until then messages that need consent are held; `rapport message release {hold}` \
+            "{failure}. Until then messages that need consent are held; `rapport message resume {hold}` \
              releases them immediately"
         ))
     })?;

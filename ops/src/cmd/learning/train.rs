@@ -1,4 +1,4 @@
-//! `rapport learning train`: runs the central policy's training algorithm on an external log.
+//! `rapport learning train-policy`: runs the central policy's training algorithm on an external log.
 //!
 //! The algorithm itself is [`training::fitted_q`].
 
@@ -21,7 +21,7 @@ pub const TRAIN_HELP: &str = "Each line of the log is JSON: {\"episode\": 7, \"s
  ones count as truncated there. \"done\": true or false on a last step says which it is. The result has \
  a line for each state of the log: {\"state\": {..}, \"action\": .., \"value\": ..}.";
 
-/// `rapport learning train`.
+/// `rapport learning train-policy`.
 #[derive(Debug, Args)]
 pub struct TrainArgs {
     /// The steps, in any order

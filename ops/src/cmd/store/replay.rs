@@ -129,7 +129,7 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
             "{consents} consents recorded, {erased} customers erased, {revoked} tokens revoked, {blocklist_entries} blocklist \
              entries and {erasure_requests} changes to erasure requests written, {vouchers} voucher codes marked as issued; \
              {rejected} lines rejected\n\
-             `rapport message release all` resumes sending"
+             `rapport message resume all` resumes sending"
         )),
     }
     if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
