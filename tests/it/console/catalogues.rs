@@ -91,7 +91,7 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
 }
 
 fn offers(client: &Client, customer: &str) -> Vec<Json> {
-    client.decide(customer, &json!({"channel": "app", "look": true})).ok()["items"]
+    client.decide(customer, &json!({"channel": "app", "look": true, "explore": false})).ok()["items"]
         .as_array()
         .unwrap()
         .clone()
