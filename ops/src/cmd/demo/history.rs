@@ -88,8 +88,8 @@ impl History<'_> {
                 }
                 self.rest(day, living)?;
             }
-            // The learner is deferred, so it trains after the first week and then every other, however fast the machine is.
-            if day % 14 == 6 && day < world.days {
+            // The learner is deferred, so it trains after the first week and then every fourth, however fast the machine is.
+            if day % 28 == 6 && day < world.days {
                 self.wait_for_jobs(living)?;
                 (self.on_trained)();
             }
