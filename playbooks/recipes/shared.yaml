@@ -9,9 +9,9 @@ tags:
   - {id: favourite_channel, type: string, text: preferred channel}
   - {id: born_on, type: time, text: date of birth, learn: false}
   - {id: app_seen_at, type: time, text: last sign-in to the app}
-  - {id: balance, type: number, money: true, text: prepaid balance}
+  - {id: balance, type: number, money: true, text: prepaid balance, reason: "your balance is {{ value }}"}
   - {id: last_topup_at, type: time, text: last top-up}
-  - {id: topup_mean_90d, type: number, money: true, text: usual top-up}
+  - {id: topup_mean_90d, type: number, money: true, text: usual top-up, reason: "you usually top up {{ value }}"}
   - {id: topups_90d, type: int, text: top-ups in 90 days}
   - {id: topups_month, type: int, text: top-ups this month}
   - {id: bundle_ends_at, type: time, text: end of the bundle}

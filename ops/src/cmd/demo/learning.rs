@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, HashSet};
 const CHANNEL: &str = "app";
 /// The customers whose purchases are counted, and those whose decisions are judged.
 const COUNTED_MAX: usize = 10_000;
-const JUDGED_MAX: usize = 1_500;
+const JUDGED_MAX: usize = 800;
 /// A customer who may get none of this many best sellers, as during a complaint, is not judged.
 const BEST_SELLERS: usize = 30;
 
