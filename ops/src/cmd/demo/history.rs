@@ -21,7 +21,7 @@ use crate::output::print_status;
 use ::playbook::Timestamp;
 use node::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer};
-use node_api::hold::HoldsAnswer;
+use node_api::hold::{HoldAnswer, HoldsAnswer};
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::IgnoredAny;
@@ -145,19 +145,13 @@ impl History<'_> {
         if exists { Ok(()) } else { self.post("/v1/campaigns", run) }
     }
 
-    /// Whether the history has a hold of its own, and whether a visitor has one.
-    fn holds(&self) -> [bool; 2] {
-        let holds = self
-            .client
-            .get::<HoldsAnswer>("/v1/holds")
-            .map(|answer| answer.into_inner().holds)
-            .unwrap_or_default();
-        [true, false].map(|is_own| holds.iter().any(|hold| (&*hold.reason == OWN_HOLD_REASON) == is_own))
+    fn has_hold(&self, matches: fn(&HoldAnswer) -> bool) -> bool {
+        self.client.get::<HoldsAnswer>("/v1/holds").is_ok_and(|answer| answer.holds.iter().any(matches))
     }
 
     /// Makes the imports of the night before a day.
     fn prepare_day(&self, day: u32, living: &mut Living<'_>) -> Result<(), Failure> {
-        if day == self.world.day_at(88) && matches!(self.holds(), [true, _]) {
+        if day == self.world.day_at(88) && self.has_hold(|hold| &*hold.reason == OWN_HOLD_REASON) {
             // A visitor may have been faster.
             let _ = self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"));
         }
@@ -287,7 +281,7 @@ impl History<'_> {
         };
         self.wait_until("the campaigns", &|| {
             let runs = self.client.get::<CampaignsAnswer>("/v1/campaigns")?;
-            Ok(!runs.campaigns.iter().any(is_busy) || matches!(self.holds(), [_, true]))
+            Ok(!runs.campaigns.iter().any(is_busy) || self.has_hold(|hold| &*hold.scope != "experiment"))
         })
     }
 
