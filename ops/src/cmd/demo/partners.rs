@@ -123,7 +123,7 @@ impl Catalogue {
 
             for Family { id: family, offers } in families {
                 rows.extend(offers.iter().map(|PartnerOffer { id, title, price }| {
-                    let fee = (20.0 + 0.04 * price).round();
+                    let fee = (12.0 + 0.06 * price).round();
                     format!("{id},{title},partner:{partner},{family},{topic},{price:.2},{fee},{fee},{fee},From our partner {name}.\n")
                 }));
             }

@@ -16,7 +16,7 @@ pub const TAIL_EXPONENT: f64 = 1.1;
 /// The taste for a family in the hidden micro-segment, which is the highest; for one of the customer's interests, on average; and for any other.
 pub const TASTE_MAX: f64 = 0.7;
 const INTERESTED_TASTE: f64 = 0.35;
-const OTHER_TASTE: f64 = 0.004;
+const OTHER_TASTE: f64 = 0.012;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Tastes {
@@ -102,7 +102,7 @@ impl Tastes {
 
 /// A factor on everybody's demand for a family.
 pub fn popularity(world: &World, family: usize) -> f64 {
-    world.rng(0, family as u32, Stream::Popularity).between(0.9, 1.1)
+    world.rng(0, family as u32, Stream::Popularity).between(0.6, 1.4)
 }
 
 /// The demand for an offer, relative to the best seller of its family.
