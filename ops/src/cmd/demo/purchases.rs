@@ -1,9 +1,7 @@
 //! What customers bought before the history began, by the same tastes as their responses.
 
 use super::subscribers::{README_CUSTOMER, Subscriber};
-use super::tastes::{
-    SEGMENT_FAMILY, TAIL_EXPONENT, TASTE_MAX, Tastes, popularity, rank_weight, repeat_factor,
-};
+use super::tastes::{TAIL_EXPONENT, TASTE_MAX, Tastes, popularity, rank_weight, repeat_factor};
 use super::world::{Stream, World};
 use crate::rng::Rng;
 use crate::zipf::Zipf;
@@ -16,8 +14,6 @@ use std::collections::BTreeMap;
 
 /// How far back the shop's records go.
 const RECORDED_DAYS: u32 = 730;
-/// The part of the demand for durable goods that was met before the history.
-const SATISFIED_SHARE: f64 = 0.45;
 
 /// The lines of an import of purchases, for customers who are registered at `now`.
 pub fn lines<'a>(
@@ -51,8 +47,7 @@ impl<'a> EarlierPurchases<'a> {
                 && offer.channels.iter().any(|channel| &**channel == "app")
         };
         let demands_max = world.catalogue.families.iter().enumerate().map(|(ix, family)| {
-            let share = if ix == SEGMENT_FAMILY { 1.0 } else { SATISFIED_SHARE };
-            share * TASTE_MAX * popularity(world, ix) * (0..family.offers.len()).map(rank_weight).sum::<f64>()
+            TASTE_MAX * popularity(world, ix) * (0..family.offers.len()).map(rank_weight).sum::<f64>()
         });
 
         EarlierPurchases {
@@ -131,6 +126,7 @@ impl<'a> EarlierPurchases<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cmd::demo::tastes::SEGMENT_FAMILY;
     use crate::cmd::demo::world::Settings;
 
     /// The shares of the hidden segment, and of the other customers, who have bought the segment's best seller.

@@ -12,7 +12,7 @@ use playbook::offer::Offer;
 /// The family that the hidden micro-segment wants: power banks, for frequent travellers with an old phone.
 pub const SEGMENT_FAMILY: usize = 0;
 /// The exponent of Zipf's law.
-pub const TAIL_EXPONENT: f64 = 1.1;
+pub const TAIL_EXPONENT: f64 = 1.45;
 /// The taste for a family in the hidden micro-segment, which is the highest; for one of the customer's interests, on average; and for any other.
 pub const TASTE_MAX: f64 = 0.7;
 const INTERESTED_TASTE: f64 = 0.35;
