@@ -1,5 +1,6 @@
 //! Advice in the review of a change: the compiler's warnings about the changed items, and caps that a stricter one overrides.
 
+use super::inputs::placement_label;
 use crate::formatting::{capitalize, format_duration, humanize};
 use crate::ui::{self, Tone};
 use compiler::compile::duration_ms;
@@ -16,20 +17,33 @@ use std::collections::BTreeSet;
 /// Nearly all that a cap counts is marketing, so this condition narrows none.
 const IS_MARKETING: &str = "c.purpose == 'marketing'";
 
-/// Lists the warnings that concern a changed item.
+/// Lists the warnings that concern a changed item. One that repeats for several texts appears once, with their channels.
 pub(super) fn warnings(diagnostics: &[MistakeAnswer], changes: &[ItemChange]) -> Markup {
     let changed =
         BTreeSet::from_iter(changes.iter().map(|change| format!("{}/{}", change.section, change.id)));
-    let entries = by_cause(
-        diagnostics.iter().filter(|warning| warning.item.as_ref().is_some_and(|item| changed.contains(item))),
-    );
+    let relevant =
+        diagnostics.iter().filter(|warning| warning.item.as_ref().is_some_and(|item| changed.contains(item)));
+
+    let mut entries: Vec<(String, BTreeSet<String>)> = Vec::new();
+    for (warning, others) in by_cause(relevant) {
+        // Only for display: a sentence without this label is shown whole.
+        let in_text = warning.what.split_once(", content of ").and_then(|(_, rest)| rest.split_once(": "));
+        let problem = in_text.map_or(&*warning.what, |(_, problem)| problem);
+        let text = format!("{}{others}. {}.", capitalize(problem), capitalize(&warning.fix));
+
+        let channel = in_text.map(|(key, _)| placement_label(key));
+        match entries.iter_mut().find(|(other, _)| *other == text) {
+            Some((_, channels)) => channels.extend(channel),
+            None => entries.push((text, BTreeSet::from_iter(channel))),
+        }
+    }
 
     html! {
         @if !entries.is_empty() {
             (ui::notice(Tone::Info, html! {
                 strong { "Worth a look" }
-                ul { @for (warning, others) in &entries {
-                    li { (capitalize(&warning.what)) (others) ". " (capitalize(&warning.fix)) "." }
+                ul { @for (text, channels) in &entries {
+                    li { @if !channels.is_empty() { (Vec::from_iter(channels.iter().cloned()).join(", ")) ": " } (text) }
                 } }
             }))
         }
