@@ -4,7 +4,7 @@ use super::behaviour::Outcomes;
 use super::history::GroundTruth;
 use super::learning::{Learning, Segment};
 use super::world::World;
-use crate::client::Client;
+use crate::client::{CallError, Client};
 use crate::error::Failure;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use node_api::report::{GroupAnswer, ResultsAnswer};
@@ -127,6 +127,10 @@ fn net_value(treated: &GroupAnswer, worth: f64) -> Option<Effect> {
 
 fn treated_group(client: &Client, report: &str) -> Result<Option<GroupAnswer>, Failure> {
     let ResultsAnswer { groups, against, .. } =
-        client.get::<ResultsAnswer>(&format!("/v1/reports/{report}"))?.into_inner();
+        match client.get::<ResultsAnswer>(&format!("/v1/reports/{report}")) {
+            // A visitor has paused or removed its subject.
+            Err(CallError::Refused(problem)) if problem.status == 404 => return Ok(None),
+            result => result?.into_inner(),
+        };
     Ok(groups.into_iter().find(|group| Some(&group.id) != against.as_ref()))
 }
