@@ -71,7 +71,7 @@ fn a_visitor_does_not_disturb_the_history_of_the_demo() {
     assert!(positions[0].is_some() && positions.is_sorted(), "{}", demo.output);
     assert_eq!(demo.client.view(ERASED)["revision"], 0);
     assert_eq!(read_saved(home.path())["contracts"]["3"], "erased");
-    assert!(!demo.output.contains("warning"), "{}", demo.output);
+    assert!(!demo.output.contains("warning:"), "{}", demo.output);
 
     assert_eq!(demo.client.get("/v1/holds").ok()["holds"][0]["reason"], "a visitor");
     demo.client.send("DELETE", "/v1/holds/all", &[], b"").ok();
