@@ -38,7 +38,6 @@ pub struct OfferIndex {
     pub contact_classes: Classes,
     /// Whether caps or quiet hours read a contact's origin, by which an offer of a customer's journey differs from its class.
     pub reads_origin: bool,
-    /// Classes of offers that match the same context weights.
     pub scopes: Scopes,
     /// Tags that offers read.
     pub slots: TagSlots,
@@ -87,7 +86,7 @@ impl OfferIndex {
         let affinity = AffinityIndex::new(affinities, &mut slots);
         slots.load_max_ages(&playbook.tags);
         let templates = select_offers(offers, may_have_placeholders);
-        let scopes = Scopes::new(offers, &playbook.context_weights);
+        let scopes = Scopes::new(playbook);
         let values = ValueIndex::new(offers, &affinity);
         OfferIndex {
             offer_count: offers.len(),

@@ -277,3 +277,12 @@ pub struct OfferScope {
     pub family: Option<Name>,
     pub offer: Option<Name>,
 }
+
+impl OfferScope {
+    #[inline]
+    pub fn includes(&self, offer: &Offer) -> bool {
+        self.group.as_ref().is_none_or(|group| *group == offer.group)
+            && self.family.as_ref().is_none_or(|family| *family == offer.family)
+            && self.offer.as_ref().is_none_or(|id| *id == offer.id)
+    }
+}

@@ -4,7 +4,6 @@
 
 use crate::decision::DecisionEnv;
 use crate::decision::experiments::open_experiment;
-use crate::decision::ranking::arbitration::includes;
 use crate::decision::ranking::propensity::{
     AffinityModel, History, LearnedModel, PropensityInput, TopTier, history_features,
 };
@@ -184,7 +183,7 @@ impl<'a> DecisionContext<'a> {
 
     /// Whether a context weight with `first` applies to the offer.
     pub(crate) fn comes_first(&self, offer: &Offer) -> bool {
-        self.first_scopes.iter().any(|scope| includes(scope, offer)) && offer.kind != OfferKind::Nothing
+        self.first_scopes.iter().any(|scope| scope.includes(offer)) && offer.kind != OfferKind::Nothing
     }
 
     /// The unmet lawful basis of a tag that the rule reads.
@@ -299,7 +298,7 @@ impl<'a> DecisionContext<'a> {
         if levers.is_empty() {
             return offer.lever_factor();
         }
-        let added = levers.iter().filter(|lever| includes(&lever.scope, offer));
+        let added = levers.iter().filter(|lever| lever.scope.includes(offer));
         (1.0 + (offer.lever + added.map(|lever| lever.percent).sum::<f64>()) / 100.0).max(0.0)
     }
 

@@ -1,12 +1,12 @@
 //! Equivalence classes of offers, so that a stage evaluates one representative per class.
 
 use super::bits::{Bits, OfferSet};
-use crate::Rule;
 use crate::base::case_folding::fold_name;
 use crate::base::sort::SharedSort;
 use crate::base::value::Name;
-use crate::offer::{ContextWeight, Offer, OfferScope};
+use crate::offer::{Offer, OfferScope};
 use crate::rules::expr::{Expr, Literal};
+use crate::{Playbook, Rule};
 use hashbrown::HashTable;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
@@ -151,23 +151,29 @@ fn record_literals(usage: &mut FieldUse, literals: &[Literal]) {
     }
 }
 
-/// Classes of offers that match the same context weights.
+/// Classes of offers that match the same context weights, and whose levers every arm changes alike.
 #[derive(Debug, Default)]
 pub struct Scopes {
-    /// By offer: its class. Empty when the playbook has no context weights.
+    /// By offer: its class. Empty when the playbook has neither context weights nor arms with levers.
     class_of: Box<[u32]>,
     /// Per class: the index of a representative offer.
     representatives: Box<[u32]>,
 }
 
 impl Scopes {
-    /// Partitions the offers by the groups, families and ids that weights refer to.
-    pub fn new(offers: &[Offer], weights: &[ContextWeight]) -> Scopes {
-        if weights.is_empty() {
+    /// Partitions the offers by the groups, families and ids that weights and arms refer to.
+    pub fn new(playbook: &Playbook) -> Scopes {
+        let arms = playbook.experiments.iter().flat_map(|experiment| &experiment.arms);
+        let of_levers = Vec::from_iter(arms.flat_map(|arm| &arm.levers).map(|lever| &lever.scope));
+        let mut scopes = of_levers.clone();
+        scopes.extend(playbook.context_weights.iter().map(|weight| &weight.scope));
+        if scopes.is_empty() {
             return Scopes::default();
         }
+
+        let offers = &playbook.offers;
         let referenced = |field: fn(&OfferScope) -> Option<&Name>| -> HashSet<&Name> {
-            weights.iter().filter_map(|weight| field(&weight.scope)).collect()
+            scopes.iter().copied().filter_map(field).collect()
         };
         let groups = referenced(|scope| scope.group.as_ref());
         let families = referenced(|scope| scope.family.as_ref());
@@ -176,7 +182,9 @@ impl Scopes {
         let mut representatives = Vec::new();
         let mut class_of = Vec::with_capacity(offers.len());
         for (ix, offer) in offers.iter().enumerate() {
-            let key = (groups.get(&offer.group), families.get(&offer.family), ids.get(&offer.id));
+            // An arm adds to the offer's own lever, so the factor between the two depends on it.
+            let lever = of_levers.iter().any(|scope| scope.includes(offer)).then(|| offer.lever.to_bits());
+            let key = (groups.get(&offer.group), families.get(&offer.family), ids.get(&offer.id), lever);
             class_of.push(*numbers.entry(key).or_insert_with(|| {
                 representatives.push(ix as u32);
                 representatives.len() as u32 - 1

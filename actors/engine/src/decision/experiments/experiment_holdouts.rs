@@ -1,6 +1,5 @@
 //! Excludes a holdout's members from an experiment if the holdout can withhold an offer that the experiment's arms change.
 
-use crate::decision::ranking::arbitration::includes;
 use crate::policy::holdout::MarketingAction;
 use playbook::arms::is_in_holdout;
 use playbook::experiments::{Experiment, ExperimentArm, Holdout};
@@ -53,7 +52,7 @@ fn affects_offer(experiment: &Experiment, offer: &Offer) -> bool {
         arm.explore.is_some()
             || arm.content.contains_key(&offer.id)
             || arm.list.contains(&offer.id)
-            || arm.levers.iter().any(|lever| includes(&lever.scope, offer))
+            || arm.levers.iter().any(|lever| lever.scope.includes(offer))
     };
     experiment.arms.iter().any(changes_offer) || experiment.arms.iter().all(is_plain)
 }

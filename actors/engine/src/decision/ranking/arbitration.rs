@@ -15,7 +15,7 @@ use playbook::arms::tie_break;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::contact_rules::{Cap, CountedContacts};
-use playbook::offer::{ContextWeight, Offer, OfferKind, OfferScope};
+use playbook::offer::{ContextWeight, Offer, OfferKind};
 use playbook::{Formula, Name, Rule, RuleInputs};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
@@ -311,7 +311,7 @@ pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl RuleInputs) -> boo
 
 /// C: 1 plus the weights, in percent, whose scope includes the offer. Never negative.
 pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
-    let applicable = weights.iter().filter(|weight| includes(&weight.scope, offer));
+    let applicable = weights.iter().filter(|weight| weight.scope.includes(offer));
     (1.0 + applicable.map(|weight| weight.weight).sum::<f64>() / 100.0).max(0.0)
 }
 
@@ -337,12 +337,6 @@ pub fn context_fingerprint(inputs: &DecisionInputs<'_>) -> u64 {
         .chain(basis)
         .collect::<Vec<u8>>();
     xxhash_rust::xxh3::xxh3_64(&bytes)
-}
-
-pub(crate) fn includes(scope: &OfferScope, offer: &Offer) -> bool {
-    scope.group.as_ref().is_none_or(|group| *group == offer.group)
-        && scope.family.as_ref().is_none_or(|family| *family == offer.family)
-        && scope.offer.as_ref().is_none_or(|id| *id == offer.id)
 }
 
 /// Remaining cap capacity as the list grows. Every displayed item takes a slot. Of an outbound list only the first does, and full

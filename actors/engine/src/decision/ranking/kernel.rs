@@ -90,7 +90,7 @@ struct Scratch {
     offsets: Vec<f32>,
     /// Bounds the error of `offsets`.
     offset_slack: f32,
-    /// By class of context weights: upper bound of the logarithm of C.
+    /// By class of scopes: upper bound of the logarithm of C, plus what the arm adds to that of L.
     context: Vec<f32>,
     candidates: Vec<Candidate>,
     scored: Vec<ScoredOffer>,

@@ -9,8 +9,7 @@ use super::screen::remove_by_contact_class;
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{
-    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, includes, rescore,
-    score,
+    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
 use crate::decision::ranking::propensity::probability;
 use crate::decision::reasons::withheld::WithheldCounts;
@@ -26,15 +25,31 @@ const SPARE_CANDIDATES: usize = 6;
 /// The factor by which the search widens when limits exhaust a round's candidates.
 const WIDENING_FACTOR: usize = 4;
 
-/// Computes C for every class of offers, if any weight is active.
+/// Bounds C and the arm's levers for every class of offers, if any of them applies.
 pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     let weights = active_weights(cx);
-    if weights.is_empty() {
+    if weights.is_empty() && cx.levers().is_empty() {
         return;
     }
     for representative in index.scopes.representatives() {
         let offer = &cx.inputs.playbook.offers[*representative as usize];
-        scratch.context.push(Factor::classify(context_weight(offer, &weights)).ceiling());
+        scratch
+            .context
+            .push(Factor::classify(context_weight(offer, &weights)).ceiling() + lever_shift(cx, offer));
+    }
+}
+
+/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
+fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
+    let base = offer.lever_factor();
+    let effective = cx.lever(offer);
+    if base == effective {
+        return 0.0;
+    }
+    match (Factor::classify(base), Factor::classify(effective)) {
+        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
+        (_, Factor::NotPositive) => f32::NEG_INFINITY,
+        _ => f32::INFINITY,
     }
 }
 
@@ -109,7 +124,7 @@ pub fn select_best<'a>(
 fn take_first(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &mut Bits) -> Bits {
     let offers = &cx.inputs.playbook.offers;
     let is_in_scope =
-        |offer: &u32| cx.first_scopes.iter().any(|scope| includes(scope, &offers[*offer as usize]));
+        |offer: &u32| cx.first_scopes.iter().any(|scope| scope.includes(&offers[*offer as usize]));
     let by_class: Vec<bool> = index.scopes.representatives().iter().map(is_in_scope).collect();
 
     let mut first = Bits::empty(index.offer_count);

@@ -9,8 +9,6 @@ use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
 use playbook::index::rows::Row;
-use playbook::index::values::Factor;
-use playbook::offer::Offer;
 use std::f32::consts::LN_2;
 
 /// Offers that are bounded together, so that their cache misses overlap.
@@ -57,8 +55,7 @@ pub fn find_candidates(
     }
 
     let priors = cx.row_priors();
-    let are_factors_static =
-        scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
+    let are_factors_static = scratch.context.is_empty() && index.values.formulas == 0;
     scratch.candidates.clear();
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
@@ -72,7 +69,7 @@ pub fn find_candidates(
             let Row { offer, ceiling, .. } = *rows.at(position);
             let ix = offer as usize;
             let factor =
-                if are_factors_static { ceiling } else { ceiling + factor_shift(cx, index, scratch, offer) };
+                if are_factors_static { ceiling } else { ceiling + factor_shift(index, scratch, offer) };
             let offset = scratch.offsets.get(ix).copied().unwrap_or_else(|| priors[position as usize]);
             let logit = offset + scratch.posting_sums.get(ix).unwrap_or(&0.0) + scratch.offset_slack;
             batch[count] = Visit { position, offer, factor, logit };
@@ -142,14 +139,11 @@ fn propensity_ceiling(logit: f32) -> f32 {
 }
 
 /// What context weights, levers and a value formula add to an offer's ceiling in this decision.
-fn factor_shift(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
+fn factor_shift(index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
     let ix = offer as usize;
     let mut shift = 0.0;
     if !scratch.context.is_empty() {
         shift += scratch.context[index.scopes.class_of()[ix] as usize];
-    }
-    if !cx.levers().is_empty() {
-        shift += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
     }
     if index.values.formulas > 0 && index.values.varying.contains(offer) {
         shift += scratch.values[index.values.formula_of[&offer] as usize].ceiling();
@@ -165,18 +159,4 @@ fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
         floors.insert(position, bound);
     }
     floors.get(top_k - 1).copied().unwrap_or(f32::NEG_INFINITY)
-}
-
-/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
-fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
-    let base = offer.lever_factor();
-    let effective = cx.lever(offer);
-    if base == effective {
-        return 0.0;
-    }
-    match (Factor::classify(base), Factor::classify(effective)) {
-        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
-        (_, Factor::NotPositive) => f32::NEG_INFINITY,
-        _ => f32::INFINITY,
-    }
 }

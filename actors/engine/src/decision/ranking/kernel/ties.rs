@@ -46,17 +46,10 @@ pub fn thin_out(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
     let priors = cx.priors();
     let learned_classes = &cx.ranking().tie_classes[..];
     let customer = cx.inputs.customer.id();
-    let has_levers = !cx.levers().is_empty();
     let mut sets: Vec<(Identity, Vec<Rank>)> = Vec::new();
     let mut current = 0;
     scratch.candidates.retain(|&Candidate { offer, .. }| {
         let ix = offer as usize;
-        if has_levers
-            && cx.lever(&cx.inputs.playbook.offers[ix]) != cx.inputs.playbook.offers[ix].lever_factor()
-        {
-            return true;
-        }
-
         let key = &index.tie_keys[ix];
         let identity = Identity {
             factor_class: key.factor_class,
