@@ -256,6 +256,45 @@ fn the_kernel_matches_the_scan_where_most_offers_tie() {
     }
 }
 
+#[test]
+fn the_kernel_matches_the_scan_on_a_catalogue_with_weights_and_levers() {
+    let mut rng = SeededRng::seeded(0);
+    let mut offers = vec![
+        "{id: liked, value: {clv: 9}, prior: {default: 0.001}, affinity: [{tag: a, center: 0, scale: 1, weight: 9}]}".to_owned(),
+        "{id: varying, value: {clv: t.a * 900}}".to_owned(),
+    ];
+    for n in 0..1_000 {
+        let (family, lever, value, prior) =
+            (n % 20, [0, 0, 50, -100][n % 7 % 4], 1 + rng.below(60), 1 + rng.below(9));
+        offers.push(format!(
+            "{{id: o{n}, family: f{family}, lever: {lever}, value: {{clv: {value}}}, prior: {{default: 0.0{prior}}}}}"
+        ));
+    }
+    let playbook = playbook_of(&format!(
+        "tags: [{{id: a, type: number}}]
+context_weights: [{{when: t.a > 1, family: f1, weight: 400}}, {{when: t.a > 2, family: f2, weight: -100}}]
+experiments: [{{id: x, salt: x, arms: [{{id: one, share: 0.5}}, {{id: two, share: 0.5, levers: [{{family: f3, lever: 900}}]}}]}}]
+offers: [{}]",
+        offers.join(", ")
+    ));
+
+    let mut listed = Vec::new();
+    for n in 0..8 {
+        let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&playbook));
+        subject.consent_all();
+        subject.tag("a", Value::Number((n % 4) as f64));
+        if n % 3 == 0 {
+            add_history(&mut SeededRng::seeded(n), &mut subject);
+        }
+        let decided = difference(&subject, &request("app", Direction::Inbound));
+        listed.extend(decided.unwrap_or_else(|text| panic!("{n}: {text}")).decision.items);
+    }
+    assert!(
+        listed.iter().any(|item| item.lever > 8.0) && listed.iter().any(|item| item.context_weight > 4.0)
+    );
+    assert!(["liked", "varying"].iter().all(|id| listed.iter().any(|item| *item.offer == **id)));
+}
+
 /// The offers differ by less than quantised weights and `f32` sums resolve. Their rows have from one to three blocks, in different orders.
 #[test]
 fn the_kernel_matches_the_scan_on_near_ties() {

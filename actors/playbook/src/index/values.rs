@@ -62,6 +62,8 @@ pub struct ValueIndex {
     pub formula_of: HashMap<u32, u32>,
     /// All offers, the most valuable first.
     pub rows: Rows,
+    /// By offer: its row's ceiling, or infinity if it has affinities or a varying value. Empty if most offers have.
+    pub plain_ceilings: Box<[f32]>,
 }
 
 impl ValueIndex {
@@ -109,8 +111,20 @@ impl ValueIndex {
                 (None, None) => unreachable!("an offer without a formula has a known value"),
             }
         }
+
+        let rows = Rows::new(&ceilings, affinity);
+        for (ix, ceiling) in (0..).zip(&mut ceilings) {
+            if varying.contains(ix) || affinity.exact_row(ix).next().is_some() {
+                *ceiling = f32::INFINITY;
+            }
+        }
+        if 2 * ceilings.iter().filter(|ceiling| **ceiling == f32::INFINITY).count() > offers.len() {
+            ceilings.clear();
+        }
+
         ValueIndex {
-            rows: Rows::new(&ceilings, affinity),
+            rows,
+            plain_ceilings: ceilings.into(),
             extreme,
             non_positive,
             varying,
@@ -121,6 +135,6 @@ impl ValueIndex {
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        self.rows.bytes() + self.formula_of.len() * 16
+        self.rows.bytes() + size_of_val(&*self.plain_ceilings) + self.formula_of.len() * 16
     }
 }

@@ -13,6 +13,8 @@ use std::f32::consts::LN_2;
 
 /// Offers that are bounded together, so that their cache misses overlap.
 const BATCH_SIZE: usize = 64;
+/// The valuable offers per place from which a first floor is taken.
+const SAMPLED_PER_PLACE: usize = 12;
 
 /// An offer that may be among the best.
 #[derive(Clone, Copy, Debug)]
@@ -48,10 +50,11 @@ pub fn find_candidates(
     let rows = &index.values.rows;
     let mut positions = std::mem::take(&mut scratch.marked);
     positions.reset(index.offer_count);
-    let mut remaining_count = 0;
-    for offer in remaining.iter() {
-        positions.insert(rows.position(offer));
-        remaining_count += 1;
+    let remaining_count = remaining.len();
+    if index.values.plain_ceilings.is_empty() || remaining_count < 2 * SAMPLED_PER_PLACE * top_k {
+        remaining.iter().for_each(|offer| positions.insert(rows.position(offer)));
+    } else {
+        mark_promising(cx, index, scratch, remaining, top_k, &mut positions);
     }
 
     let priors = cx.row_priors();
@@ -62,7 +65,7 @@ pub fn find_candidates(
     let mut unvisited = positions.iter();
     let mut upcoming = positions.iter().skip(BATCH_SIZE);
     let mut batch = [Visit::default(); BATCH_SIZE];
-    for _ in (0..remaining_count).step_by(BATCH_SIZE) {
+    for _ in (0..positions.len()).step_by(BATCH_SIZE) {
         // No branch depends on these loads, so their cache misses overlap.
         let mut count = 0;
         for position in unvisited.by_ref().take(BATCH_SIZE) {
@@ -93,6 +96,41 @@ pub fn find_candidates(
     scratch.candidates.retain(|candidate| !is_below(candidate.ceiling, floor));
     ties::thin_out(cx, index, scratch, top_k);
     scratch.candidates.len() == remaining_count
+}
+
+/// Inserts the positions of the remaining offers, except those that a sample of valuable ones outranks.
+///
+/// A catalogue's offers have no row to sum, so their bounds can be read in the playbook's order, which is several times as fast.
+fn mark_promising(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &Bits,
+    top_k: usize,
+    positions: &mut Bits,
+) {
+    let (rows, ceilings) = (&index.values.rows, &*index.values.plain_ceilings);
+    let (priors, classes) = (cx.priors(), index.scopes.class_of());
+    let factor_and_logit = |scratch: &Scratch, ix: usize| {
+        let shift = if scratch.context.is_empty() { 0.0 } else { scratch.context[classes[ix] as usize] };
+        let offset = scratch.offsets.get(ix).copied().unwrap_or_else(|| priors[ix] as f32);
+        (ceilings[ix] + shift, offset + scratch.offset_slack)
+    };
+
+    scratch.candidates.clear();
+    scratch.floors.clear();
+    let mut floor = f32::NEG_INFINITY;
+    for offer in rows.offers().filter(|offer| remaining.contains(*offer)).take(SAMPLED_PER_PLACE * top_k) {
+        let (factor, logit) = factor_and_logit(scratch, offer as usize);
+        floor = add_candidates(index, scratch, &[Visit { position: 0, offer, factor, logit }], floor, top_k);
+    }
+
+    for offer in remaining.iter() {
+        let (factor, logit) = factor_and_logit(scratch, offer as usize);
+        if !is_below(factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0), floor) {
+            positions.insert(rows.position(offer));
+        }
+    }
 }
 
 /// Adds the offers that reach the floor to `candidates`, and returns the new floor.
