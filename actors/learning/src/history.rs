@@ -30,8 +30,8 @@ pub struct HistoryTable {
     bytes: Vec<u8>,
     body: HistoryBody,
     responses: Option<Arc<InteractionTable>>,
-    /// The layout for the playbook that asked last, with its id. Every new table of live weights needs it again.
-    model: Mutex<Option<(Name, Arc<HistoryModel>)>>,
+    /// By playbook: the latest layout, and those that were in use then. Every new table of live weights needs one again.
+    layouts: Mutex<BTreeMap<Name, Arc<HistoryModel>>>,
 }
 
 /// Since `ClusterVersion::V3`.
@@ -183,7 +183,7 @@ impl HistoryTable {
             [] => None,
             table => Some(Arc::new(InteractionTable::read(&content_id(table), table)?)),
         };
-        Ok(HistoryTable { id, bytes: bytes.to_vec(), body, responses, model: Mutex::default() })
+        Ok(HistoryTable { id, bytes: bytes.to_vec(), body, responses, layouts: Mutex::default() })
     }
 
     /// SHA-256 of the bytes, hexadecimal.
@@ -205,13 +205,14 @@ impl HistoryTable {
 
     /// The weights, laid out for a playbook.
     pub fn model(&self, playbook: &Playbook) -> Arc<HistoryModel> {
-        let cached = self.model.lock().clone().filter(|(id, _)| *id == playbook.id);
-        if let Some((_, model)) = cached {
-            return model;
+        if let Some(model) = self.layouts.lock().get(&playbook.id) {
+            return Arc::clone(model);
         }
 
         let model = Arc::new(HistoryModel::new(playbook, &self.body, self.responses.as_ref()));
-        *self.model.lock() = Some((Name::clone(&playbook.id), Arc::clone(&model)));
+        let mut layouts = self.layouts.lock();
+        layouts.retain(|_, layout| Arc::strong_count(layout) > 1);
+        layouts.insert(Name::clone(&playbook.id), Arc::clone(&model));
         model
     }
 }

@@ -119,6 +119,17 @@ fn reasons(decision: &Decision) -> Vec<&str> {
 }
 
 #[test]
+fn a_layout_stays_while_it_is_in_use() {
+    let [active, candidate, later] = [23, 24, 25].map(|count| catalogue(count, 0.0, bought_once));
+    let history = train(&active, 200, &[], sequence).0.unwrap();
+
+    let in_use = history.model(&active);
+    let unused = Arc::downgrade(&history.model(&candidate));
+    history.model(&later);
+    assert!(Arc::ptr_eq(&in_use, &history.model(&active)) && unused.upgrade().is_none());
+}
+
+#[test]
 fn a_purchase_recommends_what_follows_it_and_says_so() {
     let playbook = catalogue(23, 0.0, bought_once);
     let (history, report) = train(&playbook, 1_000, &[], sequence);

@@ -92,6 +92,7 @@ pub(crate) async fn replay(
     let mut sampled: Vec<DecisionRef> = sampled.into_values().collect();
     sampled.sort_unstable();
     let batches_per_model = sampled.len().div_ceil(DECISIONS_PER_BATCH * MODELS_MAX);
+    let mut model_ids = (None, None);
     for (batch_index, chunk) in sampled.chunks(DECISIONS_PER_BATCH).enumerate() {
         let mut rows = Vec::with_capacity(chunk.len());
         for (_, customer, decision_id) in chunk {
@@ -102,10 +103,13 @@ pub(crate) async fn replay(
             }
         }
         let oldest = rows.first().filter(|_| batch_index % batches_per_model == 0);
-        let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
-            Some(logged) => Some(load_model(store, &logged, history.as_ref()).await?),
-            None => None,
-        };
+        let mut model = None;
+        if let Some(logged) = oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok())
+            && (&logged.evidence, &logged.interactions) != (&model_ids.0, &model_ids.1)
+        {
+            model = Some(load_model(store, &logged, history.as_ref()).await?);
+            model_ids = (logged.evidence, logged.interactions);
+        }
         if let Some((_, Some(table))) = &model {
             history = table.history().cloned();
         }
