@@ -207,6 +207,20 @@ impl OfferModel {
         by_tag.into_iter().for_each(|(tag, share)| visit(TagNumber(tag), share));
     }
 
+    /// Like [`Self::contributions`], without the weights that all offers share. Trees have no such part.
+    pub fn own_contributions(
+        &self,
+        offer_ix: usize,
+        customer: &CustomerFeatures,
+        visit: impl FnMut(TagNumber, f64),
+    ) {
+        if self.forest().is_some() || self.imported.contains_key(&offer_ix) {
+            self.contributions(offer_ix, customer, visit);
+        } else {
+            self.weights.own_contributions(offer_ix, &customer.weights, visit);
+        }
+    }
+
     /// Approximates [`OfferModel::logit`] of a linear tier without `terms`, for all offers but those with a pinned prior or an imported
     /// model. Returns a bound on the error.
     pub fn fill(&self, channel: &str, customer: &CustomerFeatures, logits: &mut [f32]) -> f32 {

@@ -132,6 +132,21 @@ impl OfferWeights {
         }
     }
 
+    /// Like [`Self::contributions`], without the rows that all offers share.
+    pub fn own_contributions(
+        &self,
+        offer_ix: usize,
+        customer: &ActiveWeights,
+        mut visit: impl FnMut(TagNumber, f64),
+    ) {
+        let (Some(sparse), Some(_)) = (&self.sparse, self.shared) else {
+            return self.contributions(offer_ix, customer, visit);
+        };
+        for row in self.rows_by_offer[offer_ix] {
+            sparse.contributions(row as usize, &customer.bins, &mut visit);
+        }
+    }
+
     /// Adds all of an offer's weights to `logit`.
     pub fn add_all(&self, logit: f64, offer_ix: usize, customer: &ActiveWeights) -> f64 {
         let mut logit = self.add_baseline(logit, offer_ix, customer);

@@ -5,6 +5,7 @@ use engine::decision::Decision;
 use engine::profile::products::ImportedPurchase;
 use engine::turn::Command;
 use learning::InteractionTable;
+use learning::binary_features::{BinaryFeature, TagTest};
 use learning::history::{HistoryReport, HistoryTable};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
@@ -116,6 +117,26 @@ fn decide(subject: &mut Subject) -> Decision {
 
 fn reasons(decision: &Decision) -> Vec<&str> {
     decision.items.iter().flat_map(|item| &item.reasons).map(|reason| &*reason.text).collect()
+}
+
+#[test]
+fn a_live_weight_that_all_offers_share_is_no_reason() {
+    let playbook = catalogue(23, 0.0, bought_once);
+    let mut tags = ["age", "noise"].map(|id| (playbook.tag(id).unwrap().number, id));
+    tags.sort_unstable();
+
+    let InteractionTable { mut body, supplement, .. } =
+        Arc::unwrap_or_clone(published(train(&playbook, 200, &[], sequence).0));
+    body.features = tags.map(|(tag, _)| BinaryFeature::Tag(tag, TagTest::Known)).into();
+    body.shared = vec![900, 0];
+    body.offers = playbook.offers.iter().map(|offer| (offer.id.clone(), (0, vec![0, 0]))).collect();
+    body.offers.insert("p20".into(), (0, vec![0, 900]));
+    (body.outcomes, body.training_size, body.check_result.passes_check) = (9_000, 9_000, true);
+
+    let mut ann = owner("ann", &playbook, &Arc::new(InteractionTable::freeze(body, supplement)), &[]);
+    tags.iter().for_each(|(_, id)| _ = ann.tag(id, Value::Int(30)));
+    let decision = decide(&mut ann);
+    assert!(matches!(reasons(&decision)[..], [only] if only.contains(tags[1].1)), "{decision:?}");
 }
 
 #[test]

@@ -33,9 +33,13 @@ pub(crate) fn favouring_terms<'a>(
         }
     }
     if let Some(learned) = learned {
-        learned.model.contributions(offer_ix, learned.features, |tag, share| {
-            terms.push((Term::Tag(tag), share, false));
-        });
+        let add = |tag, share| terms.push((Term::Tag(tag), share, false));
+        // Among a catalogue's offers, a shared weight tells who responds at all, and not why one of them was chosen.
+        if names_only_causes && cx.history().is_some() {
+            learned.model.own_contributions(offer_ix, learned.features, add);
+        } else {
+            learned.model.contributions(offer_ix, learned.features, add);
+        }
     }
 
     terms.sort_by_key(|(term, ..)| *term);
