@@ -90,11 +90,13 @@ pub struct DecisionReply {
 impl DecisionReply {
     /// Builds the HTTP response, and lists the decision among the latest.
     pub fn to_response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
-        core.traffic.record_decision(RecentDecision {
-            at: self.decision.at,
-            channel: self.decision.channel.clone(),
-            best_offer: self.decision.items.first().map(|item| item.offer.clone()),
-        });
+        if !self.is_repeated {
+            core.traffic.record_decision(RecentDecision {
+                at: self.decision.at,
+                channel: self.decision.channel.clone(),
+                best_offer: self.decision.items.first().map(|item| item.offer.clone()),
+            });
+        }
 
         let normalised_names = self.normalised_names.clone();
         let body = with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));

@@ -4,6 +4,7 @@ use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use playbook::{Name, Timestamp};
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use storage::metrics::Stopwatch;
 
@@ -18,6 +19,8 @@ const LATENCY_US_MAX: u64 = 100_000_000;
 pub struct Traffic {
     uptime: Stopwatch,
     latencies: Mutex<Latencies>,
+    /// The calls that found `latencies` locked.
+    skipped_calls: AtomicU32,
     decisions: Mutex<VecDeque<RecentDecision>>,
 }
 
@@ -50,14 +53,24 @@ impl Default for Traffic {
             current_number: 0,
             current_us: Histogram::new_with_max(LATENCY_US_MAX, 2).expect("valid bounds"),
         };
-        Traffic { uptime: Stopwatch::start(), latencies: Mutex::new(latencies), decisions: Mutex::default() }
+        Traffic {
+            uptime: Stopwatch::start(),
+            latencies: Mutex::new(latencies),
+            skipped_calls: AtomicU32::new(0),
+            decisions: Mutex::default(),
+        }
     }
 }
 
 impl Traffic {
+    /// Never waits for another thread. A call that would have to is counted with the next one's latency.
     pub(crate) fn record_call(&self, latency: Duration) {
         let uptime = self.uptime.elapsed();
-        self.latencies.lock().record(uptime, latency);
+        if let Some(mut latencies) = self.latencies.try_lock() {
+            latencies.record(uptime, latency, 1 + self.skipped_calls.swap(0, Ordering::Relaxed));
+        } else {
+            self.skipped_calls.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// The completed intervals, oldest first.
@@ -82,9 +95,9 @@ impl Traffic {
 }
 
 impl Latencies {
-    fn record(&mut self, uptime: Duration, latency: Duration) {
+    fn record(&mut self, uptime: Duration, latency: Duration, calls: u32) {
         self.advance(uptime);
-        self.current_us.saturating_record(latency.as_micros().try_into().unwrap_or(u64::MAX));
+        self.current_us.saturating_record_n(latency.as_micros().try_into().unwrap_or(u64::MAX), calls);
     }
 
     fn advance(&mut self, uptime: Duration) {
@@ -105,10 +118,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_call_is_counted_without_waiting_for_the_lock() {
+        let traffic = Traffic::default();
+        let locked = traffic.latencies.lock();
+        traffic.record_call(Duration::ZERO);
+        drop(locked);
+
+        traffic.record_call(Duration::ZERO);
+        assert_eq!(traffic.latencies.lock().current_us.len(), 2);
+    }
+
+    #[test]
     fn an_interval_has_its_count_and_p99_until_it_is_too_old() {
         let mut latencies = Traffic::default().latencies.into_inner();
         for ms in 1..=100 {
-            latencies.record(Duration::from_secs(3), Duration::from_millis(ms));
+            latencies.record(Duration::from_secs(3), Duration::from_millis(ms), 1);
         }
 
         latencies.advance(Duration::from_secs(25));
@@ -116,7 +140,7 @@ mod tests {
         assert_eq!((busy.calls, busy.p99.as_millis()), (100, 99));
         assert_eq!(latencies.completed[INTERVALS - 1], Interval::default());
 
-        latencies.record(Duration::from_secs(26), Duration::MAX);
+        latencies.record(Duration::from_secs(26), Duration::MAX, 1);
         latencies.advance(Duration::from_secs(86_400));
         assert_eq!(latencies.completed, [Interval::default(); INTERVALS]);
     }
