@@ -200,6 +200,13 @@ fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Resul
     let Directory { files, ignored, .. } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
         Ok(mut compiled) => {
+            if compiled.source.edition.is_none() && edition.is_none() && format == OutputFormat::Text {
+                let latest = Edition::LATEST.0;
+                print_status(&format_args!(
+                    "hint: this playbook has the defaults of edition 1; `--edition {latest}` lists what `edition: {latest}` would change"
+                ));
+            }
+
             let mut findings = node_tables::source::check_mappings(&compiled.playbook, &files);
             findings.extend(node_tables::source::check_consent_guesses(&compiled.playbook, None, &files));
             findings.append(&mut compiled.warnings);
