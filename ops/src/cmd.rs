@@ -96,7 +96,7 @@ pub enum Command {
     /// Inspect and import models, and find lookalike audiences
     #[command(subcommand)]
     Learning(learning::LearningCommand),
-    /// Discover micro-segments of buyers or of underserved customers
+    /// Find micro-segments of buyers or of underserved customers, and lookalikes
     #[command(subcommand)]
     Audience(Remote<audience::AudienceCommand>),
     /// Compare the arms of an experiment (A/B test)

@@ -1,4 +1,6 @@
-//! `rapport audience`: finds micro-segments.
+//! `rapport audience`: finds micro-segments and lookalikes.
+
+pub mod lookalike;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
@@ -26,14 +28,22 @@ pub enum AudienceCommand {
         #[arg(long)]
         channel: Option<String>,
     },
+    /// Find a lookalike audience for a segment or a list
+    Lookalike(lookalike::AlikeArgs),
 }
 
 pub fn run(command: AudienceCommand, call: &CallArgs) -> Result<(), Failure> {
-    let AudienceCommand::Discover { offer, underserved, threshold, channel } = command;
-    let (client, format) = call.client_and_format();
+    match command {
+        AudienceCommand::Discover { offer, underserved, threshold, channel } => {
+            discover(&DiscoveryRequest { offer, underserved, threshold, channel }, call)
+        }
+        AudienceCommand::Lookalike(args) => lookalike::run(&args, call),
+    }
+}
 
-    let request = DiscoveryRequest { offer, underserved, threshold, channel };
-    let response = client.post::<DiscoveryAnswer>("/v1/audiences/discoveries", &request)?;
+fn discover(request: &DiscoveryRequest, call: &CallArgs) -> Result<(), Failure> {
+    let (client, format) = call.client_and_format();
+    let response = client.post::<DiscoveryAnswer>("/v1/audiences/discoveries", request)?;
     response.print(format, &render(&response));
     Ok(())
 }

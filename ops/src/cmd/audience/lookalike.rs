@@ -1,4 +1,4 @@
-//! `rapport learning alike`: finds a lookalike audience, as a segment for a campaign.
+//! `rapport audience lookalike`: finds a lookalike audience, as a segment for a campaign.
 
 use crate::cmd::flags::CallArgs;
 use crate::cmd::import::list::read_list;
@@ -14,7 +14,7 @@ use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};
 use training::lookalike::SEEDS_MIN;
 
-/// `rapport learning alike`.
+/// `rapport audience lookalike`.
 #[derive(Debug, Args)]
 pub struct AlikeArgs {
     /// Seed audience: the customers who match this rule, such as "owns('tv')"
@@ -23,13 +23,11 @@ pub struct AlikeArgs {
     /// Seed audience: a file with one customer id per line; at most 1,000 are sampled, evenly
     #[arg(long, value_name = "FILE")]
     ids: Option<PathBuf>,
-    #[command(flatten)]
-    call: CallArgs,
 }
 
-pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
+pub fn run(args: &AlikeArgs, call: &CallArgs) -> Result<(), Failure> {
     let customers = args.ids.as_deref().map(read_ids).transpose()?;
-    let (client, format) = args.call.client_and_format();
+    let (client, format) = call.client_and_format();
     let request = AlikeQuestion { segment: args.segment.clone(), customers };
     let path = |search_seconds| with_query("/v1/learning/alike", &SampleQuery { search_seconds });
     let response = search_sample(&client, path, &request, |alike: &AlikeAnswer| (alike.these, alike.sample))?;
