@@ -291,14 +291,18 @@ impl History<'_> {
         is_done: &dyn Fn() -> Result<bool, CallError>,
     ) -> Result<(), Failure> {
         let stopwatch = Stopwatch::start();
-        while matches!(is_done(), Ok(false)) {
-            if stopwatch.elapsed() > self.timeout() {
-                self.warn(&format!("{subject} did not finish"));
-                break;
+        let problem = loop {
+            match is_done() {
+                Ok(true) => return Ok(()),
+                Ok(false) if stopwatch.elapsed() > self.timeout() => {
+                    break format!("{subject} did not finish");
+                }
+                Ok(false) => thread::sleep(POLL_INTERVAL),
+                Err(error) => break format!("could not wait for {subject}: {error}"),
             }
             self.interrupt.check()?;
-            thread::sleep(POLL_INTERVAL);
-        }
+        };
+        self.warn(&problem);
         Ok(())
     }
 
