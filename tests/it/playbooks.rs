@@ -415,4 +415,10 @@ fn validate_lists_what_an_edition_would_change() {
     };
     assert!(validate(text).contains("all.yaml:3: an error in edition 2"));
     assert!(validate(&text.replace("300", "3")).contains("edition 2 would change nothing"));
+
+    let has_hint =
+        || rapport(&["playbook", "validate", dir.path().to_str().unwrap()]).stderr.contains("hint:");
+    assert!(has_hint());
+    fs::write(dir.path().join("edition.yaml"), "edition: 3").unwrap();
+    assert!(!has_hint());
 }

@@ -159,7 +159,7 @@ maps! {
         only_while("while"): Option<Text> as omitted = Expression, title("rule");
         /// Translations of `content`.
         variants: Vec<Translation> as omitted = List(&Object(&TRANSLATION));
-        /// A YES or NO answers this message instead of an older offer. In edition 2, on by default if the next step waits for `rapport.reply`.
+        /// A YES or NO answers this message instead of an older offer. From edition 2, on by default if the next step waits for `rapport.reply`.
         claims_replies: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2);
     }
 

@@ -68,7 +68,7 @@ keys! {
         "pauses" = List(&Object(&policy::PAUSE));
         /// Weights that boost offers in some contexts, such as in a shop.
         "context_weights" = List(&Object(&policy::CONTEXT_WEIGHT));
-        /// The [edition](README.md#editions), which selects defaults and how strictly the playbook is validated.
+        /// The [edition](compatibility.md#editions), which selects defaults and how strictly the playbook is validated.
         "edition" = Int, min(1), max(3), since(ClusterVersion::V2) => 1;
         /// Maximum number of offers of one family in a list.
         "family_max" = Int => 3;
