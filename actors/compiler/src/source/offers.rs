@@ -37,7 +37,7 @@ maps! {
         value: BTreeMap<String, Text> = Map(&Expression), title("map of formulas");
         /// Expected acceptance rate before any learning: under `default`, or by channel.
         prior: BTreeMap<String, Located<f64>> = Map(&Number), title("map of numbers"), keyed_by("channels") => {"default": 0.01};
-        /// Customer attributes and purchases that change the propensity: each entry shifts the log-odds.
+        /// Customer tags and purchases that change the propensity: each entry shifts the log-odds.
         affinity: Vec<Affinity> = List(&Object(&AFFINITY));
         /// Percent on top of the priority. At -100 the offer comes last.
         lever: Option<Located<f64>> = Number => 0;
