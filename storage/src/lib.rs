@@ -5,6 +5,8 @@
 //! Read the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`], [`learned_table_store`], [`quota_store`],
 //! [`fact_log`], [`key_value`], [`row_store`]), then the implementations: [`memory`] (tests), [`faulty`] (fault injection),
 //! [`embedded`] (SQLite, one machine) and [`scylla`] (clusters). Every store must pass the suite in `storage-contract`.
+//!
+//! The fact log survives the loss of a node (ADR 26): `shared_log.rs`, `node/runtime/src/store/fact_log.rs`.
 
 pub mod customer_store;
 pub mod decision_log;

@@ -11,6 +11,9 @@
 //! calibrates given scores. [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough.
 //! One policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
 //! [`calibration`] serves reports. For storage and publication, see `actors::serving::outcome_counts`.
+//!
+//! * Learned weights rank all offers: `ranking.rs`, `actors/engine/src/decision/ranking/kernel/learned.rs`.
+//! * Model tier selection (ADR 29): `tiers.rs`.
 
 pub mod impressions;
 mod counts;

@@ -4,6 +4,10 @@
 //! holds what all other crates under `actors/` build on: [`base`] types and [`statistics`].
 //!
 //! Release builds have no link-time optimisation, so small functions that a turn calls from another crate are `#[inline]`.
+//!
+//! * A goal selects among the counted figures: `goals.rs`, `node/analytics/src/results/goal.rs`.
+//! * An experiment's phases follow from the sequence of activations: `phases.rs`,
+//!   `node/playbooks/src/publishing/phases.rs`.
 
 pub mod base;
 pub mod statistics;

@@ -3,6 +3,8 @@
 //! A [`round`] trains the tiers that learn from live outcomes, with two solvers: [`regression`] and [`boosting`]. [`history`] learns from
 //! imported purchases and responses, [`uplift`] from randomised trials, and [`central`] from sequences of contacts. [`lookalike`] finds
 //! audiences.
+//!
+//! Lookalikes and audience discovery share one search: `lookalike.rs`.
 
 pub mod schedule;
 pub mod sampling;

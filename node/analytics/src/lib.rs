@@ -1,4 +1,14 @@
 //! Analytics over the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
+//!
+//! * Outcome counts update the priors (ADR 6): `counting/outcome_table.rs`, `actors/learning/`.
+//! * One node trains the models, and all nodes use them (ADR 28): `learner.rs`,
+//!   `actors/training/src/round.rs`.
+//! * Models accumulate (ADR 42): `learner/accumulation.rs`.
+//! * The learner waits until all nodes' timers have fired (ADR 42): `learner/watermark.rs`,
+//!   `node/runtime/src/timer_progress.rs`.
+//! * A job learns from stored purchases and responses: `learner/history_runs.rs`,
+//!   `actors/training/src/history.rs`.
+//! * Facts are aggregated into reports on all nodes, then merged (ADR 35): `counting.rs`.
 
 pub mod counting;
 pub mod results;

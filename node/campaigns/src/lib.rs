@@ -5,6 +5,9 @@
 //! again under the same request ids ([`evaluation`]), so each customer gets one decision and is counted once.
 //!
 //! Offer selection and costs are in `engine::sending::campaign`, and sending is in `node_delivery`.
+//!
+//! Campaign runs evaluate customers on all nodes; the turn charges the budget (ADR 27): `pass.rs`,
+//! `actors/engine/src/sending/campaign.rs`.
 
 mod run;
 mod budget;

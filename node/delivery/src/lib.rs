@@ -2,6 +2,11 @@
 //! vouchers.
 //!
 //! The customer's actor decides what is sent, and when it is retried.
+//!
+//! * All channel kinds share one delivery path; a `ChannelKind` makes a single attempt:
+//!   `gateway/channel_queue.rs`, `kinds.rs`, `actors/engine/src/sending/at_most_once.rs`.
+//! * Each voucher code is issued to one order: `vouchers.rs`.
+//! * Click tracking and unsubscribe links: `gateway/links.rs`, `http/links.rs`.
 
 pub mod gateway;
 pub mod kinds;

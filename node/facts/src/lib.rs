@@ -4,6 +4,8 @@
 //! consumes. A new owner resumes from the stored position ([`feed_state`]). Two nodes may overlap briefly, which duplicates
 //! facts. Each feed has its own reader, thread and connection ([`feed_sender`], [`delivery`]), so a hung receiver blocks neither
 //! other feeds nor decisions.
+//!
+//! Feeds export facts, from one node or from all: `jobs.rs`.
 
 pub mod reader;
 mod feed_state;

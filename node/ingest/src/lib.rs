@@ -1,4 +1,6 @@
 //! The entry points of events and bulk data: the event routes, CloudEvents, Segment, imports, audiences, and Kafka and folder [`sources`].
+//!
+//! Folder sources apply each file once: `sources/folder.rs`.
 
 mod routes;
 pub mod events;

@@ -1,6 +1,8 @@
 //! The node as a client of other systems: HTTP, Kafka and files, with certificates, proxies, secrets and signatures.
 //!
 //! Makes one attempt at a time. Callers decide what is sent, and whether it is retried.
+//!
+//! Feeds keep one batch per Kafka partition in flight (ADR 20): `kafka/producer/batches.rs`.
 
 pub mod allowlist;
 pub mod authorities;

@@ -4,6 +4,14 @@
 //! [`recipes`], and [`files`]. This file has the types that they share.
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
+//!
+//! * Offers from a product catalogue are activated (ADR 30): `catalogue.rs`,
+//!   `versions/catalogue_versions.rs`.
+//! * A draft stores edits, and applies them to the playbook that is active when it is published:
+//!   `publishing/named_drafts.rs`.
+//! * Undoing a publication is a draft of its reverse edits; new journeys get the campaigns' launch check:
+//!   `review/undo.rs`, `node/campaigns/src/check/edits.rs`.
+//! * One rule finds what a changed id forgets; a new section needs a row: `review/breaks/sections.rs`.
 
 pub mod http;
 mod jobs;

@@ -1,6 +1,8 @@
 //! The base of every feature of a node: options, clocks, the store, the peer network, the routing of calls, and background jobs.
 //!
 //! It is independent of HTTP and of the features.
+//!
+//! Expired rows are purged (ADR 23): `store/retention.rs`.
 
 pub mod options;
 pub mod error;

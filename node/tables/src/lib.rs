@@ -7,6 +7,9 @@
 //! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
 //! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
 //! For another system's [`export`] there is a [`proposal`] of its mapping, on which the reader of [`products`] builds.
+//!
+//! A source only fetches records; the import's mapping reads them: `source.rs`,
+//! `node/ingest/src/imports/source_lines.rs`.
 
 pub mod text_format;
 pub mod file_lines;

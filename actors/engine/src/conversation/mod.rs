@@ -1,4 +1,8 @@
 //! The customer's answers: responses to offers, purchases and text replies.
+//!
+//! A reply goes to the latest question that understands it; marketing questions keep a gap:
+//! `text_reply/owner.rs`, `actors/engine/src/journeys/question.rs`,
+//! `actors/engine/src/sending/deferral/questions.rs`.
 
 pub mod respond;
 pub mod text_reply;

@@ -1,6 +1,13 @@
 //! The next best action: the best offer and 12 runners-up for a customer in a channel, with reasons.
 //!
 //! A pure function of customer, playbook, request and environment. For how the result is recorded, see `crate::sending::decide`.
+//!
+//! * The uplift model, trained on randomised trials: `objectives/incremental.rs`,
+//!   `actors/training/src/uplift.rs`, `node/analytics/src/learner/trials.rs`.
+//! * The central policy: send now or wait: `objectives/central.rs`,
+//!   `node/analytics/src/learner/histories.rs`.
+//! * Vector sums only prune, so a decision is the same on every processor (ADR 10): `ranking/kernel/sums.rs`.
+//! * Decisions are logged as deltas (ADR 40): `log/`, `storage/src/decision_chain.rs`.
 
 pub mod context;
 pub mod price_plan;

@@ -1,4 +1,7 @@
 //! What a playbook or a campaign would do, found on copies of customers. Nothing is stored.
+//!
+//! A dry run applies the run's own command and timers to a copy of each customer: `run.rs`,
+//! `node/campaigns/src/dry_run.rs`.
 
 pub mod run;
 pub mod run_hours;

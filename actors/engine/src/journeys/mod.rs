@@ -2,6 +2,9 @@
 //!
 //! A step's effect and the customer's new position are saved in the same turn. For the stored state, see
 //! [`crate::state::journey`].
+//!
+//! Journeys advance in the version that the customer entered, which a turn loads on demand (ADR 19):
+//! `actors/src/serving/shard/definitions.rs`, `node/playbooks/src/versions/archive.rs`.
 
 pub mod entry;
 pub(crate) mod daily;

@@ -1,4 +1,8 @@
 //! What reports and models learn from a turn: exposure, attribution and outcome counts.
+//!
+//! * Exposure is recorded the same way for treated and control groups: `assignment.rs`,
+//!   `actors/engine/src/decision/experiments/reference.rs`, `actors/engine/src/policy/holdout.rs`.
+//! * A covariate is frozen before treatment: `covariates.rs`, `actors/playbook/src/statistics/adjustment.rs`.
 
 pub(crate) mod assignment;
 pub(crate) mod attribution;

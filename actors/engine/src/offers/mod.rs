@@ -1,4 +1,7 @@
 //! The offers that a customer has been shown: their response windows, prices, plans and targets.
+//!
+//! A decision withholds what an acceptance would refuse: `acceptance.rs`,
+//! `actors/engine/src/decision/stages/purchasable.rs`.
 
 pub(crate) mod acceptance;
 mod second_sale;

@@ -2,6 +2,14 @@
 //!
 //! An order is not a contact, so consent, caps and quiet hours do not apply, and a hold only if it includes orders. For how journeys use
 //! the result, see [`crate::journeys`].
+//!
+//! * Billing events are sent in order (ADR 24): `billing.rs`.
+//! * Orders are retried until the fulfilment system accepts them; its result advances journeys:
+//!   `actors/engine/src/journeys/order.rs`.
+//! * An order sends its own confirmation or apology, once; one in doubt is listed, and blocks its offer:
+//!   `texts.rs`, `doubtful.rs`.
+//! * An acceptance that orders is a sale, which a failure releases; a budget is a leased quota:
+//!   `actors/engine/src/state/orders/sales.rs`.
 
 pub(crate) mod bounds;
 pub(crate) mod settlement;

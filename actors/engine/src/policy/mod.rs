@@ -1,4 +1,7 @@
 //! The contact policy: whether a customer may be contacted, by caps, quiet hours, refusals, pauses and control groups.
+//!
+//! A run's request carries its audience's rule, which is checked again before a waiting message leaves:
+//! `clearance.rs`, `actors/engine/src/profile/segment.rs`.
 
 pub(crate) mod caps;
 pub mod totals;

@@ -1,4 +1,6 @@
 //! What is known about a customer: attributes, events, products, consents and lists, and how rules read them.
+//!
+//! Imported models are scored in every turn (ADR 31): `scores.rs`.
 
 pub(crate) mod context;
 pub mod segment;

@@ -1,6 +1,9 @@
 //! Turns templates into message content, and prepares that content for sending.
 //!
 //! This module depends on neither customers nor decisions. `decision::renderer` resolves a template's placeholders for a customer.
+//!
+//! Outboxes and the log refer to large contents in the playbook: `large_content.rs`,
+//! `node/delivery/src/content.rs`.
 
 pub(crate) mod template;
 pub mod links;

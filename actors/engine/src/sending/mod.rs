@@ -1,4 +1,15 @@
 //! Records decisions, and takes their messages through the outbox: deferral, clearance, retries, expiry and receipts.
+//!
+//! * Outbound messages are queued in the customer's outbox and retried from there (ADR 17):
+//!   `send_and_retry.rs`, `node/delivery/src/gateway.rs`.
+//! * Messages, orders and billing share one state machine of attempts: `attempts.rs`.
+//! * One rule decides how long any message may wait: `deferral/mod.rs`.
+//! * Unsent and waiting messages are counted by origin; the delivery log is a view of contacts and the
+//!   outbox: `not_sent.rs`, `waiting_counts.rs`, `node/customers/src/deliveries.rs`.
+//! * A message is parked while its channel is busy or down (ADR 46): `deferral/parking.rs`,
+//!   `actors/src/serving/backlog.rs`, `actors/src/serving/region/unparking.rs`.
+//! * Addresses are looked up during a turn, and indexed before a message is sent (ADR 34): `addresses.rs`,
+//!   `node/delivery/src/addresses.rs`.
 
 pub mod step_text;
 pub(crate) mod decide;

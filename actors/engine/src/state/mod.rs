@@ -1,6 +1,9 @@
 //! The state of one customer: its encoding, time-dependent updates and merging.
 //!
 //! For commands, see [`crate::turn`]; for the scheduling of turns, see `actors::serving`.
+//!
+//! * Sections that grow with age are binary records; a new field goes last (ADR 1): `encoding/records.rs`.
+//! * Memberships and contact kinds are decoded one by one (ADR 1): `encoding/records/lazy_list.rs`.
 
 pub mod journey;
 pub mod fact;
