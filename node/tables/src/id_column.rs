@@ -139,11 +139,6 @@ impl IdColumn {
     }
 }
 
-/// Whether only an id column has this name.
-pub fn is_id_name(name: &str) -> bool {
-    ID_NAMES.contains(&name_key(name).as_str())
-}
-
 fn has_id_suffix(name: &str) -> bool {
     let last_word = name.rsplit([' ', '_', '-']).next().unwrap_or_default().trim_end_matches('.');
     ID_SUFFIXES.iter().any(|suffix| suffix.eq_ignore_ascii_case(last_word))
