@@ -61,6 +61,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--cut-off", type=datetime.date.fromisoformat, metavar="DATE", help="default: after three quarters of the purchases")
     parser.add_argument("--visits", type=int, default=20_000, metavar="N")
     parser.add_argument("--accept", type=float, default=1, metavar="SHARE", help="the share of their hits that visitors accept")
+    parser.add_argument("--prior", type=float, help="written for every offer")
     parser.add_argument("--repeats", action="store_true", help="products are bought repeatedly, so owned ones are offered too")
     parser.add_argument("--answer-within", type=int, default=10, metavar="SECONDS", help="the response window")
     parser.add_argument("--seed", type=int, default=0, metavar="N")
@@ -126,7 +127,8 @@ def playbook(split: Split, args: argparse.Namespace) -> dict[str, Any]:
     offers = []
     for product in split.products:
         rules = {} if args.repeats else {"rules": {"applicable": f"!owns('{product}')"}}
-        offers.append({"id": product, "value": {"clv": 1}, "answer_within": f"{args.answer_within}s", **rules})
+        prior = {"prior": {"default": args.prior}} if args.prior else {}
+        offers.append({"id": product, "value": {"clv": 1}, "answer_within": f"{args.answer_within}s", **rules, **prior})
     return {"tags": [{"id": "unused", "type": "bool"}], "offers": offers}
 
 

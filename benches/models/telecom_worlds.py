@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does `learning history` find the truth in simulated worlds: the revenue, the reasons, and the reaction to a purchase or a page view?
 
-    benches/models/telecom_worlds.py [operator] [usage] [browsing] [tasteless] [--seed N] [--scale 0.1]
+    benches/models/telecom_worlds.py [operator] [usage] [browsing] [tasteless] [recipes] [--seed N] [--scale 0.1]
 
 Each world is loaded through the CLI into a node of its own, and judged through the API, on decisions that do not explore.
 """
@@ -12,8 +12,10 @@ import datetime
 import json
 import math
 import random
+import shutil
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -55,6 +57,11 @@ def load(node: Node, kind: str, header: list[str], rows: Iterable[Iterable[Any]]
     node.command("import", kind, path)
 
 
+def grant_consents(node: Node, customers: list[Customer]) -> None:
+    grants = ((customer.name, purpose, "granted") for customer in customers for purpose in ("marketing", "profiling"))
+    load(node, "consents", ["customer", "purpose", "state"], grants)
+
+
 def load_purchases(node: Node, customers: list[Customer]) -> None:
     rows = [(customer.name, f"p{number}", days_ago(age)) for customer in customers for number, age in customer.purchases.items()]
     if rows:
@@ -80,8 +87,7 @@ def serve(offers: list[dict[str, Any]], customers: list[Customer], args: argpars
         tempfile.TemporaryDirectory() as work,
         Node(args.rapport, args.port, work, "--playbook", write_playbook(work, offers, len(customers[0].tags))) as node,
     ):
-        grants = ((customer.name, purpose, "granted") for customer in customers for purpose in ("marketing", "profiling"))
-        load(node, "consents", ["customer", "purpose", "state"], grants)
+        grant_consents(node, customers)
         load_tags(node, customers)
         load_purchases(node, customers)
         yield node
@@ -208,8 +214,57 @@ def tasteless(rng: random.Random, args: argparse.Namespace) -> None:
         print(f"tasteless: a personal reason for {mean(bool(first_place(node, customer)[1]) for customer in customers[:JUDGED]):.3f}")
 
 
+def write_recipes_with_catalogue(work: str) -> Path:
+    folder = Path(work, "playbook")
+    shutil.copytree(Path(__file__).resolve().parents[2] / "playbooks/recipes", folder)
+    (folder / "shop.csv").write_text("id,title,family\n" + "".join(f"p{n},Product {n},f{n % 10}\n" for n in range(500)))
+
+    shop = {"id": "shop", "file": "shop.csv", "defaults": {"value": {"clv": 10}, "lasts": "forever"}}
+    card = {"id": "card", "value": {"clv": 10}, "prior": {"default": 0.07}}
+    notice = {"id": "notice", "kind": "service", "purpose": "service", "value": {"clv": 10}, "prior": {"default": 0.05}}
+    (folder / "shop.json").write_text(json.dumps({"catalogues": [shop], "offers": [card, notice]}))
+    return folder
+
+
+def list_other_offers(node: Node, customers: list[Customer], title: str) -> list[str]:
+    """Prints how often each offer outside the catalogue is listed, and its mean propensity."""
+    propensities = defaultdict(list)
+    for customer in customers:
+        for channel, reason in [("app", ""), ("desk", "cancel"), ("desk", "slow")]:
+            request = {"channel": channel, "context": {"reason": reason}, "look": True, "explore": False}
+            for item in node.call("POST", f"/v1/customers/{customer.name}/decisions", request)["items"]:
+                if not item["offer"][1:].isdigit():
+                    propensities[item["offer"]].append(item["propensity"])
+
+    print(f"recipes, {title}:", ", ".join(f"{offer} {len(found)} at {mean(found):.4f}" for offer, found in sorted(propensities.items())))
+    return sorted(propensities)
+
+
+def recipes(rng: random.Random, args: argparse.Namespace) -> None:
+    """All recipes, a partner's card and a notice stand beside a catalogue with ten tastes. Then they make their first sales."""
+    customers = [Customer(f"c{n}", []) for n in range(60 + int(3_000 * args.scale))]
+    for number, customer in enumerate(customers):
+        customer.purchases = {int(50 ** rng.random()) * 10 + number % 10: rng.randrange(365) for _ in range(6)}
+
+    with tempfile.TemporaryDirectory() as work, Node(args.rapport, args.port, work, "--playbook", write_recipes_with_catalogue(work)) as node:
+        grant_consents(node, customers)
+        load_purchases(node, customers)
+        judged = customers[:200]
+        for customer in judged[:20]:
+            node.call("POST", "/v1/events", {"specversion": "1.0", "id": "1", "source": "/desk", "type": "cancellation.requested", "subject": customer.name})
+
+        offers = list_other_offers(node, judged, "without a history")
+        node.command("learning", "history")
+        list_other_offers(node, judged, "beside the learned catalogue")
+
+        sales = [(buyer.name, offer, days_ago(rng.randrange(7))) for offer in offers for buyer in rng.sample(customers, rng.choice([0, 1, 5, 30]))]
+        load(node, "purchases", ["customer", "product", "at"], sales)
+        node.command("learning", "history")
+        list_other_offers(node, judged, "after their first sales")
+
+
 def main() -> None:
-    worlds = {world.__name__: world for world in (operator, usage, browsing, tasteless)}
+    worlds = {world.__name__: world for world in (operator, usage, browsing, tasteless, recipes)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("worlds", nargs="*", metavar="WORLD", help=f"of {', '.join(worlds)}; default: all")
     parser.add_argument("--seed", type=int, default=0, metavar="N")
