@@ -120,7 +120,7 @@ fn reasons(decision: &Decision) -> Vec<&str> {
 }
 
 #[test]
-fn a_live_weight_that_all_offers_share_is_no_reason() {
+fn a_small_or_shared_live_weight_is_no_reason() {
     let playbook = catalogue(23, 0.0, bought_once);
     let mut tags = ["age", "noise"].map(|id| (playbook.tag(id).unwrap().number, id));
     tags.sort_unstable();
@@ -128,9 +128,9 @@ fn a_live_weight_that_all_offers_share_is_no_reason() {
     let InteractionTable { mut body, supplement, .. } =
         Arc::unwrap_or_clone(published(train(&playbook, 200, &[], sequence).0));
     body.features = tags.map(|(tag, _)| BinaryFeature::Tag(tag, TagTest::Known)).into();
-    body.shared = vec![900, 0];
-    body.offers = playbook.offers.iter().map(|offer| (offer.id.clone(), (0, vec![0, 0]))).collect();
-    body.offers.insert("p20".into(), (0, vec![0, 900]));
+    body.shared = vec![1_500, 0];
+    body.offers = playbook.offers.iter().map(|offer| (offer.id.clone(), (0, vec![0, 700]))).collect();
+    body.offers.insert("p20".into(), (0, vec![0, 1_500]));
     (body.outcomes, body.training_size, body.check_result.passes_check) = (9_000, 9_000, true);
 
     let mut ann = owner("ann", &playbook, &Arc::new(InteractionTable::freeze(body, supplement)), &[]);
