@@ -1,6 +1,7 @@
 //! The manual's pages: resolves their links, and runs a page's `sh` blocks in an empty folder.
 //!
 //! A `json` block is the output of the block before it. One marked `json eventually` may take several runs of that block.
+//! Of one marked `json example`, only the fields and their types are compared.
 //! A `text typed` block is typed into the terminal of the page's server.
 
 use crate::harness::node::free_ports;
@@ -61,7 +62,10 @@ pub fn run_page(page: &str) {
             let seen = format!("{page}:\n{script}\nprinted\n{stdout}\n{stderr}");
             let wanted =
                 expected.map(|block| serde_json::from_str::<Json>(block.1).expect("JSON in the page"));
-            if output.status.success() && (wanted.is_none() || serde_json::from_str(&stdout).ok() == wanted) {
+            let is_example = expected.is_some_and(|block| block.0 == "json example");
+            let [wanted, printed] = [wanted, serde_json::from_str(&stdout).ok()]
+                .map(|json| if is_example { json.map(shape) } else { json });
+            if output.status.success() && (wanted.is_none() || printed == wanted) {
                 break;
             }
             assert!(expected.is_some_and(|block| block.0 == "json eventually"), "{seen}");
@@ -70,6 +74,17 @@ pub fn run_page(page: &str) {
         checked += usize::from(expected.is_some());
     }
     assert!(checked > 0, "{page} shows no output to compare");
+}
+
+/// Blanks texts and numbers, and keeps the first item of each list.
+fn shape(json: Json) -> Json {
+    match json {
+        Json::Object(fields) => fields.into_iter().map(|(key, value)| (key, shape(value))).collect(),
+        Json::Array(items) => items.into_iter().take(1).map(shape).collect(),
+        Json::String(_) => "".into(),
+        Json::Number(_) => 0.into(),
+        other => other,
+    }
 }
 
 /// Any failure ends the script, an HTTP error included.
