@@ -119,7 +119,7 @@ fn history_tables(site: &Site) -> Vec<String> {
 }
 
 #[test]
-fn a_dry_run_reports_the_first_places_that_would_move() {
+fn a_dry_run_reports_the_first_places_that_would_move_to_the_best_seller() {
     let site = new_site(PLAYBOOK);
     let (_cluster, clients) = start(&site, 1);
     let client = &clients[0];
@@ -145,6 +145,12 @@ fn a_dry_run_reports_the_first_places_that_would_move() {
         (0.15..0.35).contains(&gain["before"].as_f64().unwrap()),
         "four equal offers share the first places"
     );
+
+    learn(client, &json!({}));
+    for (page, offers_tv) in [("c100", true), ("c100?whole=yes", true), ("c1", false)] {
+        let html = String::from_utf8(client.get(&format!("/console/customers/{page}")).body).unwrap();
+        assert_eq!(html.contains("A best seller"), offers_tv, "{html}");
+    }
 }
 
 #[test]

@@ -125,10 +125,11 @@ fn script(context: &PageContext, item: &ItemAnswer) -> Option<String> {
         .then(|| format!("I can offer you “{title}”{}.", price.unwrap_or_default()))
 }
 
-fn is_best_seller(context: &PageContext, offer: &str) -> bool {
-    let Some(active) = context.core.node.playbook() else { return false };
-    let history = active.priors.ranking().history.as_ref();
-    history.zip(active.playbook.offer_ix(offer)).is_some_and(|(history, ix)| history.is_best_seller(ix))
+/// What speaks for an offer that has no reason.
+pub(super) fn best_seller_note(context: &PageContext, item: &ItemAnswer) -> Option<&'static str> {
+    let active = context.core.node.playbook().filter(|_| item.reasons.is_empty())?;
+    let history = active.priors.ranking().history.as_ref()?;
+    history.is_best_seller(active.playbook.offer_ix(&item.offer)?).then_some("A best seller")
 }
 
 /// The reasons for an offer, and where it was presented before.
@@ -151,7 +152,7 @@ fn reasons(
             @if let Some(journey) = journey { li { "The next step of “" (crate::formatting::humanize(&journey.journey)) "”" } }
             @if let Some(plan) = &item.plan { li { (plans::offered(context, plan)) } }
             @for selling_point in selling_points { li { bdi { (capitalize(selling_point)) } } }
-            @if item.reasons.is_empty() && is_best_seller(context, id) { li { "A best seller" } }
+            @if let Some(note) = best_seller_note(context, item) { li { (note) } }
             @if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(presented) = presented {
                 li { "Already presented by " (channel(&presented.channel)) ", " (formatter.timestamp(presented.sent_at)) }

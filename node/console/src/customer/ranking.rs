@@ -1,5 +1,6 @@
 //! The whole decision: the score of every listed offer, and how many others each stage removed.
 
+use super::offers::best_seller_note;
 use super::{api_path, is_framed};
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_count, format_decimal, format_number, pluralize};
@@ -83,7 +84,9 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let items = &preview.decision.items;
     let offer = |item: &ItemAnswer| {
         let reasons = preview.speaks_for.get(&item.offer).into_iter().flatten();
-        let reasons = Vec::from_iter(reasons.map(|reason| capitalize(reason)));
+        let reasons = Vec::from_iter(
+            reasons.map(|reason| &**reason).chain(best_seller_note(context, item)).map(capitalize),
+        );
         let title = context.formatter.offer_title(&item.offer, item.title.as_deref());
         Cell::text(format!("{}. {title}", item.rank)).note(reasons.join(" · "))
     };
