@@ -3,6 +3,7 @@
 //! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
 //! `tests/upgrade` provides that binary.
 
+mod catalogue;
 mod features;
 
 use super::campaigns;
@@ -17,6 +18,7 @@ use crate::released_store::open_work::{LINKS_URL, OpenWork};
 use crate::released_store::{assert_playbook_ids_unchanged, replay_all};
 use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
+use catalogue::LearnedCatalogue;
 use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -24,8 +26,9 @@ use std::fs;
 use std::thread::JoinHandle;
 
 const SWITCH: &str = "RAPPORT_TEST_NEXT_RELEASE";
-/// The channels and the tag that [`OpenWork`] needs.
+/// The channels and the tag that [`OpenWork`] and [`LearnedCatalogue`] need.
 const WORK_CHANNELS: &str = "  kiosk: {kind: inbound}
+  showroom: {kind: inbound}
   courier: {kind: file, path: courier.ndjson, to: t.mobile}
   fulfilment: {kind: file, path: fulfilment.ndjson}
 ";
@@ -80,9 +83,12 @@ fn a_standalone_node_upgrades_from_the_previous_release() {
 fn roll_back_and_upgrade(mut drill: Drill) {
     let old = drill.old.clone();
     let new = drill.new.clone();
+    let mut catalogue = LearnedCatalogue::publish(&drill.fleet);
+    catalogue.check_and_train(&drill.fleet);
     // This work stays open through every step.
     let first_work = drill.begin_work(0, "first");
     drill.upgrade();
+    catalogue.check_and_train(&drill.fleet);
     let work = drill.begin_work(0, "new");
 
     println!("rolling back");
@@ -93,6 +99,7 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     work.assert_read_by_older_release(client);
     assert_playbook_ids_unchanged(client);
     work.finish(client);
+    catalogue.check_and_train(&drill.fleet);
 
     println!("upgrading again");
     drill.start_campaign();
@@ -109,6 +116,7 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     // The open journeys confirm this order by a step, and must not send its new text as well.
     features::add_confirmation(drill.fleet.node(0).client(), "first-credit").ok();
     drill.use_new_features();
+    catalogue.check_and_train(&drill.fleet);
     let mut fleet = drill.audit();
 
     println!("restarting all nodes");
@@ -395,6 +403,7 @@ fn publish(fleet: &Fleet, gateway: &Gateway) {
             "\"http://127.0.0.1:9/sms\"",
             &format!("{:?}, timeout: 2s, retry_first: 4s", gateway.url("sms")),
         )
+        .replace("learning: {enabled: false}", "")
         .replace("family: coupons", "family: coupons\n    content: {sms: {text: Coffee}}")
         .replace("\nchannels:\n", &format!("\nchannels:\n{WORK_CHANNELS}"));
     let files = json!([{"name": "all.yaml", "text": text}, {"name": "work.yaml", "text": WORK_TAGS}]);
