@@ -60,7 +60,7 @@ maps! {
         id: Text = Text, required;
         /// Seeds the assignment of customers to arms. A new salt reassigns them.
         salt: Text = Expression, required, title("text");
-        /// The same in percent. Give only one of the two.
+        /// `share` in percent. Give only one of the two.
         ramp: Option<Located<f64>> = Number;
         /// `false` stops the experiment at once.
         enabled: Option<Located<bool>> = Flag => true;

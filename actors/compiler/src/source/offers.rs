@@ -64,7 +64,7 @@ maps! {
         center: Option<Located<f64>> = Number;
         /// The step that shifts by one `weight`, for a number. Four steps at most count.
         scale: Option<Located<f64>> = Number;
-        /// The share whose log-odds are taken off the curve; see below.
+        /// An offset, given as a probability: its log-odds are subtracted from the scaled value.
         mean: Option<Located<f64>> = Number => 0.5;
         /// Shifts only when the tag has this value. Instead of `center` and `scale`.
         equals: Option<Located<Value>> = Any;
