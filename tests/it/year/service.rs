@@ -153,10 +153,12 @@ fn reassign_number(world: &mut World, phone: &str) {
     let preview = world.site.post(&path(holder, "/decisions"), &request);
     let is_blocked = items(&preview["withheld"]).iter().any(|reason| reason["code"] == "blocklisted");
     let is_in_register = world.books.register.contains(phone);
+    // A sending pause withholds the offer before the blocklist is checked.
+    let is_paused = world.books.paused_channels.contains("brand");
     world.discrepancies.compare(
         format_args!("a recycled number is blocked: {preview}"),
         &is_blocked,
-        &is_in_register,
+        &(is_in_register && !is_paused),
     );
 }
 
