@@ -100,7 +100,7 @@ pub fn find_candidates(
 
 /// Inserts the positions of the remaining offers, except those that a sample of valuable ones outranks.
 ///
-/// A catalogue's offers have no row to sum, so their bounds can be read in the playbook's order, which is several times as fast.
+/// A catalogue's offers have no row to sum, so their bounds can be read sequentially, in the playbook's order.
 fn mark_promising(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
