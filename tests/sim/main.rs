@@ -153,13 +153,19 @@ fn requested_seeds() -> Option<std::ops::Range<u64>> {
 fn many_seeds() {
     tests::needs!("RAPPORT_SIM_SEEDS");
     let seeds = requested_seeds().expect("RAPPORT_SIM_SEEDS is set");
-    let failed: Vec<String> = seeds
-        .filter_map(|seed| {
-            run(&requested_scenario(seed), Defects::default())
-                .err()
-                .map(|error| format!("seed {seed}: {error}"))
-        })
-        .collect();
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let failure = |seed| {
+        let error = run(&requested_scenario(seed), Defects::default()).err()?;
+        Some(format!("seed {seed}: {error}"))
+    };
+
+    let failed: Vec<String> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads)
+            .map(|offset| seeds.clone().skip(offset).step_by(threads))
+            .map(|share| scope.spawn(move || share.filter_map(failure).collect::<Vec<_>>()))
+            .collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
