@@ -84,9 +84,19 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 #[test]
 #[ignore = "long"]
 fn the_whole_demo_measures_the_true_effect() {
-    for seed in ["7", "8", "9"] {
-        check_whole_demo(seed);
-    }
+    check_whole_demo("7");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_whole_demo_measures_the_true_effect_with_a_second_seed() {
+    check_whole_demo("8");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_whole_demo_measures_the_true_effect_with_a_third_seed() {
+    check_whole_demo("9");
 }
 
 fn check_whole_demo(seed: &str) {
