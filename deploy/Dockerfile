@@ -2,12 +2,12 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-# A guided build takes twice as long, and its program less CPU.
-ARG GUIDED=yes
+# With yes, the build uses profile-guided optimisation and takes hours.
+ARG GUIDED=no
 # For `rapport --version`: the build context has no .git.
 ARG RAPPORT_COMMIT
-RUN if [ "$GUIDED" = yes ]; then rustup component add llvm-tools && deploy/build --locked; \
-    else cargo build --profile dist --locked -p ops --features full; fi
+RUN if [ "$GUIDED" = yes ]; then rustup component add llvm-tools && deploy/build --pgo --locked; \
+    else deploy/build --locked; fi
 
 # Makes certificates for compose.yaml; no part of the image of a node. The authority stays in /authority, where its key is; what
 # nodes need goes to /certificates.

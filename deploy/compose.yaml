@@ -14,7 +14,7 @@ services:
       retries: 40
 
   migrate:
-    build: {context: .., dockerfile: deploy/Dockerfile, args: {GUIDED: "no"}}
+    build: {context: .., dockerfile: deploy/Dockerfile}
     command: store migrate --scylla scylla:9042 --keyspace rapport --replicas 1
     depends_on: {scylla: {condition: service_healthy}}
 
@@ -33,7 +33,7 @@ services:
   # All nodes have the same command. The node that --join names first founds the cluster. Later any of them lets others in, and it
   # makes no difference which runs first. The cluster begins with the playbook of --playbook, and goes on with what was applied since.
   n1: &node
-    build: {context: .., dockerfile: deploy/Dockerfile, args: {GUIDED: "no"}}
+    build: {context: .., dockerfile: deploy/Dockerfile}
     hostname: n1
     command: >-
       node --store scylla --scylla scylla:9042 --keyspace rapport --join n1:7080,n2:7080,n3:7080
