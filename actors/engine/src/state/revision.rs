@@ -37,6 +37,8 @@ impl Revision {
     /// A journey's exits that hold apply before its offer is shown.
     /// A learned reason needs evidence and a real size, measured against the average customer.
     pub const R4: Revision = Revision(4);
+    /// Release 0.6. It decides like `R4`.
+    pub const R5: Revision = Revision(5);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
     pub fn arithmetic(self) -> Arithmetic {
@@ -46,7 +48,9 @@ impl Revision {
     /// The newest revision that all nodes of a cluster at this version implement.
     #[inline]
     pub fn for_version(version: ClusterVersion) -> Revision {
-        if version >= ClusterVersion::V4 {
+        if version >= ClusterVersion::V5 {
+            Revision::R5
+        } else if version >= ClusterVersion::V4 {
             Revision::R4
         } else if version >= ClusterVersion::V3 {
             Revision::R3
