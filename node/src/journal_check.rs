@@ -14,8 +14,6 @@ use tokio::sync::watch;
 use tracing::warn;
 
 /// Each value is a path with its error.
-///
-/// Since `ClusterVersion::V2`.
 const ROWS: StatusRows = StatusRows { partition: "journal-failures" };
 
 /// The fact kinds that make a feed the journal.

@@ -15,8 +15,6 @@ use std::sync::Arc;
 use tracing::error;
 
 /// Each value is the text of a warning.
-///
-/// Since `ClusterVersion::V2`.
 const ROWS: StatusRows = StatusRows { partition: "playbooks/failures" };
 
 /// Records a failure, and logs it if it is new.

@@ -86,11 +86,10 @@ pub struct CampaignBody {
     /// Start after this page of customers: a `next_cursor` of `GET /v1/customers`.
     pub after: Option<String>,
     /// Also reach customers without consent to profiling: the audience, the offers' rules and the texts read their tags. Only for
-    /// service and regulatory messages. Since `ClusterVersion::V2`.
+    /// service and regulatory messages.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
-    /// Its goal in reports: one of the playbook's `outcomes`, or `accepted`. Default: derived from what it sends. Since
-    /// `ClusterVersion::V3`.
+    /// Its goal in reports: one of the playbook's `outcomes`, or `accepted`. Default: derived from what it sends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub outcome: Option<Name>,
@@ -132,7 +131,7 @@ pub struct ReachBody {
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
-    /// Count as for a campaign with `notice`. Since `ClusterVersion::V2`.
+    /// Count as for a campaign with `notice`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
     /// If the rule requires a list, read only its members, as a count always does. Since `ClusterVersion::V4`.

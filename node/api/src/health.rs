@@ -35,7 +35,7 @@ pub struct CheckedMember {
     pub playbook: Option<String>,
 }
 
-/// A problem or a warning. Since `ClusterVersion::V3`.
+/// A problem or a warning.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HealthFinding {
     /// Such as `unreachable`, `not_ready` or `job_failing`. Later releases may add kinds.
@@ -46,7 +46,7 @@ pub struct HealthFinding {
     pub detail: String,
 }
 
-/// What one member finds wrong with itself. Since `ClusterVersion::V3`.
+/// What one member finds wrong with itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct HealthReport {
     /// Whether it serves customers.
@@ -72,7 +72,7 @@ pub struct SupportBundle {
     pub missing: Vec<MissingMember>,
 }
 
-/// One member's part of a support bundle. A text that could hold anything is replaced by `(withheld)`. Since `ClusterVersion::V3`.
+/// One member's part of a support bundle. A text that could hold anything is replaced by `(withheld)`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberDiagnostics {
     /// Its name.
@@ -93,7 +93,7 @@ pub struct MemberDiagnostics {
     pub warnings: Vec<LoggedWarning>,
 }
 
-/// The warnings or errors that one line of code has logged, without their fields. Since `ClusterVersion::V3`.
+/// The warnings or errors that one line of code has logged, without their fields.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LoggedWarning {
     /// `WARN` or `ERROR`.

@@ -173,13 +173,13 @@ pub struct ImportAnswer {
     /// The hold that remains because some consents could not be recorded. Repeating the import releases it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
-    /// Applied or unchanged lines with a value or a consent that is not in effect, because a stored one is newer. Since `ClusterVersion::V2`.
+    /// Applied or unchanged lines with a value or a consent that is not in effect, because a stored one is newer.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub older_than_stored: u64,
-    /// Applied lines whose grant is in effect. Since `ClusterVersion::V2`.
+    /// Applied lines whose grant is in effect.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub granted: u64,
-    /// Applied lines whose withdrawal or denial is in effect. Since `ClusterVersion::V2`.
+    /// Applied lines whose withdrawal or denial is in effect.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub withdrawn: u64,
     /// Applied grants that have overridden an opt-out. Since `ClusterVersion::V4`.

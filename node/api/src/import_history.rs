@@ -17,7 +17,7 @@ pub struct ImportsAnswer {
     pub imports: Vec<ImportSummary>,
 }
 
-/// An import, identified by its kind, name and start. Since `ClusterVersion::V2`.
+/// An import, identified by its kind, name and start.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportSummary {
@@ -35,7 +35,7 @@ pub struct ImportSummary {
     pub counts: ImportCounts,
 }
 
-/// The rows of an import by outcome. Since `ClusterVersion::V2`.
+/// The rows of an import by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportCounts {

@@ -84,24 +84,24 @@ pub struct MessageTotals {
     pub message_cost: f64,
     /// The cost of the parts, the accepted offers and the orders.
     pub cost: f64,
-    /// Orders placed; omitted if 0. Since `ClusterVersion::V2`.
+    /// Orders placed; omitted if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub orders: u64,
-    /// Orders that have failed or timed out; omitted if 0. Since `ClusterVersion::V2`.
+    /// Orders that have failed or timed out; omitted if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_orders: u64,
-    /// Opt-outs that are attributed to these messages; omitted if 0. Since `ClusterVersion::V2`.
+    /// Opt-outs that are attributed to these messages; omitted if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unsubscribed: u64,
-    /// The first decision with an offer, if the origin is a campaign run. Since `ClusterVersion::V2`.
+    /// The first decision with an offer, if the origin is a campaign run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_decision: Option<PlaybookUse>,
-    /// The latest such decision. Since `ClusterVersion::V2`.
+    /// The latest such decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_decision: Option<PlaybookUse>,
 }
 
-/// The playbook that supplied a decision's text. Since `ClusterVersion::V2`.
+/// The playbook that supplied a decision's text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookUse {
     /// The time of the decision.

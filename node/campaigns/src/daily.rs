@@ -18,17 +18,15 @@ use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Since `ClusterVersion::V2`, like the key that starts it.
 pub(crate) const KIND: ScanKind = ScanKind {
     name: "daily_entry",
     is_read_only: false,
     run: entries::start_part,
     on_end: Some(|core, scan| Box::pin(entries::finish(core, scan))),
 };
-/// The record of each time's latest round. Since `ClusterVersion::V2`.
+/// The record of each time's latest round.
 const ROUNDS_KEY: &str = "daily-entries";
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 struct DailyRound {
     /// Minutes after the tenant's midnight.
@@ -113,7 +111,6 @@ async fn start_if_due(
 }
 
 impl DailyRound {
-    /// Since `ClusterVersion::V2`.
     fn scan_id(self, zone: &TimeZone) -> String {
         format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60)
     }

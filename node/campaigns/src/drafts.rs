@@ -40,15 +40,14 @@ pub struct StoredDraft {
     updated_at: Time,
     submitted: bool,
     rejection: Option<Rejection>,
-    /// Empty if the last change was anonymous. Since `ClusterVersion::V2`.
+    /// Empty if the last change was anonymous.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     authors: Vec<Person>,
-    /// At most one per person, and none by an author. Since `ClusterVersion::V2`.
+    /// At most one per person, and none by an author.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     approvals: Vec<Approval>,
 }
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Approval {
     by: Person,

@@ -15,9 +15,7 @@ use node_web::personal_rows::RowMigration;
 use storage::key_value::all_keys;
 use storage::{Row, RowRange, Store, StoreError};
 
-/// Since `ClusterVersion::V2`.
 const HISTORY_PARTITION: &str = "campaigns/history";
-/// Since `ClusterVersion::V2`.
 const HISTORY_MARKER: &str = "upgraded/campaign-history";
 const READ_CONCURRENCY: usize = 16;
 
@@ -110,7 +108,6 @@ fn history_row(run: &CampaignRun) -> Row {
     Row { partition: HISTORY_PARTITION.to_owned(), key, version: 1, value: vec![1], expires_at_ms: None }
 }
 
-/// Since `ClusterVersion::V2`.
 fn history_key(created_at_ms: i64, run: &str) -> String {
     format!("{created_at_ms:016}/{run}")
 }

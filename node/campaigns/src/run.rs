@@ -47,7 +47,7 @@ pub struct RunSpec {
     /// The journey that its customers enter, instead of a decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journey: Option<Name>,
-    /// See [`RunParams::is_notice`]. Since `ClusterVersion::V2`.
+    /// See [`RunParams::is_notice`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_notice: bool,
 }
@@ -80,7 +80,7 @@ pub struct RunSettings {
     pub hours: Vec<(u16, u16)>,
     /// The weekdays on which `hours` begin, with Monday as 0. Empty means every day.
     pub days: Vec<u8>,
-    /// Its goal in reports. Since `ClusterVersion::V3`.
+    /// Its goal in reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Name>,
 }
@@ -308,7 +308,7 @@ pub struct CampaignRun {
     /// How often a higher budget has resumed the run.
     #[serde(default)]
     pub reopened_count: u32,
-    /// A digest of the texts and audience rules that were approved for it. Since `ClusterVersion::V2`.
+    /// A digest of the texts and audience rules that were approved for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_content: Option<String>,
 }

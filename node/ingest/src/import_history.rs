@@ -24,7 +24,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
 
-/// Since `ClusterVersion::V2`.
 const KEY: &str = "recent-imports";
 /// About 25 KB.
 const IMPORTS_MAX: usize = 100;

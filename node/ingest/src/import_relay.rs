@@ -41,13 +41,11 @@ pub(super) enum ImportFormat {
     Consents {
         now: Timestamp,
         mapping: Option<String>,
-        /// The marker of undated opt-outs. Since `ClusterVersion::V3`.
+        /// The marker of undated opt-outs.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         marker: Option<Timestamp>,
     },
-    /// Since `ClusterVersion::V2`.
     Responses,
-    /// Since `ClusterVersion::V3`.
     Purchases,
 }
 

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use storage::Row;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Since `ClusterVersion::V2`. The partition with one row of arrivals per node.
+/// The partition with one row of arrivals per node.
 const ARRIVALS: &str = "recent-events/arrivals";
 /// Maximum types per node. Beyond it, the oldest rejected type is dropped first.
 const TYPES_MAX: usize = 512;
@@ -29,7 +29,6 @@ const RETENTION_MS: i64 = 7 * DAY_MS;
 #[derive(Default)]
 pub(crate) struct LastEvents(RwLock<BTreeMap<u64, Arrival>>);
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
 struct Arrival {
     at_ms: i64,

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::{CustomerKey, StoreError};
 
-/// Since `ClusterVersion::V2`.
 pub(crate) const SCAN: ScanKind = ScanKind {
     name: "list_index",
     // Its writes are idempotent.

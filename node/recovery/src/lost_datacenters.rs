@@ -14,7 +14,6 @@ use storage::{Scylla, StoreError};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// Since `ClusterVersion::V2`.
 const KEY: &str = "lost-datacenters";
 
 /// How often the replication is read while a drop is pending.

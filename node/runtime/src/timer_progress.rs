@@ -13,12 +13,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::{Row, RowRange, Store, StoreError};
 
-/// Since `ClusterVersion::V3`, and written before it is active, because no earlier release reads this partition.
 const PARTITION: &str = "timers/progress";
 /// Removes the rows of former members.
 const ROW_TTL_MS: i64 = 7 * DAY_MS;
 
-/// Since `ClusterVersion::V3`: the value of a node's row.
+/// The value of a node's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct TimerProgress {
     /// A hash of the node's shards and their epochs.

@@ -48,10 +48,10 @@ pub struct Delta {
     pub(super) has_gap: bool,
     #[serde(skip)]
     pub(super) outcomes: OutcomeCounts,
-    /// Since `ClusterVersion::V2`, before which no prediction is logged: by hour of maturity.
+    /// By hour of maturity.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) predictions: BTreeMap<i64, PredictionCounts>,
-    /// Since `ClusterVersion::V2`: whether it ended at a limit, so that more facts are waiting.
+    /// Whether it ended at a limit, so that more facts are waiting.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_full: bool,
 }

@@ -44,21 +44,21 @@ pub struct ModelStats {
     /// All work that was due before this hour has been done.
     #[serde(skip)]
     checked_hour: i64,
-    /// Since `ClusterVersion::V2`: the sampling weights of the impressions, and of the acceptances, in `propensity`.
+    /// The sampling weights of the impressions, and of the acceptances, in `propensity`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weighted_counts: Option<[f64; 2]>,
-    /// Since `ClusterVersion::V2`: the late arrivals that `propensity` accounts for.
+    /// The late arrivals that `propensity` accounts for.
     #[serde(default, skip_serializing_if = "LateArrivals::is_empty")]
     late: LateArrivals,
-    /// Since `ClusterVersion::V2`: at most three, oldest first.
+    /// At most three, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     savepoints: Vec<Savepoint>,
-    /// Since `ClusterVersion::V3`: whether `propensity` was learned on top of a history.
+    /// Whether `propensity` was learned on top of a history.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_history: bool,
 }
 
-/// Since `ClusterVersion::V2`: the propensity sums before an hour was added.
+/// The propensity sums before an hour was added.
 #[derive(Clone, Serialize, Deserialize)]
 struct Savepoint {
     next_hour: i64,

@@ -20,11 +20,10 @@ const MEMORY_MS: i64 = 21 * DAY_MS;
 /// Late labels are material if there is one for this many acceptances in the sample.
 const MATERIAL_DIVISOR: u64 = 50;
 
-/// Since `ClusterVersion::V2`: late arrivals, by the hour in which they matured.
+/// Late arrivals, by the hour in which they matured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LateArrivals(BTreeMap<i64, LateHour>);
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct LateHour {
     count: u64,

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::{RowRange, Store, StoreError};
 
-/// Since `ClusterVersion::V2`: the partition with a row for each hour of maturity.
+/// The partition with a row for each hour of maturity.
 pub const PREDICTIONS_PARTITION: &str = "learner/predictions";
 /// How long a closed window counts. A miscalibrated tier is tried again when its evidence has aged by this much.
 const WINDOW_MS: i64 = 7 * DAY_MS;

@@ -123,7 +123,6 @@ pub struct HourCounts {
     /// The impressions by the hour in which they mature. Earlier releases stored neither this nor extra rows.
     #[serde(default)]
     maturing: BTreeMap<i64, u64>,
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "LateArrivals::is_empty")]
     late: LateArrivals,
 }

@@ -63,37 +63,37 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
-    /// Since `ClusterVersion::V2`: why a journey entry was missed.
+    /// Why a journey entry was missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reason: Option<Name>,
-    /// The order's template. Since `ClusterVersion::V2`.
+    /// The order's template.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     order: Option<Name>,
-    /// The time at which an order and its corrections count. Since `ClusterVersion::V2`.
+    /// The time at which an order and its corrections count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub booked_at: Option<String>,
-    /// The channel of the acceptance. Since `ClusterVersion::V2`.
+    /// The channel of the acceptance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sale_channel: Option<Name>,
-    /// The change in the number of orders. Since `ClusterVersion::V2`.
+    /// The change in the number of orders.
     #[serde(default, skip_serializing_if = "is_zero")]
     placed: f64,
-    /// The change in the number of failed orders. Since `ClusterVersion::V2`.
+    /// The change in the number of failed orders.
     #[serde(default, skip_serializing_if = "is_zero")]
     failed: f64,
-    /// Since `ClusterVersion::V2`: the day of the decision, if it is not that of the fact.
+    /// The day of the decision, if it is not that of the fact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decided_on: Option<String>,
-    /// Since `ClusterVersion::V2`: false for a response to anything but a top recommendation.
+    /// False for a response to anything but a top recommendation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     top: Option<bool>,
-    /// Since `ClusterVersion::V2`: a correction of the impressions, such as -1 for a message that was never sent.
+    /// A correction of the impressions, such as -1 for a message that was never sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     impressions: Option<f64>,
-    /// Since `ClusterVersion::V2`: the channel of the message that an opt-out is attributed to.
+    /// The channel of the message that an opt-out is attributed to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     message_channel: Option<Name>,
-    /// Since `ClusterVersion::V2`: the playbook of a decision.
+    /// The playbook of a decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     playbook: Option<Name>,
 }
@@ -291,18 +291,17 @@ pub struct CountEntry {
     pub segments: Vec<String>,
     /// Whether the entry is subtracted instead of added.
     pub retracted: bool,
-    /// Since `ClusterVersion::V2`: increments of [`GroupCounts::round_pairs`].
+    /// Increments of [`GroupCounts::round_pairs`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pairs: Vec<PairsEntry>,
-    /// Since `ClusterVersion::V3`: the customer's value of the `adjust_by` tag.
+    /// The customer's value of the `adjust_by` tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub covariate: Option<f64>,
-    /// Since `ClusterVersion::V3`: the holdout or experiment that it belongs to.
+    /// The holdout or experiment that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub covariate_of: Option<String>,
 }
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct PairsEntry {
     series: String,
@@ -343,10 +342,10 @@ pub struct GroupCounts {
     /// Whether some of the group's messages have no origin. Defaults to true for rows written before this field existed.
     #[serde(rename = "l", default = "default_true")]
     pub lacks_origins: bool,
-    /// Since `ClusterVersion::V2`: by series, the products and the sums of a customer's values in each pair of rounds.
+    /// By series, the products and the sums of a customer's values in each pair of rounds.
     #[serde(rename = "p", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub round_pairs: BTreeMap<String, [f64; 2]>,
-    /// Since `ClusterVersion::V3`: by holdout or experiment. Segments have none.
+    /// By holdout or experiment. Segments have none.
     #[serde(rename = "a", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub covariates: BTreeMap<String, CovariateSums>,
 }
@@ -523,13 +522,13 @@ pub struct Activity {
     /// Agent feedback on recommendations, by offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub feedback: BTreeMap<String, FeedbackCount>,
-    /// Messages that were withheld or given up, by origin and code. Since `ClusterVersion::V2`.
+    /// Messages that were withheld or given up, by origin and code.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unsent: BTreeMap<String, BTreeMap<String, i64>>,
-    /// Acceptances that were refused, by offer and code. Since `ClusterVersion::V3`.
+    /// Acceptances that were refused, by offer and code.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<String, BTreeMap<String, u64>>,
-    /// By journey, its entries ([`ENTERED`]), and those missed for lack of consent ([`PROFILING`]). Since `ClusterVersion::V3`.
+    /// By journey, its entries ([`ENTERED`]), and those missed for lack of consent ([`PROFILING`]).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entries: BTreeMap<String, BTreeMap<String, u64>>,
 }
@@ -598,16 +597,15 @@ pub struct ActivityCounts {
     /// Less than `sent` if some messages predate the recording of origins and parts.
     #[serde(rename = "g", default)]
     pub sent_with_origin: u64,
-    /// Orders placed. Since `ClusterVersion::V2`.
+    /// Orders placed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub orders: u64,
-    /// Negative while a correction has arrived before its failure. Since `ClusterVersion::V2`.
+    /// Negative while a correction has arrived before its failure.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_orders: i64,
-    /// Since `ClusterVersion::V2`.
     #[serde(rename = "n", default, skip_serializing_if = "FunnelAdjustment::is_zero")]
     pub funnel_adjustment: FunnelAdjustment,
-    /// Opt-outs that are attributed to a message. Since `ClusterVersion::V2`.
+    /// Opt-outs that are attributed to a message.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unsubscribed: u64,
 }

@@ -6,7 +6,7 @@ use playbook::statistics::means::AmountStats;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Since `ClusterVersion::V3`: sums over those customers of a group who have a value.
+/// Sums over those customers of a group who have a value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CovariateSums {
     /// Their number, the sum of their values, and the sum of the squares.
@@ -17,7 +17,7 @@ pub struct CovariateSums {
     pub results: BTreeMap<String, JointSums>,
 }
 
-/// Since `ClusterVersion::V3`: each field has the sum of a result, and that of its products with the covariate.
+/// Each field has the sum of a result, and that of its products with the covariate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct JointSums {
     /// 1 for a customer with at least one event.

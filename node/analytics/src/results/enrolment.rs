@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
 
-/// Since `ClusterVersion::V2`. Its parameter is the sequence number of a phase, and it also covers all earlier ones.
+/// Its parameter is the sequence number of a phase, and it also covers all earlier ones.
 pub(crate) const SCAN: ScanKind = ScanKind {
     name: "holdout_enrolment",
     is_read_only: false,
@@ -27,13 +27,12 @@ pub(crate) const SCAN: ScanKind = ScanKind {
     on_end: Some(|core, scan| Box::pin(record_end(core, scan))),
 };
 
-/// Since `ClusterVersion::V2`.
 const KEY: &str = "holdout enrolment";
 const PAGE_ROWS: usize = 512;
 /// How often the job looks for a new phase, which reads only memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Since `ClusterVersion::V2`: the progress of the scans.
+/// The progress of the scans.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Enrolment {
     /// The sequence number of the last phase that everybody has entered.
@@ -43,7 +42,6 @@ pub(crate) struct Enrolment {
 }
 
 impl Enrolment {
-    /// Since `ClusterVersion::V2`.
     fn document(store: &dyn Store) -> Document<'_, Enrolment> {
         Document::new(store, KEY)
     }
@@ -57,7 +55,6 @@ impl Enrolment {
     }
 }
 
-/// Since `ClusterVersion::V2`, before which there are no phases.
 pub(crate) fn start_job(core: &Arc<Core>) {
     core.singleton(Job::periodic(SCAN.name, POLL_INTERVAL), async |core, job| {
         let mut checked = None;

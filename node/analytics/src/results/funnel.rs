@@ -6,7 +6,7 @@ use crate::results::counts::ActivityCounts;
 use node_api::report::FunnelAnswer;
 use serde::{Deserialize, Serialize};
 
-/// Since `ClusterVersion::V2`: by stage, in the order of [`FunnelAnswer`].
+/// By stage, in the order of [`FunnelAnswer`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FunnelAdjustment([i64; 7]);
 

@@ -28,7 +28,6 @@ pub(super) async fn summarize_goal(
     Ok(goal.map(|goal| count_reached(&goal, groups)))
 }
 
-/// Since `ClusterVersion::V3`.
 async fn read_run(store: &dyn Store, id: &str) -> Result<Option<RunGoalFields>, StoreError> {
     Document::<RunGoalFields>::new(store, &run_key(id)).peek().await
 }
@@ -48,7 +47,7 @@ fn count_reached(goal: &Goal, groups: &[GroupAnswer]) -> GoalAnswer {
     total
 }
 
-/// The fields of a run's record that determine its goal. Since `ClusterVersion::V3`.
+/// The fields of a run's record that determine its goal.
 #[derive(Serialize, Deserialize)]
 struct RunGoalFields {
     #[serde(rename = "question")]
@@ -57,7 +56,6 @@ struct RunGoalFields {
     settings: SettingsFields,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Serialize, Deserialize)]
 struct SpecFields {
     purpose: Name,
@@ -66,7 +64,6 @@ struct SpecFields {
     journey: Option<Name>,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Serialize, Deserialize)]
 struct SettingsFields {
     outcome: Option<Name>,

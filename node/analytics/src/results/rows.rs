@@ -64,7 +64,7 @@ impl<K: Ord + Clone, T: Additive> Additive for BTreeMap<K, T> {
 /// How often customers have reached each step of a journey.
 pub type Arrivals = BTreeMap<playbook::Name, u64>;
 
-/// The row of that partition which counts a journey's missed entries by reason. Since `ClusterVersion::V2`.
+/// The row of that partition which counts a journey's missed entries by reason.
 pub(crate) fn missed_entries_key(journey: &str) -> String {
     format!("{journey} missed")
 }

@@ -38,7 +38,7 @@ pub struct ListState {
     pub updated_at_ms: Option<i64>,
     /// How many addresses were sent with the active load.
     pub loaded_count: Option<u64>,
-    /// The highest version of a single change. Since `ClusterVersion::V3`.
+    /// The highest version of a single change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest_change: Option<i64>,
 }

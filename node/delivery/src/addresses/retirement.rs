@@ -9,7 +9,7 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 
-/// The key of the entry with the time of the latest retirement. Since `ClusterVersion::V2`.
+/// The key of the entry with the time of the latest retirement.
 const RETIRED: &str = "retired";
 
 impl Addresses {

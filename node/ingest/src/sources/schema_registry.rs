@@ -35,7 +35,7 @@ enum SchemaFault {
     Unusable(String),
 }
 
-/// Since `ClusterVersion::V3`: the body of a schema or of an error.
+/// The body of a schema or of an error.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct RegistryResponse {

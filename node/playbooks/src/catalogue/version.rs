@@ -35,7 +35,7 @@ pub struct CatalogueEntry {
     pub is_on_sale: bool,
     /// `None` if the resource was deleted.
     pub body: Option<Box<RawValue>>,
-    /// The cluster version when it was written, which limits its rules and texts. Since `ClusterVersion::V2`.
+    /// The cluster version when it was written, which limits its rules and texts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<u16>,
     /// Set for an offering that is no longer on sale. Since `ClusterVersion::V4`.

@@ -31,7 +31,6 @@ const NOT_ADJUSTED: &str = ". Its salt was used before, so adjust_by needs a new
 struct Checkpoint {
     activations: usize,
     phases: ExperimentPhases,
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "HoldoutPhases::is_untracked")]
     holdouts: HoldoutPhases,
 }

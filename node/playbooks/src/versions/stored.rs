@@ -7,7 +7,7 @@ use storage::{PlaybookRow, Store, StoreError};
 
 /// A smaller playbook is stored whole, and is read with one request.
 const INLINE_BYTES_MAX: usize = 256 << 10;
-/// The body of a row that refers to chunks. No canonical form looks like it. Since `ClusterVersion::V2`.
+/// The body of a row that refers to chunks. No canonical form looks like it.
 const IN_CHUNKS: &[u8] = b"chunks";
 
 /// Stores a playbook whose [files](uploaded_files) are stored already.

@@ -89,7 +89,6 @@ pub struct RoutedCall {
     pub epoch: u64,
     #[serde(rename = "asked")]
     pub call: PeerCall,
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<Priority>,
     /// The latest activation that the sender knows of. Since `ClusterVersion::V4`.

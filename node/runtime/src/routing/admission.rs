@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 /// How long a partly admitted batch waits for more permits. Its remaining calls would otherwise have to queue again.
 const BATCH_WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// How urgent a call is. Since `ClusterVersion::V2`.
+/// How urgent a call is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Priority {
     /// Bulk work: streams, batches, imports, campaigns and their timers. Retried automatically.

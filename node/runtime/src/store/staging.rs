@@ -7,7 +7,6 @@ use crate::store::NodeStore;
 use storage::{Store, StoreError};
 use tracing::info;
 
-/// Since `ClusterVersion::V2`.
 const KEY: &str = "staging";
 
 /// Refuses a node without `staging` if the store is marked.

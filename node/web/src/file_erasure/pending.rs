@@ -22,7 +22,7 @@ use storage::{Row, RowRange, StoreError};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-/// Since `ClusterVersion::V2`: the partition with a row for each node that has a queue. Also the key under which erasures are announced.
+/// The partition with a row for each node that has a queue. Also the key under which erasures are announced.
 const QUEUES: &str = "pending-erasures";
 /// How often a queue is read, in case an announcement was lost or a file failed.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ const LATENESS_MAX_MS: i64 = 10 * MINUTE_MS;
 /// How long a queue outlives its member, unless an operator removed that: nodes rejoin one by one, under their former names.
 const REJOIN_GRACE_MS: i64 = HOUR_MS;
 
-/// Since `ClusterVersion::V2`: a row of a queue.
+/// A row of a queue.
 #[derive(Serialize, Deserialize)]
 struct PendingErasure {
     /// The customer's ids, under the [`SubjectKey`].
@@ -245,7 +245,7 @@ fn deletion(row: Row) -> Row {
     Row { version: row.version + 1, value: Vec::new(), ..row }
 }
 
-/// Since `ClusterVersion::V2`: the partition of a node's queue.
+/// The partition of a node's queue.
 fn queue(node: &str) -> String {
     format!("{QUEUES}/{node}")
 }

@@ -54,7 +54,7 @@ pub async fn show(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> ApiR
     Ok(reply::json(&ClusterLoadAnswer { node, state_version: state.version, nodes, shards, missing }))
 }
 
-/// What one node has served recently. Since `ClusterVersion::V3`; an older member refuses the request.
+/// What one node has served recently.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LoadReport {
     window_ms: u64,
@@ -85,7 +85,6 @@ impl LoadReport {
     }
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Counts {
     calls: u64,

@@ -21,7 +21,6 @@ const LISTS_MAX: usize = 64;
 /// Concurrent store requests per page.
 const READ_CONCURRENCY: usize = 32;
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct IndexState {
     /// The [`store_fingerprint`] under which the rows were written.
@@ -31,7 +30,7 @@ pub struct IndexState {
     pub is_complete: bool,
 }
 
-/// The record of the index. Without one, the index is incomplete. Since `ClusterVersion::V2`.
+/// The record of the index. Without one, the index is incomplete.
 pub fn state(store: &dyn Store) -> Document<'_, IndexState> {
     Document::new(store, "list index")
 }

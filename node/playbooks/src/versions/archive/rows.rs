@@ -13,7 +13,6 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 
-/// Since `ClusterVersion::V2`.
 const PROGRESS_PARTITION: &str = "playbook-archive/progress";
 /// Partitions that hold definitions. Part of the stored format.
 const PARTITIONS: u64 = 64;
@@ -22,7 +21,7 @@ const INLINE_BYTES_MAX: usize = 32 << 10;
 /// Rows per request to the store.
 const ROWS_PER_WRITE: usize = 512;
 
-/// The value of a definition's row, as JSON. Since `ClusterVersion::V2`.
+/// The value of a definition's row, as JSON.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredExcerpt {
@@ -143,7 +142,7 @@ fn progress_version(clock: &Clock) -> i64 {
     clock().ms().saturating_mul(1_000).max(1)
 }
 
-/// The partition and the key of a definition's row. Since `ClusterVersion::V2`.
+/// The partition and the key of a definition's row.
 fn locate(key: &DefinitionKey) -> (String, String) {
     let key = match key {
         DefinitionKey::Journey { id, version } => format!("journey/{id}/{version}"),

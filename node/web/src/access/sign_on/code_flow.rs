@@ -27,9 +27,7 @@ const REFRESHES_MAX: usize = 1_000;
 /// Recent refreshes, by the hash of the session that they replace.
 pub(super) type Refreshes = HashMap<SecretHash, (Instant, Arc<OnceCell<Session>>)>;
 
-/// The tokens that a signed-in browser stores. The default is signed out.
-///
-/// Since `ClusterVersion::V3`, long ones are stored.
+/// The tokens that a signed-in browser stores. The default is signed out. Long ones are kept in the store.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Session {
     /// The token that authenticates requests.
