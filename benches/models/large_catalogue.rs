@@ -19,7 +19,6 @@ use learning::supplement::TableSupplement;
 use playbook::affinity::logit;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::splitmix::SplitMix64;
-use playbook::base::version::ClusterVersion;
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -42,7 +41,7 @@ fn main() {
     let [earlier, playbook] = [offers - 1, offers].map(|count| World::playbook(count, |_| String::new()));
 
     let started_at = now();
-    let mut sample = HistorySample::new(Arc::clone(&earlier), ClusterVersion::LATEST);
+    let mut sample = HistorySample::new(Arc::clone(&earlier));
     (0..customers).for_each(|n| sample.add(world.history(n, &earlier)));
     let (history, report) = sample.train(today(), &[]);
     let history = Arc::new(history.expect("purchases"));
@@ -98,7 +97,7 @@ fn decision(visitor: &Visitor, active: &PlaybookState, serial: u64) -> Decision 
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
-        revision: Revision::R4,
+        revision: Revision::R5,
         assumes_full_rollout: false,
     };
     decide(&visitor.customer, &active.playbook, &DecisionRequest::new("app", Direction::Inbound), &env)
@@ -113,7 +112,7 @@ fn example(visitor: &Visitor, offer_ix: usize, accepted: bool, active: &Playbook
     let (customer, playbook) = (&visitor.customer, &*active.playbook);
     let tags = training_tags(customer, playbook, today());
     let purchases = customer
-        .purchases
+        .latest_purchases()
         .iter()
         .filter_map(|(product, purchase)| LatestPurchase::new(product, purchase.days()));
     let history = active.priors.ranking().history.as_ref().expect("published");

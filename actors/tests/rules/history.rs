@@ -12,7 +12,6 @@ use playbook::base::decision_request::Direction;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::fmt::Write;
 use std::sync::Arc;
@@ -50,7 +49,7 @@ fn train(
     mut draw: impl FnMut(&mut SplitMix64) -> CustomerHistory,
 ) -> (Option<HistoryTable>, HistoryReport) {
     let mut rng = SplitMix64::new(1);
-    let mut sample = HistorySample::new(Arc::clone(playbook), ClusterVersion::LATEST);
+    let mut sample = HistorySample::new(Arc::clone(playbook));
     (0..customers).for_each(|hash| sample.add(CustomerHistory { hash, ..draw(&mut rng) }));
     sample.train(at("2026-11-10T00:00:00Z"), kept)
 }

@@ -12,12 +12,13 @@ use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
-use learning::history::HistoryTable;
+use learning::history::{HistoryBody, HistoryFeature, HistoryTable};
 use learning::interactions::InteractionBody;
 use learning::platt::Line;
 use learning::supplement::{TableExtension, TableSupplement, TierCheckResults, Touchpoint};
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::msgpack;
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
 use playbook::index::OfferIndex;
@@ -129,8 +130,8 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
 
 /// History from customers who each buy within one third of the first offers, and some of whom have responded.
 fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> Option<HistoryTable> {
-    let version = if rng.happens_percent(30) { ClusterVersion::V3 } else { ClusterVersion::LATEST };
-    let mut sample = HistorySample::new(Arc::clone(playbook), version);
+    let is_earlier = rng.happens_percent(30);
+    let mut sample = HistorySample::new(Arc::clone(playbook));
     for hash in 0..120 {
         let TrainingExample { offer, tags, accepted, .. } = example(rng, playbook);
         let mut purchases = Vec::new();
@@ -146,7 +147,20 @@ fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> Option<HistoryTable
             eligible: None,
         });
     }
-    sample.train(Timestamp::from_ms(0), &[]).0
+    let table = sample.train(Timestamp::from_ms(0), &[]).0?;
+    Some(if is_earlier { to_release_0_4(&table) } else { table })
+}
+
+/// The table without the terms that later releases have added.
+fn to_release_0_4(table: &HistoryTable) -> HistoryTable {
+    let mut body: HistoryBody = msgpack::from_slice(table.bytes()).expect("readable");
+    body.report.findings = None;
+    body.feature_means = None;
+    for offer in body.offers.values_mut() {
+        offer.details = None;
+        offer.weights.retain(|(ix, _)| !matches!(body.features[*ix as usize], HistoryFeature::Number { .. }));
+    }
+    HistoryTable::freeze(&body)
 }
 
 /// Gives the customer purchases, and a table of today's format: with history, and mostly with weights of offers and families.

@@ -50,7 +50,7 @@ impl HistorySample {
             customers: self.customer_count as u64,
             purchases: self.purchase_count as u64,
             responses: self.response_count as u64,
-            findings: self.has_all_terms.then_some(findings),
+            findings: Some(findings),
             ..HistoryReport::default()
         };
         let mut body = HistoryBody {
@@ -61,7 +61,7 @@ impl HistorySample {
             offers: BTreeMap::new(),
             unbought: BTreeSet::new(),
             responses: Vec::new(),
-            feature_means: self.has_all_terms.then(Vec::new),
+            feature_means: Some(Vec::new()),
         };
 
         if self.customers.iter().filter(|customer| !customer.purchases.is_empty()).count() >= CUSTOMERS_MIN {
@@ -112,7 +112,7 @@ impl HistorySample {
         }
 
         let mut components = Components::fit(self, tags, end, half_life_days);
-        if body.report.held_out.is_none() && self.has_all_terms {
+        if body.report.held_out.is_none() {
             components.prefer_regressions();
         }
         weights::write(self, &components, &coefficients, body);

@@ -39,7 +39,7 @@ pub(super) enum Shape {
 
 impl Column {
     /// The columns that suit these customers, still without counts.
-    pub fn derive(customers: &[&[(TagNumber, TagValue)]], with_lines: bool) -> Vec<Column> {
+    pub fn derive(customers: &[&[(TagNumber, TagValue)]]) -> Vec<Column> {
         let inputs = Vec::from_iter(customers.iter().map(|tags| (None, *tags)));
         let features = derive_binned_features(&inputs, COLUMNS_MAX * QUANTILE_BINS, QUANTILE_BINS);
 
@@ -53,7 +53,7 @@ impl Column {
 
             let mut column =
                 Column { tag, counts: vec![0.0; FIRST_TEST_BIN + tests.len()], tests, line: None };
-            if with_lines && column.is_number() && column.tests.len() > 1 {
+            if column.is_number() && column.tests.len() > 1 {
                 column.line =
                     column.fit_line(&Vec::from_iter(customers.iter().filter_map(|tags| value_of(tags, tag))));
             }

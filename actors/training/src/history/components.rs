@@ -73,7 +73,7 @@ impl<'a> Components<'a> {
         let offer_count = buyers[..tags.len()].iter().filter(|buyers| buyers.len() >= CUSTOMERS_MIN).count();
         let offer = |(ix, mut neighbours): (usize, Vec<Neighbour>)| {
             let buyers: &[(u32, Bought)] = &buyers[ix];
-            let causes = neighbours.iter().filter(|neighbour| neighbour.is_cause && sample.has_all_terms);
+            let causes = neighbours.iter().filter(|neighbour| neighbour.is_cause);
             let products =
                 Vec::from_iter(causes.take(REGRESSED_NEIGHBOURS).map(|neighbour| neighbour.product));
             let rows = Rows::draw(sample, ix as u32, buyers);
@@ -157,9 +157,7 @@ impl<'a> Components<'a> {
             let ix = bought.product as usize;
             match &mut scores[ix] {
                 Some(scores) if self.offers[ix].is_repeatable => {
-                    if self.sample.has_all_terms {
-                        *scores = self.offers[ix].repeat_scores();
-                    }
+                    *scores = self.offers[ix].repeat_scores();
                     scores[REPEATS..REPEAT_POPULARITY]
                         .copy_from_slice(&repeat_inputs(bought.count as usize, recency(bought)));
                 }

@@ -3,7 +3,6 @@
 use super::columns::Column;
 use crate::sampling::TAGS_MAX;
 use learning::history::Pool;
-use playbook::base::version::ClusterVersion;
 use playbook::index::bits::Bits;
 use playbook::{Name, Playbook, TagNumber, TagValue};
 use smallvec::SmallVec;
@@ -44,8 +43,6 @@ pub struct HistorySample {
     /// The playbook's offers in their order, and then other products.
     pub(super) products: Vec<Name>,
     product_numbers: HashMap<Name, u32>,
-    /// Whether all nodes can score the terms that `ClusterVersion::V4` adds.
-    pub(super) has_all_terms: bool,
     pub(super) customers: Vec<SampledCustomer>,
     pub(super) columns: Vec<Column>,
     /// The tags of the first customers, by index, until the columns have been derived from them.
@@ -76,13 +73,12 @@ impl SampledCustomer {
 }
 
 impl HistorySample {
-    pub fn new(playbook: Arc<Playbook>, version: ClusterVersion) -> HistorySample {
+    pub fn new(playbook: Arc<Playbook>) -> HistorySample {
         let products: Vec<Name> = playbook.offers.iter().map(|offer| Name::clone(&offer.id)).collect();
         HistorySample {
             playbook,
             product_numbers: products.iter().cloned().zip(0..).collect(),
             products,
-            has_all_terms: version >= ClusterVersion::V4,
             customers: Vec::new(),
             columns: Vec::new(),
             pending_tags: Some(BTreeMap::new()),
@@ -167,8 +163,7 @@ impl HistorySample {
     /// Fixes the columns, unless that has been done.
     pub(super) fn derive_columns(&mut self) {
         let Some(pending) = self.pending_tags.take() else { return };
-        self.columns =
-            Column::derive(&Vec::from_iter(pending.values().map(Vec::as_slice)), self.has_all_terms);
+        self.columns = Column::derive(&Vec::from_iter(pending.values().map(Vec::as_slice)));
 
         for (ix, customer) in self.customers.iter_mut().enumerate() {
             let tags = pending.get(&ix).map_or(&[][..], Vec::as_slice);

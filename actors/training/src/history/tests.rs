@@ -5,7 +5,6 @@ use learning::binary_features::value_of;
 use learning::history::{HistoryFeatures, HistoryModel, HistoryReport, LatestPurchase};
 use playbook::affinity::{Term, logit};
 use playbook::base::splitmix::SplitMix64;
-use playbook::base::version::ClusterVersion;
 use playbook::index::bits::Bits;
 use playbook::{Dictionary, Name, Playbook, TagNumber, TagValue, Timestamp};
 use std::collections::BTreeMap;
@@ -74,7 +73,7 @@ impl World {
             }
         }));
 
-        let mut sample = HistorySample::new(Arc::clone(&playbook), ClusterVersion::LATEST);
+        let mut sample = HistorySample::new(Arc::clone(&playbook));
         customers.iter().for_each(|customer| sample.add(customer.clone()));
         let (table, report) = sample.train(Timestamp::from_ms(0), &[]);
         World { model: table.unwrap().model(&playbook), playbook, customers, report }

@@ -79,7 +79,7 @@ pub(super) fn write(
         } else {
             shifted(profiled - offer.scores[REGRESSION] * coefficients[REGRESSION])
         };
-        let details = sample.has_all_terms.then(|| OfferDetails {
+        let details = Some(OfferDetails {
             causes,
             repeat_popularity: shifted(dot(&offer.repeat_scores(), coefficients)),
             is_best_seller: offer.buyer_count >= CUSTOMERS_MIN

@@ -252,7 +252,7 @@ async fn read_sample(
     playbook: &Arc<Playbook>,
     now: Timestamp,
 ) -> Result<(HistorySample, Vec<Customer>), Problem> {
-    let mut sample = HistorySample::new(Arc::clone(playbook), ClusterVersion::active());
+    let mut sample = HistorySample::new(Arc::clone(playbook));
     let mut compared = Vec::new();
     let compared_max = if run.is_dry_run { COMPARED_MAX } else { 0 };
     let mut scanned = 0;
