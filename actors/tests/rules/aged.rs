@@ -145,12 +145,13 @@ fn months_with_the_sample_playbook_come_back_exactly_and_are_packed() {
 #[test]
 #[ignore = "long"]
 fn holdings_add_at_most_three_percent_to_a_year_old_customer() {
-    let [before, after] = [ClusterVersion::V3, ClusterVersion::V4].map(|version| {
-        let mut ann = Checked::new(telco_without_exploring(), 0x5eed_a6ed);
-        ann.subject.version = Some(version);
-        ann.play_sample(183);
-        ann.subject.snapshot.len()
-    });
+    let mut ann = Checked::new(telco_without_exploring(), 0x5eed_a6ed);
+    ann.play_sample(183);
+    let mut earlier = ann.subject.customer();
+    earlier.purchases = earlier.latest_purchases().clone().into();
+    earlier.holdings = Section::default();
+
+    let [before, after] = [earlier.encode().len(), ann.subject.snapshot.len()];
     println!("{before} bytes without holdings, {after} with");
     assert!(after * 100 <= before * 103);
 }

@@ -10,6 +10,7 @@ use engine::policy::imported_response::ImportedResponse;
 use engine::profile::products::ImportedPurchase;
 use engine::state::Customer;
 use engine::state::profile::holdings::ENDED_PRODUCTS_MAX;
+use engine::state::profile::ownership_times::{ChangeTime, Precedence};
 use engine::state::profile::purchases::{DAYS_MAX, PRODUCTS_MAX};
 use engine::state::section::SectionFormat;
 use engine::turn::{Command, Reply};
@@ -18,8 +19,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
-use playbook::{Dictionary, Timestamp};
+use playbook::{Dictionary, Name, Timestamp};
 use proptest::prelude::*;
 
 const PLAYBOOK: &str = r#"
@@ -62,6 +62,20 @@ fn import(subject: &mut Subject, rows: &[ImportedPurchase]) -> usize {
     let outcome = subject.apply(&Command::ImportPurchases(rows.to_vec()));
     let Reply::Events(outcomes) = outcome.reply else { panic!("{:?}", outcome.reply) };
     outcomes.iter().filter(|outcome| **outcome == EventOutcome::Accepted).count()
+}
+
+/// Stores a product as release 0.4 did, with the days of its purchases and its last change. It is owned if that is a start.
+fn store_legacy(subject: &mut Subject, product: &str, days: &[i64], at: Timestamp, precedence: Precedence) {
+    let product = Name::from(product);
+    let mut customer = subject.customer();
+    for number in days {
+        customer.purchases.record(&product, day(*number).utc_day());
+    }
+    customer.ownership_times.record(&product, ChangeTime { at, precedence });
+    if precedence == Precedence::Start {
+        customer.products.insert(product);
+    }
+    subject.snapshot = customer.encode();
 }
 
 fn import_response(subject: &mut Subject, kind: ResponseKind, number: i64) -> bool {
@@ -273,8 +287,8 @@ fn a_purchase_made_while_merged_stays_with_the_survivor() {
 #[test]
 fn the_sections_keep_their_bytes() {
     let mut ann = subject("ann");
-    ann.version = Some(ClusterVersion::V3);
-    import(&mut ann, &[row("tv-l", 1, None), row("tv-l", 4, None), row("tv-s", 2, Some(3))]);
+    store_legacy(&mut ann, "tv-l", &[1, 4], day(4), Precedence::Start);
+    store_legacy(&mut ann, "tv-s", &[2], day(3), Precedence::End);
     import_response(&mut ann, ResponseKind::Accepted, 1);
     let customer = Customer::decode(&id("ann"), &ann.snapshot).unwrap();
     let mut sections = [Vec::new(), Vec::new(), Vec::new()];

@@ -128,7 +128,7 @@ impl World {
             }),
             Command::ImportPurchases(purchases.into_iter().map(purchase).collect()),
         ] {
-            customer.apply(&command, Turn::new(active, today(), ClusterVersion::V3));
+            customer.apply(&command, Turn::new(active, today(), ClusterVersion::LATEST));
         }
         Visitor { customer, is_fan: tags[0] == 1, appeals }
     }

@@ -1,4 +1,4 @@
-//! The monitor's decisions on a real state, and the compatibility of its messages with release 0.3.
+//! The monitor's decisions on a real state.
 
 use super::*;
 use crate::command::{Admission, Command, Move, OperatorRequest, PROTOCOL, decode, encode};
@@ -7,7 +7,6 @@ use crate::placement::planner::{PlannerInput, plan};
 use crate::placement::policy::Policy;
 use crate::release::Release;
 use crate::state::State;
-use crate::wire::Body;
 use std::collections::BTreeMap;
 
 fn node(number: u64) -> NodeId {
@@ -226,34 +225,6 @@ fn a_sick_member_is_reinstated_when_no_other_accepts_shards() {
     bench.request(OperatorRequest::Cordon { node: node(2) });
     assert_eq!(bench.run(1), "");
     assert_eq!(bench.run(60), "");
-}
-
-#[test]
-fn release_0_3_reads_renewals_and_grants_and_is_read() {
-    #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    enum OldBody {
-        Renew { sent_at_ms: u64 },
-        Granted { incarnation: u64, sent_at_ms: u64, applied: u64 },
-    }
-
-    let health = Health {
-        has_wrong_clock: true,
-        store: StoreHealth::Unreachable,
-        unreachable: [node(2)].into(),
-        playbook: PlaybookHealth::Loading,
-    };
-    let renewal = encode(&Body::Renew { sent_at_ms: 5, health });
-    assert_eq!(decode("a renewal", &renewal), Ok(OldBody::Renew { sent_at_ms: 5 }));
-
-    let sick = [(node(2), Sickness::Store), (node(3), Sickness::Link { peer: node(1) })].into();
-    let grant = encode(&Body::Granted { incarnation: Incarnation(1), sent_at_ms: 5, applied: 7, sick });
-    assert_eq!(decode("a grant", &grant), Ok(OldBody::Granted { incarnation: 1, sent_at_ms: 5, applied: 7 }));
-
-    let old_renewal = encode(&OldBody::Renew { sent_at_ms: 5 });
-    assert_eq!(
-        decode("a renewal", &old_renewal),
-        Ok(Body::Renew { sent_at_ms: 5, health: Health::default() })
-    );
 }
 
 mod slow {

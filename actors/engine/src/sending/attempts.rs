@@ -93,7 +93,7 @@ impl Attempts {
         self.give_up_at.is_some_and(|at| at <= now)
     }
 
-    pub fn limit_to_expiry(&self, at: Timestamp) -> Timestamp {
+    fn limit_to_expiry(&self, at: Timestamp) -> Timestamp {
         at.min(self.give_up_at.unwrap_or(at))
     }
 }

@@ -11,7 +11,6 @@ use crate::turn::command::Command;
 use crate::turn::reply::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::identity::IdentityReply;
-use playbook::base::version::ClusterVersion;
 
 impl Customer {
     /// A refused command changes nothing, except that opt-outs are always recorded.
@@ -52,7 +51,6 @@ impl Customer {
                 let records = self.without_sdk_repeats(records);
                 let ConsentOutcome { recorded, prevailing_opt_outs, matched, is_superseded, undoes_opt_out } =
                     self.as_profile().on_consents(&records, turn, effects)?;
-                let undoes_opt_out = undoes_opt_out && turn.version >= ClusterVersion::V4;
                 Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded, undoes_opt_out }
             }
 
@@ -142,7 +140,7 @@ impl Customer {
             }
             Command::Plans => Reply::Plans(Box::new(self.issued_plans())),
             Command::View => {
-                self.as_profile().adopt_holdings(turn);
+                self.as_profile().convert_to_holdings();
                 Reply::View(Box::new(self.view(playbook, turn.now)))
             }
             Command::Export => Reply::Export(Box::new(self.export(playbook, turn.now))),

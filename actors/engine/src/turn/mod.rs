@@ -28,7 +28,6 @@ use crate::state::{Customer, Section};
 use crate::turn::outcome::Outcome;
 pub use command::Command;
 use playbook::base::identity::IdentityStep;
-use playbook::base::version::ClusterVersion;
 pub use playbook::base::word::InternedStr;
 pub use reply::{Receipt, Reply};
 
@@ -42,9 +41,7 @@ impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
         let start = TurnStart { swept_on: *self.swept_on, queue: self.queue_state() };
-        if turn.version >= ClusterVersion::V4 {
-            self.learned_tags.clone_from(&turn.active.priors.ranking().read_tags);
-        }
+        self.learned_tags.clone_from(&turn.active.priors.ranking().read_tags);
         self.refresh_for(command, turn);
 
         let mut effects = Effects::default();

@@ -18,7 +18,6 @@ use engine::turn::entry::StoredEntry;
 use engine::turn::timer::TimerChanges;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
-use playbook::base::version::ClusterVersion;
 use storage::TimerRow;
 use tokio::time::Instant;
 
@@ -55,7 +54,7 @@ impl Shard {
             self.shared.timers.queue(timer.class).schedule(self.epoch, &queued);
         }
 
-        for place in changes.parked.iter().filter(|_| ClusterVersion::V4.is_active()) {
+        for place in &changes.parked {
             let parked = self.parked_row(call, place);
             self.store_row(call, parked.to_stored()).await?;
             self.shared.backlog().parked.lock().add(parked);

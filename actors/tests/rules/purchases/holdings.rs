@@ -1,6 +1,6 @@
 //! Holdings against a plain list of intervals, their bounds, corrections, and the conversion of an earlier release's state.
 
-use super::{PLAYBOOK, bought, day, event, import, row, subject};
+use super::{PLAYBOOK, bought, day, event, import, row, store_legacy, subject};
 use crate::aged::encoded;
 use crate::fixture::{Subject, effort, map, playbook_of, response};
 use engine::inputs::event::Event;
@@ -8,12 +8,12 @@ use engine::inputs::response::Response;
 use engine::profile::products::ImportedPurchase;
 use engine::profile::products::correction::Correction;
 use engine::state::profile::holdings::REPORTS_MAX;
+use engine::state::profile::ownership_times::Precedence;
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
-use playbook::base::version::ClusterVersion;
 use playbook::{Timestamp, Value};
 
 /// Returns the numbers of removed, added and kept purchases.
@@ -230,17 +230,17 @@ fn a_wrong_import_leaves_nothing_behind() {
 }
 
 #[test]
-fn the_previous_releases_state_is_converted_and_can_be_corrected() {
+fn an_earlier_releases_state_is_converted_and_can_be_corrected() {
     let renewal = [row("tv", 1, Some(9)), row("tv", 5, None)];
     let mut ann = subject("ann");
-    ann.version = Some(ClusterVersion::V3);
-    import(&mut ann, &renewal);
-    import(&mut ann, &[row("wrong", 2, None), row("sports", 2, None)]);
-    event(&mut ann, "ended", "sports");
+    let now = ann.now;
+    // Release 0.4 let the end of a contract end its renewal.
+    store_legacy(&mut ann, "tv", &[1, 5], day(9), Precedence::End);
+    store_legacy(&mut ann, "wrong", &[2], day(2), Precedence::Start);
+    store_legacy(&mut ann, "sports", &[2], now, Precedence::Last);
     let old = ann.customer();
     assert!(old.holdings.is_empty() && !ann.owns("tv"));
 
-    ann.version = None;
     import(&mut ann, &[row("tv", 1, None), row("sports", 2, None)]);
     assert_eq!(ann.customer().latest_purchases(), old.latest_purchases());
     assert_eq!(["tv", "sports", "wrong"].map(|product| ann.owns(product)), [false, false, true]);
@@ -258,15 +258,15 @@ fn the_previous_releases_state_is_converted_and_can_be_corrected() {
 }
 
 #[test]
-fn a_merge_of_the_previous_release_is_undone_after_the_conversion() {
+fn a_merge_of_an_earlier_release_is_undone_after_the_conversion() {
     let [mut ann, bob] = [("ann", "tv", 1), ("bob", "sports", 2)].map(|(name, product, from)| {
         let mut subject = subject(name);
-        subject.version = Some(ClusterVersion::V3);
-        import(&mut subject, &[row(product, from, None), row("both", from, None)]);
+        for product in [product, "both"] {
+            store_legacy(&mut subject, product, &[from], day(from), Precedence::Start);
+        }
         subject
     });
     let proof = ann.absorb(&bob);
-    ann.version = None;
     event(&mut ann, "bought", "router");
 
     ann.release(proof);

@@ -34,11 +34,8 @@ impl ProfileMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> Vec<EventOutcome> {
-        let outcomes = if self.adopt_holdings(turn) {
-            add_rows(self.holdings_mut(), rows, turn)
-        } else {
-            rows.iter().map(|row| outcome(row, turn, || self.import_legacy_row(row, turn))).collect()
-        };
+        self.convert_to_holdings();
+        let outcomes = add_rows(self.holdings_mut(), rows, turn);
 
         if outcomes.contains(&EventOutcome::Accepted) {
             self.invalidate_recommendations();

@@ -41,15 +41,6 @@ impl ProfileMut<'_> {
             _ => event.at,
         };
 
-        if !self.adopt_holdings(turn) {
-            self.forget_future_ownership(product, turn.now);
-            self.record_ownership(product, is_owned, at);
-            if is_owned {
-                self.record_purchase(product, event.at);
-            }
-            return;
-        }
-
         let kind = match is_owned {
             true if event.data.at(INVENTORY).is_some() => ReportKind::Inventory,
             true => ReportKind::Event,
@@ -62,22 +53,17 @@ impl ProfileMut<'_> {
 
     /// Records an acceptance, which makes an owner for `lasts_ms`.
     pub(crate) fn record_sale(&mut self, product: &Name, at: Timestamp, lasts_ms: i64, turn: Turn<'_>) {
-        if self.adopt_holdings(turn) {
-            let sale = Report::new(ReportKind::Sale, at, Some(at.plus_ms(lasts_ms)), &turn.active.playbook);
-            self.change_holding(product, turn.now, &|holdings| holdings.record(product, sale, turn.now));
-        } else {
-            self.record_purchase(product, at);
-        }
+        let sale = Report::new(ReportKind::Sale, at, Some(at.plus_ms(lasts_ms)), &turn.active.playbook);
+        self.change_holding(product, turn.now, &|holdings| holdings.record(product, sale, turn.now));
     }
 
     pub(crate) fn take_back_sale(&mut self, product: &Name, at: Timestamp, turn: Turn<'_>) {
-        if self.adopt_holdings(turn) {
-            self.change_holding(product, turn.now, &|holdings| holdings.remove_sale(product, at));
-        }
+        self.change_holding(product, turn.now, &|holdings| holdings.remove_sale(product, at));
     }
 
     /// Passes a change on to decisions and journeys. `change` returns whether it had an effect.
     fn change_holding(&mut self, product: &Name, now: Timestamp, change: &dyn Fn(&mut Holdings) -> bool) {
+        self.convert_to_holdings();
         let inputs = |holdings: &Holdings| (holdings.owns(product, now), holdings.purchase_days(product));
         let (was_owned, earlier_days) = inputs(&self.holdings);
         if !change(self.holdings_mut()) {

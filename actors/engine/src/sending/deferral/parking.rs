@@ -1,7 +1,7 @@
 //! A message or order whose channel is busy or down is parked: it makes no attempt, and takes a [`Place`] in the channel's backlog.
 //!
 //! The node unparks it when the channel has room. Its timer is only its expiry, so the customer's other work goes on. Billing
-//! instructions, and everything before `ClusterVersion::V4`, have no place, and poll instead.
+//! instructions have no place, and poll instead.
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
@@ -10,7 +10,6 @@ use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::DispatchResult;
 use crate::sending::waiting::DelayReason;
 use crate::state::sending::parking::{Congestion, Lane, Place};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// The shortest time between two polls. Jitter may double it.
@@ -51,10 +50,7 @@ impl Attempts {
     fn park(&mut self, key: &str, congestion: Congestion, turn: Turn<'_>) {
         self.time_out();
         self.last_error = Some(congestion.as_str().into());
-        self.next_at = match self.give_up_at {
-            Some(give_up_at) if turn.version >= ClusterVersion::V4 => give_up_at,
-            _ => self.limit_to_expiry(next_poll(key, turn.now)),
-        };
+        self.next_at = self.give_up_at.unwrap_or_else(|| next_poll(key, turn.now));
     }
 }
 

@@ -9,10 +9,7 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Timestamp};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The products that are no longer owned and keep a time of their own: about 50 KB with short ids.
-pub const REMOVALS_MAX: usize = 4096;
+use std::collections::BTreeMap;
 
 /// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -56,13 +53,8 @@ impl OwnershipTimes {
         }
     }
 
-    /// Whether [`Self::record`] would change anything.
-    pub(crate) fn is_new(&self, product: &str, time: ChangeTime) -> bool {
-        !self.supersedes(product, time) && self.products.get(product) != Some(&time)
-    }
-
     /// Keeps the later of the two times.
-    pub(crate) fn record(&mut self, product: &Name, time: ChangeTime) {
+    pub fn record(&mut self, product: &Name, time: ChangeTime) {
         let latest = self.products.entry(Name::clone(product)).or_insert(time);
         *latest = time.max(*latest);
     }
@@ -71,18 +63,6 @@ impl OwnershipTimes {
         self.evicted = self.evicted.max(other.evicted);
         for (product, time) in &other.products {
             self.record(product, *time);
-        }
-    }
-
-    /// Evicts the oldest removals beyond [`REMOVALS_MAX`].
-    pub(crate) fn evict(&mut self, owned: &BTreeSet<Name>) {
-        while self.products.len() > owned.len() + REMOVALS_MAX {
-            let removals = self.products.iter().filter(|(product, _)| !owned.contains(*product));
-            let Some((time, product)) = removals.map(|(product, time)| (*time, product)).min() else {
-                return;
-            };
-            self.products.remove(&Name::clone(product));
-            self.evicted = self.evicted.max(Some(time));
         }
     }
 }

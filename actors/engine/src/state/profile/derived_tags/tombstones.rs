@@ -58,10 +58,6 @@ impl Tombstones {
         true
     }
 
-    pub fn remove_product(&mut self, product: &Name) {
-        self.products.remove(product);
-    }
-
     pub fn absorb(&mut self, other: &Tombstones) {
         for (tag, at) in &other.tags {
             self.record_reset(*tag, *at);
