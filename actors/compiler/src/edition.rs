@@ -65,10 +65,7 @@ pub(crate) fn check(number: Located<i64>, findings: &mut DiagnosticSink) -> Opti
         findings.error(number.at, format!("there is no edition {}", edition.0), fix);
         return None;
     };
-    // The gate of the key itself covers the editions that came with it.
-    if edition > Edition::SECOND {
-        findings.require_version(number.at, &format!("edition {}", edition.0), *since);
-    }
+    findings.require_version(number.at, &format!("edition {}", edition.0), *since);
     (edition > Edition::FIRST).then_some(number)
 }
 

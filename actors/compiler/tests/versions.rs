@@ -39,20 +39,9 @@ const UNREACHABLE_COUNT: &str = "suppress: [{on: rejected, count: 300, scope: of
 
 #[test]
 fn the_language_follows_the_cluster_version_and_the_edition() {
-    ClusterVersion::V1.activate();
-    check_released_hashes();
-    check_gated("edition: 2", ClusterVersion::V2);
-    check_gated("edition: 1", ClusterVersion::V2);
-
-    ClusterVersion::V2.activate();
+    ClusterVersion::LATEST.activate();
     check_released_hashes();
     check_warnings_become_errors();
-    check_gated("edition: 3", ClusterVersion::V3);
-    check_gated(
-        "channels: {sms: {kind: http, url: 'http://a.example/', replies: {address: from, text: a | b}}}",
-        ClusterVersion::V3,
-    );
-    check_gated("tags: [{id: nickname, type: string, personalises: true}]", ClusterVersion::V3);
     for feature in TEST_FEATURES.iter().filter(|feature| !feature.contains("title")) {
         assert!(!errors(feature).contains("cluster version"), "this release does not know {feature}");
     }

@@ -11,7 +11,6 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::channels::{
     Adapter, BILLING, Channel, DeliveryGuarantee, Destination, PREFERRED, PreferredChannel,
 };
@@ -97,9 +96,6 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
         if raw.http.is_some() && kind != Kind::Http {
             let message = format!("{label} has keys that belong to kind http");
             cx.error(raw.kind.at, message, "write kind: http, or remove them");
-        }
-        if let Some(auth) = &raw.auth {
-            cx.require_version(auth.at, "auth with kind kafka", ClusterVersion::V3);
         }
         // A channel can transmit its secret, and these names would resolve to the secrets of billing, feeds or sources.
         let first_word = name.split(|ch: char| !ch.is_ascii_alphanumeric()).next();

@@ -5,7 +5,6 @@ use crate::source::{EventSource as Raw, Source};
 use playbook::Destination;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::sources::FolderSource;
 
 /// The `kind` of these sources.
@@ -49,9 +48,6 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
         if text.value.is_empty() || text.value.contains('\0') || has_bad_folder {
             let fix = "give a text that is not empty; only path may name folders, and pattern subfolders";
             cx.error(text.at, format!("{label} has an unusable {name}"), fix);
-        }
-        if name == "pattern" && text.value.contains('/') {
-            cx.require_version(text.at, "a pattern with subfolders", ClusterVersion::V3);
         }
     }
     let name = |name: &str| key(name).map(|text| Name::from(text.value.as_str()));

@@ -5,7 +5,6 @@ use crate::source::http_channel::{HttpKeys, ResponseRule as RawRule, TextMap};
 use crate::source::{Channel as Raw, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
     Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, ReceiptMapping, ReplyMapping, ResponseRule,
     Segment, Syntax, Template,
@@ -17,7 +16,6 @@ const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 const PLACEHOLDERS: &str = "contact_id customer to line channel purpose offer content script attempt at expires_at \
     unsubscribe_url test order_id order journey data ordered_at secret numeric_id at_xmlrpc sms_coding \
     ttl_seconds expires_at_unix";
-const PLACEHOLDERS_SINCE_V2: [&str; 2] = ["ttl_seconds", "expires_at_unix"];
 /// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
 /// The statuses that a receipt may report.
@@ -149,9 +147,6 @@ impl Compiler<'_, '_> {
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
         self.cx.check_filters(&text.value, text.at, &self.label);
         for placeholder in placeholders(&text.value) {
-            if PLACEHOLDERS_SINCE_V2.contains(&placeholder.name) {
-                self.cx.require_version(text.at, placeholder.name, ClusterVersion::V2);
-            }
             let valid_names = || PLACEHOLDERS.split_whitespace();
             let is_known = match placeholder.name.split_once('.') {
                 Some((root, field)) => WITH_FIELDS.contains(&root) && !field.is_empty(),
@@ -250,14 +245,13 @@ impl Compiler<'_, '_> {
         }
     }
 
-    /// Checks the paths of the form `A | B`, which nodes before `ClusterVersion::V3` read as one name.
+    /// Checks the paths of the form `A | B`.
     fn check_alternatives(&mut self, mapping: &TextMap) {
         for (key, paths) in &mapping.value {
             if key == "response" || !paths.value.contains('|') {
                 continue;
             }
 
-            self.cx.require_version(paths.at, &format!("{key}: {}", paths.value), ClusterVersion::V3);
             if paths.value.split('|').any(|path| path.trim().is_empty()) {
                 let message = format!("{}: {key} has an empty alternative", self.label);
                 self.cx.report_unknown_name(paths.at, message, "write a path on each side of |");
@@ -333,9 +327,6 @@ impl Compiler<'_, '_> {
         self.check_message_id("receipts", fields, keys);
         let choices = RESPONSES.map(|response| (response, response));
         let mapped = |(status, response): (&String, &Text)| {
-            if response.value == OPTED_OUT {
-                self.cx.require_version(response.at, OPTED_OUT, ClusterVersion::V4);
-            }
             Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();

@@ -20,7 +20,6 @@ use playbook::base::msgpack;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
-use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::CalendarUnit;
 use playbook::dictionary::tag_value;
@@ -349,14 +348,7 @@ impl JourneyCompiler<'_, '_> {
         };
         let key = optional(&entry.key, |key| {
             let compiled = Formula::one_or_list(&key.value, &cx.scope().with_data(data));
-            let parts = cx.ok_or_report(compiled, key, &label)?;
-            if parts.len() > 1 {
-                cx.require_version(key.at, "a list as the key", ClusterVersion::V2);
-            }
-            if !matches!(reentry, Reentry::Never) {
-                cx.require_version(key.at, "a key with a period or duration", ClusterVersion::V2);
-            }
-            Some(EntryKey(parts))
+            cx.ok_or_report(compiled, key, &label).map(EntryKey)
         })?;
         let within_ms =
             optional(&entry.within, |text| cx.duration(text, &label))?.unwrap_or(EVENT_AGE_DEFAULT_MS);
@@ -520,7 +512,6 @@ impl JourneyCompiler<'_, '_> {
             }
         }
         if let Some(field) = until.value.strip_prefix("data.") {
-            cx.require_version(until.at, "a wait for a date in an event", ClusterVersion::V2);
             let mut declared = self.events.iter().filter_map(|event| event.data.get(field));
             if declared.any(|declared| declared.kind == TagKind::Time) {
                 return Some(WaitCondition::TimeInEvent(field.into()));
@@ -554,9 +545,6 @@ impl JourneyCompiler<'_, '_> {
             let when = optional(&branch.when, |text| {
                 let rule = cx.rule_with_data(text, &data, label)?;
                 cx.check_rule_unrestricted(&rule, text.at, label);
-                if !rule.reads_data().is_empty() {
-                    cx.require_version(text.at, "a branch that reads data", ClusterVersion::V2);
-                }
                 Some(rule)
             })?;
             branches.push((when, self.target(&branch.then, cx)?));

@@ -3,7 +3,6 @@
 use super::context::CompileContext;
 use super::times::duration_ms;
 use crate::source::{Offer as RawOffer, Source, Text};
-use playbook::base::version::ClusterVersion;
 use playbook::extras::FOREVER_MS;
 use playbook::offer::Offer;
 
@@ -41,10 +40,7 @@ pub fn advise(source: &Source, offers: &[Offer], cx: &mut CompileContext<'_>) {
             && offer.excludes_owners()
             && raw.extras.as_ref().is_some_and(|extras| extras.lasts.is_none())
     });
-    let Some((first, _)) = lacking.next().filter(|(raw, _)| cx.allows_version(raw.id.at, ClusterVersion::V4))
-    else {
-        return;
-    };
+    let Some((first, _)) = lacking.next() else { return };
 
     let others = match lacking.count() {
         0 => String::new(),

@@ -20,6 +20,7 @@ use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
+#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::{
@@ -509,9 +510,6 @@ fn holdout_rule(text: &Text, id: &str, source: &Source, cx: &mut CompileContext<
     const JOURNEY: &str = "journey";
     let label = format!("match of holdout {id}");
     let rule = offer_rule(text, &label, &[&OFFER_FIELDS[..], &[JOURNEY]].concat(), cx)?;
-    if rule.reads_context().iter().any(|path| **path == *JOURNEY) {
-        cx.require_version(text.at, "c.journey in a holdout", ClusterVersion::V2);
-    }
     let journeys = NameSet::from_names(source.journeys.iter().map(|journey| journey.id.value.as_str()));
     for name in rule.rest().into_iter().flat_map(|expr| compared_texts(expr, JOURNEY)) {
         if !name.is_empty() && journeys.find(&name).is_none() {

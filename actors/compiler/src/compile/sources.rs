@@ -7,11 +7,10 @@ use crate::source::{EventSource as Raw, RecordMapping as RawMapping, Source, Tex
 use crate::text::{FilePosition, nearest};
 use playbook::Destination;
 use playbook::base::value::{Name, Value};
-use playbook::base::version::ClusterVersion;
 use playbook::http_channel::Auth;
 use playbook::sources::{
-    BrokerAccess, BrokerLogin, BrokerUser, EventSource, KEY_PATH, Mechanism, RecordData, RecordFilter,
-    RecordMapping, RecordType, RowReading, SourceRows, UnknownSubjects,
+    BrokerAccess, BrokerLogin, BrokerUser, EventSource, Mechanism, RecordData, RecordFilter, RecordMapping,
+    RecordType, RowReading, SourceRows, UnknownSubjects,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -116,17 +115,6 @@ pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -
             entries.extend(text.as_ref().map(|text| (key.to_owned(), Value::Text(text.value.clone()))));
         }
         for (key, value) in &mapping.table {
-            if raw.kind.value != super::folders::KIND || has_new_time_format(key, &value.value) {
-                cx.require_version(value.at, &format!("{key} as in {label}"), ClusterVersion::V3);
-            }
-            if matches!(&value.value, Value::Map(columns) if columns.values().any(|column| column.at("local").is_some()))
-            {
-                cx.require_version(value.at, &format!("local as in {label}"), ClusterVersion::V4);
-            }
-            if matches!(&value.value, Value::Map(columns) if columns.values().any(|column| column.at("unit").and_then(Value::as_text) == Some("excel")))
-            {
-                cx.require_version(value.at, "unit: excel", ClusterVersion::V4);
-            }
             entries.push((key.clone(), value.value.clone()));
         }
     }
@@ -134,17 +122,6 @@ pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -
         rows: rows.unwrap_or(SourceRows::Events),
         filter,
         mapping: Value::Map(entries.into_iter().collect()),
-    }
-}
-
-/// Whether a key of a mapping describes times in a way that release 0.3 does not know.
-fn has_new_time_format(key: &str, value: &Value) -> bool {
-    match (key, value) {
-        ("dates", Value::Text(pattern)) => pattern.to_ascii_uppercase().starts_with("YYMM"),
-        ("columns", Value::Map(columns)) => {
-            columns.values().any(|column| column.at("unit").is_some() || column.at("with").is_some())
-        }
-        _ => false,
     }
 }
 
@@ -309,9 +286,6 @@ fn record_type(
 fn field_path(path: &str, at: FilePosition, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     if path.split('.').any(str::is_empty) {
         return cx.fail(at, format!("{label} names no field"), "name one, such as usage.mb");
-    }
-    if path.starts_with(KEY_PATH) {
-        cx.require_version(at, KEY_PATH, ClusterVersion::V3);
     }
     Some(path.into())
 }

@@ -5,7 +5,6 @@ use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::http_channel::{HTTP, HTTP_AUTH, HttpKeys, TextMap};
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -60,11 +59,11 @@ maps! {
         /// With `smpp`: optional parameters of every text, such as `{"0x1400": "1101"}`. A content's own `tlvs` are added.
         tlvs: BTreeMap<String, Text> as omitted = Map(&Expression), title("map by tag");
         /// With `file`: writes [CSV](../../how-to/work-with-a-call-centre.md) with `customer`, `contact_id` and these fields.
-        columns: Vec<Text> as omitted = List(&Text), since(ClusterVersion::V2);
+        columns: Vec<Text> as omitted = List(&Text);
         /// An [opt-out notice](#footers) for its marketing messages: a text, or `{default: TEXT, de: TEXT}`.
-        footer: BTreeMap<String, Text> as omitted = Either(&Text, &Map(&Text)), title("text or map by language"), since(ClusterVersion::V3);
+        footer: BTreeMap<String, Text> as omitted = Either(&Text, &Map(&Text)), title("text or map by language");
         /// The least time between two marketing [questions](journeys.md#questions) to a customer, 6h at most. Default: `30m` from edition 3, else `0s`.
-        question_gap: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V3);
+        question_gap: Option<Text> as omitted = Text, title("duration");
         /// The login to Kafka. That of the kind `http` is in `http`.
         auth: Option<TextMap> as omitted;
     }
@@ -91,7 +90,7 @@ maps! {
         /// With `kafka` and `user`: the SASL mechanism.
         ("mechanism") = OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
         /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
-        ("auth") = Object(&HTTP_AUTH), since(ClusterVersion::V3);
+        ("auth") = Object(&HTTP_AUTH);
         /// How long one attempt may take, 60s at most.
         ("timeout") = Text, title("duration") => "10s";
         /// From a failed attempt to the next. Doubles with each further failure.
@@ -124,7 +123,7 @@ maps! {
         /// Opt-in keywords: restore the consent that an opt-out keyword withdrew.
         start: Vec<Text> as omitted = List(&Expression), title("list of texts");
         /// The text sent, once per message, to a customer whose YES is refused. It has no placeholders.
-        refused: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+        refused: Option<Text> as omitted = Text;
     }
 }
 
@@ -180,7 +179,7 @@ keys! {
         /// With `smtp`: the envelope sender, which gets delivery reports. Default: the address of `from`.
         "return_path" = Text;
         /// With `smtp`: the layout for offers that have only a `default` content. Its `title` becomes the subject.
-        "layout" = Text, since(ClusterVersion::V2);
+        "layout" = Text;
     }
 
     ADDRESS_ALIAS {
@@ -208,7 +207,7 @@ keys! {
         /// With `kafka` and `user`: the SASL mechanism.
         "mechanism" = OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
         /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
-        "auth" = Object(&HTTP_AUTH), since(ClusterVersion::V3);
+        "auth" = Object(&HTTP_AUTH);
         /// How long one attempt may take, 60s at most.
         "timeout" = Text, title("duration") => "10s";
         /// Concurrent attempts on each node. With `file` and `kafka` at most 64.

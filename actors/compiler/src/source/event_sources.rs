@@ -5,7 +5,6 @@ use super::fields::Fields;
 use super::http_channel::{HTTP_AUTH, TextMap};
 use super::{Located, Text};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -35,13 +34,13 @@ maps! {
         /// Whether a record for an unknown id creates a customer. An opt-out always does.
         unknown_subjects: Option<Text> as omitted = OneOf(&["create", "reject"]) => "create";
         /// What the records are.
-        rows: Option<Text> as omitted = OneOf(&["events", "tags", "consents", "aliases", "purchases"]), since(ClusterVersion::V3) => "events";
+        rows: Option<Text> as omitted = OneOf(&["events", "tags", "consents", "aliases", "purchases"]) => "events";
         /// Which records apply, by their fields: `data.kind == 'U'`. Others are skipped, and an unknown result rejects the record.
-        when: Option<Text> as omitted = Expression, title("rule"), since(ClusterVersion::V3);
+        when: Option<Text> as omitted = Expression, title("rule");
         /// With `kafka`: the URL of a schema registry. Records are then Avro.
-        schema_registry: Option<Text> as omitted = Text, since(ClusterVersion::V3);
+        schema_registry: Option<Text> as omitted = Text;
         /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
-        auth: Option<TextMap> as omitted = Object(&HTTP_AUTH), since(ClusterVersion::V3);
+        auth: Option<TextMap> as omitted = Object(&HTTP_AUTH);
     }
 
     RECORD_MAPPING: RecordMapping, including(&[&TABLE_MAPPING]) => finish_mapping {
@@ -89,7 +88,7 @@ keys! {
         /// What each column or field becomes: `{field: NAME}`, `{tag: NAME}` or `skip`.
         "columns" = Map(&Any), title("map");
         /// The same as the source's `when`, so that a mapping file can be pasted here.
-        "when" = Text, title("rule"), since(ClusterVersion::V4);
+        "when" = Text, title("rule");
         /// Fields that have the same value in every row, such as `type`.
         "constants" = Map(&Expression), title("map");
         /// With `folder`: `false` for files whose first line is a row.

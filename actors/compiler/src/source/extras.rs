@@ -5,7 +5,6 @@ use super::declare::maps;
 use super::orders::{ORDER_TEXT, OrderText};
 use super::{Located, Text};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -49,17 +48,17 @@ maps! {
         /// Events accept the offer in place of a reply.
         accepted_by: Option<AcceptedBy> as omitted = Object(&ACCEPTED_BY);
         /// Only campaigns that name the offer send it.
-        campaign_only: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2) => false;
+        campaign_only: Option<Located<bool>> as omitted = Flag => false;
         /// `false`: buying it is no feature, reason or segment condition. The same holds if its rules read a private tag.
-        learn: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V3) => true;
+        learn: Option<Located<bool>> as omitted = Flag => true;
         /// Replaces `on_done` of the order that fulfils an acceptance.
-        on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT);
         /// Replaces its `on_failed`.
-        on_failed: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        on_failed: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT);
         /// Its [goal](../results.md#goals): an entry of `outcomes`, or `accepted`.
-        outcome: Option<Text> as omitted = Text, since(ClusterVersion::V3);
+        outcome: Option<Text> as omitted = Text;
         /// How long a sale [makes an owner](../holdings.md#sales): a duration, or `forever`. Owners can't buy it again.
-        lasts: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V4) => "0s";
+        lasts: Option<Text> as omitted = Text, title("duration") => "0s";
         // Since `ClusterVersion::V4`.
         catalogue: Option<Membership> as omitted;
     }
@@ -159,7 +158,7 @@ maps! {
         /// The language of untranslated texts, for their numbers and dates.
         default: Option<Text> as omitted = Text => "en";
         /// How numbers without a filter are written: as in English, or as in the text's language. From edition 2 it defaults to `locale`.
-        separators: Option<Text> as omitted = OneOf(&["english", "locale"]), since(ClusterVersion::V2) => "english";
+        separators: Option<Text> as omitted = OneOf(&["english", "locale"]) => "english";
     }
 
     /// The built-in phrases and formats of a language.
@@ -181,8 +180,8 @@ maps! {
         /// The format of the `money` filter, with `#` for the amount.
         money: Option<Text> as omitted = Text;
         /// The reason that cites a purchase. `{{ product }}` is the offer's title.
-        because_bought: Option<Text> as omitted = Text, since(ClusterVersion::V3) => "Because you bought {{ product }}";
+        because_bought: Option<Text> as omitted = Text => "Because you bought {{ product }}";
         /// The word that joins the last two reasons of a script, so that they form a sentence. Without it, semicolons separate them.
-        and: Option<Text> as omitted = Text, since(ClusterVersion::V4);
+        and: Option<Text> as omitted = Text;
     }
 }

@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -32,9 +31,9 @@ maps! {
         /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
         bounce: Option<ResponseRule> as omitted = Object(&HTTP_RULE);
         /// With `http`: the responses that fail only this message, without a retry or a blocklist entry. Checked before `retry`.
-        fail: Vec<ResponseRule> as omitted = List(&Object(&HTTP_RULE)), since(ClusterVersion::V2);
+        fail: Vec<ResponseRule> as omitted = List(&Object(&HTTP_RULE));
         /// With `http`: the responses that mean "the recipient has opted out at the provider". They count as a STOP. Checked before `bounce`.
-        opt_out: Option<ResponseRule> as omitted = Object(&HTTP_RULE), since(ClusterVersion::V4);
+        opt_out: Option<ResponseRule> as omitted = Object(&HTTP_RULE);
     }
 
     HTTP_RULE: ResponseRule, label("a rule of fail") {
@@ -99,9 +98,9 @@ keys! {
         /// The field with the reply's id, for deduplication.
         "id" = Text;
         /// The field with its time: RFC 3339, or a number since 1970. A reply without it counts from its arrival.
-        "at" = Text, since(ClusterVersion::V4);
+        "at" = Text;
         /// The field with the gateway's id of the message that it answers. A reply without it answers the latest one.
-        "message_id" = Text, since(ClusterVersion::V4);
+        "message_id" = Text;
         /// The body that acknowledges a call. Default: empty.
         "response" = Text;
     }

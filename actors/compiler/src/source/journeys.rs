@@ -4,7 +4,6 @@ use super::declare::maps;
 use super::fields::Fields;
 use super::{Located, Text};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -36,9 +35,9 @@ maps! {
         /// Closes the journey to new entries only.
         archived: Option<Located<bool>> as omitted = Flag => false;
         /// Conditions that end the journey at any step, and cancel its queued messages. They are also checked before its offer is shown or accepted.
-        exit_on: Vec<Exit> as omitted = List(&Object(&EXIT)), since(ClusterVersion::V2);
+        exit_on: Vec<Exit> as omitted = List(&Object(&EXIT));
         /// Its [goal](../results.md#goals): one of its own, an entry of `outcomes`, or `accepted`.
-        outcome: Option<Text> as omitted = Text, since(ClusterVersion::V3);
+        outcome: Option<Text> as omitted = Text;
     }
 
     ENTRY: Entry {
@@ -55,19 +54,19 @@ maps! {
         #[serde(rename = "place")]
         position: Located<()>;
         /// Instead of `on`: `when` is evaluated for all customers at this time of each day, such as `10:00`, in the tenant's zone.
-        daily: Option<Text> as omitted = Text, title("time of day"), since(ClusterVersion::V2);
+        daily: Option<Text> as omitted = Text, title("time of day");
         /// Permits re-entry. A new trigger replaces the running instance, and cancels its queued messages.
-        restart: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2) => false;
+        restart: Option<Located<bool>> as omitted = Flag => false;
     }
 
     /// An exit condition.
     EXIT: Exit, label("an exit condition") {
         /// An event of this type.
-        on: Option<Text> = Text, title("event type"), since(ClusterVersion::V2), names("events");
+        on: Option<Text> = Text, title("event type"), names("events");
         /// A rule that must hold. With `on`, it may read `data.*`.
-        when: Option<Text> = Expression, title("rule"), since(ClusterVersion::V2);
+        when: Option<Text> = Expression, title("rule");
         /// Records that this goal was reached.
-        goal: Option<Text> = Text, since(ClusterVersion::V2);
+        goal: Option<Text> = Text;
         position: Located<()>;
     }
 
@@ -113,12 +112,12 @@ maps! {
         order: Option<Text> as omitted = Text, title("order"), names("orders");
         /// With `send`: `true` sends the offer only once it is the best one there; `false`, as soon as rules, consents and caps allow. Default:
         /// `true` in edition 1, `false` from edition 2.
-        arbitrate: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2);
+        arbitrate: Option<Located<bool>> as omitted = Flag;
         /// With `order`: if the order is in doubt, waits 30 days for its result and then ends the journey, instead of taking `else`. On by
         /// default in edition 3.
-        wait_in_doubt: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V3);
+        wait_in_doubt: Option<Located<bool>> as omitted = Flag;
         /// With `message`, instead of `then`: the [replies that it asks for](#questions), and where each leads. 32 at most.
-        answers: Vec<Answer> as omitted = List(&Object(&ANSWER)), since(ClusterVersion::V3);
+        answers: Vec<Answer> as omitted = List(&Object(&ANSWER));
     }
 
     /// A delayed transition.
@@ -126,7 +125,7 @@ maps! {
         after: Option<Text> = Text;
         then: Text = Text, required;
         max: Option<Located<i64>> = Int;
-        from: Option<Text> as omitted = OneOf(&["step", "sent"]), since(ClusterVersion::V2);
+        from: Option<Text> as omitted = OneOf(&["step", "sent"]);
     }
 
     WAIT: Wait {
@@ -143,9 +142,9 @@ maps! {
         #[serde(rename = "place")]
         position: Located<()>;
         /// With a date in `until`: ends this much earlier. If the date is missing or past, the journey continues at `else`, or ends.
-        before: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V2);
+        before: Option<Text> as omitted = Text, title("duration");
         /// With a date in `until`: ends this much later. If the date is missing or that time is past, the journey continues at `else`, or at `then`.
-        after: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V2);
+        after: Option<Text> as omitted = Text, title("duration");
     }
 
     MESSAGE: Message {
@@ -160,7 +159,7 @@ maps! {
         /// Translations of `content`.
         variants: Vec<Translation> as omitted = List(&Object(&TRANSLATION));
         /// A YES or NO answers this message instead of an older offer. From edition 2, on by default if the next step waits for `rapport.reply`.
-        claims_replies: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2);
+        claims_replies: Option<Located<bool>> as omitted = Flag;
     }
 
     /// An answer. The last one may have neither `words` nor `range`, and then takes any other reply.
@@ -172,7 +171,7 @@ maps! {
         /// The next step.
         then: Text = Text, required, title("step");
         /// The tag that stores the reply. A `string` takes any, an `int` or `number` numbers, a `bool` YES and NO, and an `enum` its values.
-        tag: Option<Text> as omitted = Text, title("tag"), since(ClusterVersion::V4), names("tags");
+        tag: Option<Text> as omitted = Text, title("tag"), names("tags");
     }
 
     /// A message in a language.

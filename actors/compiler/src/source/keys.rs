@@ -11,6 +11,7 @@ use super::declare::keys;
 use super::{
     catalogues, channels, event_sources, extras, journeys, measurement, offers, orders, policy, profile,
 };
+#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 
 keys! {
@@ -39,7 +40,7 @@ keys! {
         /// The offer catalogue: offers, service messages and surveys.
         "offers" = List(&Object(&offers::OFFER));
         /// Tables of offers, and the defaults of offers that come over TMF620.
-        "catalogues" = List(&Object(&catalogues::CATALOGUE)), since(ClusterVersion::V4);
+        "catalogues" = List(&Object(&catalogues::CATALOGUE));
         /// Texts that several offers and journeys share.
         "texts" = List(&OpenObject(&offers::SHARED_TEXT)), keyed_by("channels");
         /// HTML frames for e-mails.
@@ -69,13 +70,13 @@ keys! {
         /// Weights that boost offers in some contexts, such as in a shop.
         "context_weights" = List(&Object(&policy::CONTEXT_WEIGHT));
         /// The [edition](compatibility.md#editions), which selects defaults and how strictly the playbook is validated.
-        "edition" = Int, min(1), max(3), since(ClusterVersion::V2) => 1;
+        "edition" = Int, min(1), max(3) => 1;
         /// Maximum number of offers of one family in a list.
         "family_max" = Int => 3;
         /// How many people besides its author must approve the next playbook.
         "approvals" = Int, min(0), max(5) => 0;
         /// How many people besides its authors must [approve a campaign](../../how-to/run-a-campaign.md#require-approval).
-        "campaign_approvals" = Int, min(0), max(5), since(ClusterVersion::V2) => 0;
+        "campaign_approvals" = Int, min(0), max(5) => 0;
         /// Has no effect.
         #[cfg(feature = "test-util")]
         "test_release" = Int, since(ClusterVersion::TEST);

@@ -3,6 +3,7 @@
 use super::declare::{keys, maps};
 use super::{Located, Text};
 use playbook::base::value::Value;
+#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
@@ -51,7 +52,7 @@ maps! {
         /// Instead of `match`: the group does not get the offers of this use case, nor the marketing of its journeys.
         use_case: Option<Text> as omitted = Text;
         /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
-        adjust_by: Option<Text> as omitted = Text, since(ClusterVersion::V3), names("tags");
+        adjust_by: Option<Text> as omitted = Text, names("tags");
     }
 
     /// An experiment. Each customer stays in one arm.
@@ -89,7 +90,7 @@ maps! {
         /// Outcomes that must not get worse, in rate or in amount.
         guardrails: Vec<Text> as omitted = List(&Expression), title("list of outcomes");
         /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
-        adjust_by: Option<Text> as omitted = Text, since(ClusterVersion::V3), names("tags");
+        adjust_by: Option<Text> as omitted = Text, names("tags");
     }
 
     /// An arm of an experiment.

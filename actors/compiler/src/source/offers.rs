@@ -92,7 +92,7 @@ maps! {
         /// Plain text, such as the sender's postal address.
         footer: Option<Text> = Text;
         /// The colour of buttons, such as `"#0a5"`.
-        color: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+        color: Option<Text> as omitted = Text;
     }
 
     /// A price plan.

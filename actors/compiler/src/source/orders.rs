@@ -6,7 +6,6 @@ use super::journeys::{TRANSLATION, Translation};
 use super::policy::CAP_WINDOW;
 use super::{Located, Text};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -25,28 +24,28 @@ maps! {
         /// A taken order fails without a report in this time, 90 days at most.
         report_within: Option<Text> = Text, title("duration") => "7d";
         /// The cost of one order, for reports and `budget`. It reads the same values as `data`, except private tags.
-        cost: Option<Text> as omitted = Expression, title("formula"), since(ClusterVersion::V2);
+        cost: Option<Text> as omitted = Expression, title("formula");
         /// The most orders for one customer, such as `{count: 3, window: {calendar: day}}`.
-        limit: Option<OrderLimit> as omitted = Object(&ORDER_LIMIT), since(ClusterVersion::V2);
+        limit: Option<OrderLimit> as omitted = Object(&ORDER_LIMIT);
         /// The highest total `cost` for all customers, such as `{amount: 5000, window: {calendar: month}}`.
-        budget: Option<OrderBudget> as omitted = Object(&ORDER_BUDGET), since(ClusterVersion::V2);
+        budget: Option<OrderBudget> as omitted = Object(&ORDER_BUDGET);
         /// Refuse an acceptance if its offer no longer applies. On by default from edition 2.
-        recheck: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2);
+        recheck: Option<Located<bool>> as omitted = Flag;
         /// After a definite failure, return the stock, cancel the price plan and lift the acceptance's suppression. On by default from edition 2.
-        release_on_failure: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V2);
+        release_on_failure: Option<Located<bool>> as omitted = Flag;
         /// A service message that is sent once when the order is done.
-        on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT);
         /// A service message that is sent once when it has definitely failed.
-        on_failed: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        on_failed: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT);
     }
 
     ORDER_TEXT: OrderText {
         /// A channel, or `preferred`.
-        channel: Text = Text, required, title("channel"), since(ClusterVersion::V3), names("channels");
+        channel: Text = Text, required, title("channel"), names("channels");
         /// As `content` of a message step. It reads the order's `data` as `order.FIELD`.
-        content: Located<Value> = Any, required, title("map"), since(ClusterVersion::V3);
+        content: Located<Value> = Any, required, title("map");
         /// Translations of `content`.
-        variants: Vec<Translation> = List(&Object(&TRANSLATION)), since(ClusterVersion::V3);
+        variants: Vec<Translation> = List(&Object(&TRANSLATION));
     }
 
     ORDER_LIMIT: OrderLimit => finish_limit {

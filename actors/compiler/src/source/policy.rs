@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 
 maps! {
     /// A frequency cap.
@@ -32,8 +31,7 @@ maps! {
     /// A suppression.
     SUPPRESS: Suppress, label("a suppression") {
         /// The response. `shown` counts first places without a click or a response.
-        on: Text = OneOf(&["rejected", "ignored", "clicked", "accepted", "shown"]), required,
-            values_since(&[("shown", ClusterVersion::V3)]);
+        on: Text = OneOf(&["rejected", "ignored", "clicked", "accepted", "shown"]), required;
         /// Only responses given by this party. Default: either.
         by: Option<Text> = OneOf(&["customer", "agent"]);
         /// After this many of them, 1 to 256.
@@ -47,7 +45,7 @@ maps! {
         /// For how long: a duration, or `forever`.
         then: Text = Text, required, title("duration");
         /// Only responses to these offers, such as `c.family != 'bundle'`. It reads only the offer's fields. Default: all.
-        matches("match"): Option<Text> as omitted = Expression, title("rule"), since(ClusterVersion::V2);
+        matches("match"): Option<Text> as omitted = Expression, title("rule");
     }
 
     /// Quiet hours. They need `local` or `holidays`.
@@ -123,7 +121,7 @@ maps! {
         /// Percent on top of the priority; below 0 it lowers it. Required without `first`.
         weight: Located<f64> = Number;
         /// Ranks these offers ahead of all others, except a pinned one.
-        first: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V3) => false;
+        first: Option<Located<bool>> as omitted = Flag => false;
     }
 
     BLOCKLIST: Blocklist, named("blocklist") {

@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -17,17 +16,17 @@ maps! {
         /// An `int` tag with the first day of the customer's billing month, otherwise the 1st.
         bill_day_tag: Option<Text> = Text, title("tag"), names("tags");
         /// The zone of imported dates and times without an offset, unless their mapping names one. From edition 2 it defaults to `zone`.
-        import_zone: Option<Text> as omitted = Text, since(ClusterVersion::V2) => "UTC";
+        import_zone: Option<Text> as omitted = Text => "UTC";
         /// The company's name, for the unsubscribe page.
-        name: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+        name: Option<Text> as omitted = Text;
         /// The ISO 3166 country of national phone numbers, where neither `aliases` nor a blocklist gives one.
-        country: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+        country: Option<Text> as omitted = Text;
         /// The tag with the phone number. It only prefills the console's forms; a channel reads its own `to`.
-        phone_tag: Option<Text> as omitted = Text, title("tag"), since(ClusterVersion::V2), names("tags");
+        phone_tag: Option<Text> as omitted = Text, title("tag"), names("tags");
         /// The same for the e-mail address.
-        email_tag: Option<Text> as omitted = Text, title("tag"), since(ClusterVersion::V2), names("tags");
+        email_tag: Option<Text> as omitted = Text, title("tag"), names("tags");
         /// The public URL of short links and unsubscribe links. The node option takes precedence, and staging uses only that.
-        links_url: Option<Text> as omitted = Text, since(ClusterVersion::V2);
+        links_url: Option<Text> as omitted = Text;
     }
 
     /// A tag.
@@ -66,7 +65,7 @@ maps! {
         /// `false`: no model reads it, and no training set has it. Rules and affinities still do.
         learn: Option<Located<bool>> as omitted = Flag => true;
         /// Placeholders and the choice of language read it without consent to profiling. Not for private, derived or model tags.
-        personalises: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V3) => false;
+        personalises: Option<Located<bool>> as omitted = Flag => false;
     }
 
     /// A tag's texts in another language.

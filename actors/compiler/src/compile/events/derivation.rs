@@ -3,7 +3,6 @@
 use super::UpdateCompiler;
 use crate::compile::context::CompileContext;
 use crate::source::Text;
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthSelector, WindowFold};
 
@@ -85,10 +84,7 @@ impl UpdateCompiler<'_> {
             (_, None) => match (parameter("month"), parameter("months"), parameter("per")) {
                 (Some(back), ..) => Derived::Months(MonthSelector::Back(self.months(back, 0, cx)?)),
                 (_, Some(count), _) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, cx)?)),
-                (.., Some(per)) => {
-                    cx.require_version(per.at, &format!("{operation} with per"), ClusterVersion::V3);
-                    Derived::PerPeriod(cx.keyword(per, label, &CalendarUnit::NAMES)?)
-                }
+                (.., Some(per)) => Derived::PerPeriod(cx.keyword(per, label, &CalendarUnit::NAMES)?),
                 (None, None, None) => return Some(None),
             },
         };
