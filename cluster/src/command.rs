@@ -43,13 +43,13 @@ pub enum Command {
         #[serde(rename = "seen")]
         seen_version: Option<u64>,
     },
-    /// The store was finalised at this release while all members were stopped. Since `ClusterVersion::V3`.
+    /// The store was finalised at this release while all members were stopped.
     StoreFinalized(Release),
-    /// A sick member hands over its shards and accepts none. For an evicted member, this updates the reason. Since `ClusterVersion::V3`.
+    /// A sick member hands over its shards and accepts none. For an evicted member, this updates the reason.
     Evict { node: NodeId, reason: Sickness },
-    /// Ends an eviction. Since `ClusterVersion::V3`.
+    /// Ends an eviction.
     Reinstate { node: NodeId },
-    /// Resets a member's back-off. Since `ClusterVersion::V3`.
+    /// Resets a member's back-off.
     ForgetEvictions { node: NodeId },
 }
 

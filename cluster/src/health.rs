@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// The cluster version from which members are evicted. Since `ClusterVersion::V3`.
+/// The cluster version from which members are evicted.
 pub const EVICTIONS_SINCE: u16 = 3;
 
-/// What a member observes about itself. Since `ClusterVersion::V3`.
+/// What a member observes about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     /// Whether its clock has failed a comparison with the majority's.
@@ -36,7 +36,7 @@ impl Health {
     }
 }
 
-/// The result of a node's heartbeats to the store. Since `ClusterVersion::V3`.
+/// The result of a node's heartbeats to the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StoreHealth {
     #[default]
@@ -65,7 +65,7 @@ impl PlaybookHealth {
     }
 }
 
-/// Why a member can't serve its shards. Since `ClusterVersion::V3`.
+/// Why a member can't serve its shards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Sickness {
     Clock,
@@ -124,7 +124,7 @@ impl fmt::Display for Sickness {
     }
 }
 
-/// A member's evictions. They outlast its restarts, and are independent of drains and cordons. Since `ClusterVersion::V3`.
+/// A member's evictions. They outlast its restarts, and are independent of drains and cordons.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Eviction {
     /// Set while the member is evicted.

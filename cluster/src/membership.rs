@@ -56,7 +56,6 @@ pub struct Member {
     /// The release reported at the member's last start.
     #[serde(default = "Release::unreported")]
     pub release: Release,
-    /// Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "Eviction::is_empty")]
     pub eviction: Eviction,
 }

@@ -52,7 +52,6 @@ pub(crate) enum Body {
     /// Asks the leader for a lease renewal.
     Renew {
         sent_at_ms: u64,
-        /// Since `ClusterVersion::V3`, and sent before it too: an older leader ignores it.
         #[serde(default, skip_serializing_if = "Health::is_good")]
         health: Health,
     },
@@ -61,7 +60,7 @@ pub(crate) enum Body {
         incarnation: Incarnation,
         sent_at_ms: u64,
         applied: u64,
-        /// The leader's diagnosis, for warnings. Since `ClusterVersion::V3`, and sent before it too: an older member ignores it.
+        /// The leader's diagnosis, for warnings.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         sick: BTreeMap<NodeId, Sickness>,
     },
@@ -85,8 +84,8 @@ pub(crate) enum Body {
         result: Result<RequestApplied, Refusal>,
         applied: u64,
     },
-    /// Asks for the receiver's wall clock, if its release supports that. Since `ClusterVersion::V3`.
+    /// Asks for the receiver's wall clock, if its release supports that.
     ReadClock { round: u64 },
-    /// The reply to [`Body::ReadClock`]. Since `ClusterVersion::V3`.
+    /// The reply to [`Body::ReadClock`].
     ClockReading { incarnation: Incarnation, round: u64, wall_ms: i64 },
 }

@@ -7,7 +7,7 @@ use crate::{Fence, StoreError};
 use async_trait::async_trait;
 use std::sync::Arc;
 
-/// Bulk timers are stored under their shard's number plus this, which exceeds every shard's. Since `ClusterVersion::V2`.
+/// Bulk timers are stored under their shard's number plus this, which exceeds every shard's.
 pub const BULK_TIMERS_OFFSET: u32 = 1 << 16;
 /// The same for the places of parked messages, whose key names a channel's backlog. Since `ClusterVersion::V4`.
 pub const PARKED_OFFSET: u32 = 2 << 16;

@@ -165,10 +165,9 @@ pub struct Source {
     pub audiences: Vec<Audience>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub layouts: Vec<Layout>,
-    /// Since `ClusterVersion::V2`. `None` for edition 1, whose ids predate the key.
+    /// `None` for edition 1, whose ids predate the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<Located<i64>>,
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub campaign_approvals: Option<Located<i64>>,
     /// Since `ClusterVersion::V4`. The rows of their tables are among `offers`.

@@ -13,11 +13,10 @@ use serde::{Deserialize, Serialize};
 /// Beyond this many phases, the oldest that have ended are forgotten.
 const PHASES_MAX: usize = 500;
 
-/// Since `ClusterVersion::V2`: the phases of all holdouts, oldest first. Until [`HoldoutPhases::start_tracking`], every holdout is in phase 1.
+/// The phases of all holdouts, oldest first. Until [`HoldoutPhases::start_tracking`], every holdout is in phase 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HoldoutPhases(Option<Vec<HoldoutPhase>>);
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HoldoutPhase {
     pub holdout: Name,
@@ -36,12 +35,12 @@ pub struct HoldoutPhase {
     /// Whether it is universal and follows another universal phase, whose customers then enter it.
     pub inherits_customers: bool,
     pub definition: HoldoutDefinition,
-    /// Since `ClusterVersion::V3`: the declared covariate, unless a treatment under the same salt may have changed it.
+    /// The declared covariate, unless a treatment under the same salt may have changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adjusted_by: Option<Name>,
 }
 
-/// Since `ClusterVersion::V2`: the settings that a phase's counts depend on.
+/// The settings that a phase's counts depend on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HoldoutDefinition {
     salt: Name,
@@ -52,7 +51,6 @@ pub struct HoldoutDefinition {
     excluded: Vec<(Name, u32)>,
     /// Whether it is the first universal holdout, which the overview reports.
     pub is_primary: bool,
-    /// Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adjust_by: Option<Name>,
 }

@@ -49,7 +49,7 @@ pub struct Phase {
     /// The phase in which the experiment itself last changed. Only that overrules its stop rule.
     stop_phase: u32,
     definition: Definition,
-    /// Since `ClusterVersion::V3`: the declared covariate, unless a treatment under the same salt may have changed it.
+    /// The declared covariate, unless a treatment under the same salt may have changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adjusted_by: Option<Name>,
 }
@@ -65,7 +65,6 @@ pub enum PhaseCause {
     Participants,
     Treatment,
     OfferContent,
-    /// Since `ClusterVersion::V3`.
     Adjustment,
 }
 
@@ -79,7 +78,6 @@ struct Definition {
     treatment: u64,
     /// The content of the tested offers, which is shown in arms that do not override it.
     offer_content: u64,
-    /// Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     adjust_by: Option<u64>,
 }

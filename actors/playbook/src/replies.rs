@@ -29,7 +29,7 @@ crate::string_enum! {
         No = "no",
         /// Unrecognised, or ambiguous between languages.
         Unknown = "unknown",
-        /// One of a journey step's answers, with no other meaning. Since `ClusterVersion::V3`.
+        /// One of a journey step's answers, with no other meaning.
         Answer = "answer",
     }
 }

@@ -71,7 +71,7 @@ pub struct RowReading {
 }
 
 crate::string_enum! {
-    /// Since `ClusterVersion::V3`: what a source's records are.
+    /// What a source's records are.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum SourceRows {
         Events = "events",

@@ -9,7 +9,7 @@ use crate::wire::Body;
 use tracing::{info, warn};
 
 const WITNESSES_MAX: usize = 5;
-/// The first cluster version whose members understand [`Body::ReadClock`]. Since `ClusterVersion::V3`.
+/// The first cluster version whose members understand [`Body::ReadClock`].
 const FIRST_VERSION: u16 = 3;
 /// The pause between rounds.
 const INTERVAL_MIN_MS: u64 = 1_000;

@@ -37,7 +37,7 @@ pub enum MoveReason {
         /// Shards of the new owner before the move.
         to_count: usize,
     },
-    /// Its owner can't serve. Since `ClusterVersion::V3`.
+    /// Its owner can't serve.
     Evicted,
 }
 

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// Stored as MessagePack with field names. Since `ClusterVersion::V2`.
+/// Stored as MessagePack with field names.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Excerpt {
     /// One journey with the ids of its offers, or else one offer.

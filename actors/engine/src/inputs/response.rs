@@ -61,7 +61,7 @@ pub struct Presentation {
     pub direction: Direction,
     /// The response deadline of a decision that was made ahead of its display.
     pub ends_at: Option<Timestamp>,
-    /// The offers with their prices. Since `ClusterVersion::V2`.
+    /// The offers with their prices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shown: Option<Vec<(Name, PresentedPrice)>>,
 }

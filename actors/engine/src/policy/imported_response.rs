@@ -13,7 +13,6 @@ use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::{Name, Timestamp};
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct ImportedResponse {
     pub offer: Name,

@@ -350,7 +350,7 @@ pub struct PatchOutcome {
     /// Tags left alone because a newer (or the same) value was there.
     #[serde(rename = "kept")]
     pub unchanged: usize,
-    /// Whether any tag was left alone because the stored state is newer. Since `ClusterVersion::V2`.
+    /// Whether any tag was left alone because the stored state is newer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_older: bool,
 }

@@ -15,9 +15,9 @@ use std::collections::HashMap;
 
 /// Fields stored alongside a reference, for the contact history.
 const HEADINGS: [&str; 2] = ["subject", "title"];
-/// Precedes the values of a content that was rendered with [`Syntax::Liquid`]. No value is a number. Since `ClusterVersion::V2`.
+/// Precedes the values of a content that was rendered with [`Syntax::Liquid`]. No value is a number.
 const LIQUID_MARKER: i64 = 2;
-/// The field of a reference that holds the channel's footer. Since `ClusterVersion::V3`.
+/// The field of a reference that holds the channel's footer.
 const FOOTER: &str = "$footer";
 
 /// Content rendered for one customer.

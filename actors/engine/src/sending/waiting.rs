@@ -44,9 +44,9 @@ playbook::string_enum! {
         Held = CODE,
         /// A blocklist is stale, or could not be read.
         Blocklist = "blocklist",
-        /// The run's deferred messages leave at its rate. Since `ClusterVersion::V2`.
+        /// The run's deferred messages leave at its rate.
         RunRate = "run_rate",
-        /// Another marketing question was sent in the channel too recently. Since `ClusterVersion::V3`.
+        /// Another marketing question was sent in the channel too recently.
         QuestionGap = "question_gap",
     }
 }
@@ -72,7 +72,7 @@ pub enum DelayReason {
     InOrder,
     /// A blocklist is stale, or could not be read.
     Blocklist,
-    /// The channel's `question_gap` has not passed. Since `ClusterVersion::V3`.
+    /// The channel's `question_gap` has not passed.
     QuestionGap,
 }
 

@@ -33,7 +33,6 @@ pub struct Journeys {
     pub(crate) past: Vec<PastJourney>,
     #[serde(rename = "turned_away", default, skip_serializing_if = "Option::is_none")]
     pub(crate) missed: Option<MissedJourney>,
-    /// Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     recent_exits: Vec<RecentExit>,
 }
@@ -57,7 +56,7 @@ impl Serialize for Journeys {
     }
 }
 
-/// An event of a journey's `exit_on`. An earlier event that arrives after it does not enter the journey. Since `ClusterVersion::V3`.
+/// An event of a journey's `exit_on`. An earlier event that arrives after it does not enter the journey.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RecentExit {
     pub journey: Name,
@@ -114,10 +113,9 @@ pub struct JourneyInstance {
     /// The campaign run that entered the customer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entered_by: Option<RunRound>,
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "SendingState::is_empty")]
     pub sending: SendingState,
-    /// The contact of the step's message, from when it is queued until its answer. Since `ClusterVersion::V3`.
+    /// The contact of the step's message, from when it is queued until its answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub question: Option<String>,
 }
@@ -159,7 +157,7 @@ impl Serialize for JourneyInstance {
     }
 }
 
-/// How an instance depends on messages that have not left yet. Since `ClusterVersion::V2`.
+/// How an instance depends on messages that have not left yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SendingState {
@@ -175,7 +173,7 @@ pub struct SendingState {
     pub message_deadline: Option<Timestamp>,
     /// All steps are done. The instance ends with this reason once its message has left.
     pub end_reason: Option<Name>,
-    /// Set while an offer step waits to send its offer. Since `ClusterVersion::V3`.
+    /// Set while an offer step waits to send its offer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deferral: Option<Deferral>,
 }
@@ -190,7 +188,7 @@ impl SendingState {
     }
 }
 
-/// Describes a paused step's message for the list of waiting messages. Since `ClusterVersion::V2`.
+/// Describes a paused step's message for the list of waiting messages.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PausedMessage {
     pub channel: Name,

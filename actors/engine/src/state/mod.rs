@@ -194,17 +194,13 @@ pub struct Customer {
     pub targets: Section<targets::Targets>,
     /// The base against which the next logged decision is delta-encoded.
     pub(crate) log_chain: Section<log_chain::LogChain>,
-    /// Since `ClusterVersion::V2`.
     pub retirements: Section<retirements::Retirements>,
-    /// The latest products bought, until they are converted to `holdings`. Since `ClusterVersion::V3`.
+    /// The latest products bought, until they are converted to `holdings`.
     pub purchases: Section<Purchases>,
-    /// Imported responses, for training. Since `ClusterVersion::V3`.
+    /// Imported responses, for training.
     pub past_responses: Section<PastResponses>,
-    /// Since `ClusterVersion::V3`.
     pub ownership_times: Section<OwnershipTimes>,
-    /// Since `ClusterVersion::V3`.
     pub first_places: Section<FirstPlaces>,
-    /// Since `ClusterVersion::V3`.
     pub future_contacts: Section<FutureContacts>,
     /// Since `ClusterVersion::V4`.
     pub holdings: Section<Holdings>,

@@ -100,17 +100,11 @@ sections! {
     28 => addresses,
     31 => targets,
     40 => log_chain,
-    // Since `ClusterVersion::V2`.
     45 => retirements,
-    // Since `ClusterVersion::V3`.
     46 => purchases,
-    // Since `ClusterVersion::V3`.
     47 => past_responses,
-    // Since `ClusterVersion::V3`.
     48 => ownership_times,
-    // Since `ClusterVersion::V3`.
     49 => first_places,
-    // Since `ClusterVersion::V3`.
     50 => future_contacts,
     // Since `ClusterVersion::V4`.
     51 => holdings,

@@ -88,11 +88,11 @@ pub enum Command {
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
     /// The number is the epoch of the owner that dispatched it.
     Relay(Box<OutboundMessage>, u64),
-    /// Record a response to an offer that another tool made. Since `ClusterVersion::V2`.
+    /// Record a response to an offer that another tool made.
     ImportResponse(imported_response::ImportedResponse),
-    /// Remove the customer from the journey with this id. Since `ClusterVersion::V2`.
+    /// Remove the customer from the journey with this id.
     LeaveJourney(Name),
-    /// Record past purchases. The reply is [`super::Reply::Events`]. Since `ClusterVersion::V3`.
+    /// Record past purchases. The reply is [`super::Reply::Events`].
     ImportPurchases(Vec<products::ImportedPurchase>),
     /// Send what is parked in this place. The reply is [`super::Reply::TimerFired`]. Since `ClusterVersion::V4`.
     Unpark(Place),

@@ -106,19 +106,19 @@ pub struct ExportState {
     /// The delivery history of recent weeks' messages.
     #[serde(skip_serializing_if = "Trace::is_empty")]
     pub trace: Trace,
-    /// The ids and addresses that were taken from the customer. Since `ClusterVersion::V2`.
+    /// The ids and addresses that were taken from the customer.
     #[serde(default, skip_serializing_if = "Retirements::is_empty")]
     pub retirements: Retirements,
-    /// The acceptances behind the orders, and the use of their limits. Since `ClusterVersion::V2`.
+    /// The acceptances behind the orders, and the use of their limits.
     #[serde(default, skip_serializing_if = "SalesLedger::is_empty")]
     pub sales: SalesLedger,
-    /// Imported responses, kept for training. Since `ClusterVersion::V3`.
+    /// Imported responses, kept for training.
     #[serde(default, skip_serializing_if = "PastResponses::is_empty")]
     pub past_responses: PastResponses,
-    /// When each product was last acquired or given up. Since `ClusterVersion::V3`.
+    /// When each product was last acquired or given up.
     #[serde(default, skip_serializing_if = "OwnershipTimes::is_empty")]
     pub ownership_times: OwnershipTimes,
-    /// The first places that count towards a suppression. Since `ClusterVersion::V3`.
+    /// The first places that count towards a suppression.
     #[serde(default, skip_serializing_if = "FirstPlaces::is_empty")]
     pub first_places: FirstPlaces,
     /// The reports behind the holdings. Since `ClusterVersion::V4`.

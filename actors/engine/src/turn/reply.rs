@@ -53,7 +53,7 @@ pub enum Reply {
         prevailing_opt_outs: Vec<ConsentRecord>,
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
-        /// Whether an opposite record takes precedence over one of these, on at least one channel. Since `ClusterVersion::V2`.
+        /// Whether an opposite record takes precedence over one of these, on at least one channel.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_superseded: bool,
         /// Whether a grant has overridden an opt-out. Since `ClusterVersion::V4`.
@@ -155,7 +155,7 @@ pub enum Reply {
         #[serde(rename = "obstacle")]
         refusal_code: Option<String>,
     },
-    /// To [`Command::LeaveJourney`]. Since `ClusterVersion::V2`.
+    /// To [`Command::LeaveJourney`].
     JourneyLeft {
         /// Instances ended.
         removed: usize,

@@ -72,7 +72,7 @@ pub struct CustomerView {
     /// Orders to other systems, oldest first.
     #[serde(default)]
     pub orders: Vec<Order>,
-    /// The latest purchases, sorted by product. Since `ClusterVersion::V3`.
+    /// The latest purchases, sorted by product.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub purchases: Vec<PurchaseView>,
     /// Since `ClusterVersion::V4`.
@@ -80,7 +80,6 @@ pub struct CustomerView {
     pub holdings: Vec<Holding>,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct PurchaseView {
     pub product: Name,

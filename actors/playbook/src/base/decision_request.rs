@@ -61,13 +61,13 @@ pub struct RunParams {
     /// Whether the run has several rounds.
     #[serde(default)]
     pub is_recurring: bool,
-    /// Whether rules and texts read tags without consent to profiling. Since `ClusterVersion::V2`.
+    /// Whether rules and texts read tags without consent to profiling.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_notice: bool,
-    /// The run's rate, at which its deferred messages are spread; 0: they are not. Since `ClusterVersion::V2`.
+    /// The run's rate, at which its deferred messages are spread; 0: they are not.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub per_second: u32,
-    /// The rule of the run's audience and segment, which a message that has waited must still meet. Since `ClusterVersion::V3`.
+    /// The rule of the run's audience and segment, which a message that has waited must still meet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience: Option<Name>,
 }

@@ -57,7 +57,7 @@ pub struct Hold {
     /// Set by a restore or by `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
     #[serde(rename = "of_recovery", default, skip_serializing_if = "is_false")]
     pub is_recovery: bool,
-    /// Also stops the orders in its scope. Since `ClusterVersion::V2`.
+    /// Also stops the orders in its scope.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stops_orders: bool,
 }

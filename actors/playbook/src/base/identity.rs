@@ -191,10 +191,9 @@ pub enum IdentityStep {
     },
     /// To the customer: mark the oldest anonymous ids beyond the limit as ending. Returns [`IdentityReply::LinksToEnd`].
     RetireSurplusIds,
-    /// As [`IdentityStep::RecordAlias`], but refuses an id that was retired from this customer. Since `ClusterVersion::V2`.
+    /// As [`IdentityStep::RecordAlias`], but refuses an id that was retired from this customer.
     ImportAlias { alias: CustomerId, line: Option<Name> },
     /// To the customer: report whether an address was retired. Returns [`IdentityReply::RetiredAt`] or `NotFound`.
-    /// Since `ClusterVersion::V2`.
     FindRetirement(CustomerId),
 }
 
@@ -220,7 +219,7 @@ pub enum IdentityReply {
     Released(ReleasedState),
     /// Whether the customer is known, or an anonymous visitor.
     Kind(IdKind),
-    /// When the address was taken from the customer. Since `ClusterVersion::V2`.
+    /// When the address was taken from the customer.
     RetiredAt(Timestamp),
 }
 

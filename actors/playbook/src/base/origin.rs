@@ -31,7 +31,7 @@ pub enum Origin {
     /// An operator's resend. It is outside the budget and the schedule of the original's campaign.
     #[serde(rename = "s")]
     Resend,
-    /// The result of an order. Since `ClusterVersion::V3`.
+    /// The result of an order.
     #[serde(rename = "o")]
     Order {
         /// The id of the order's template.

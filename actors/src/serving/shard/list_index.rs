@@ -19,7 +19,6 @@ use playbook::{Dictionary, TagNumber};
 use storage::row_store::reference_key;
 use storage::{CustomerKey, Row, RowRange, Store, StoreError, customer_partition};
 
-/// Since `ClusterVersion::V2`.
 pub const PARTITION_PREFIX: &str = "list/";
 /// How long the row of a former member remains. A campaign that has evaluated the customer may read its page again for this long.
 pub const FORMER_MEMBER_MS: i64 = 2 * DAY_MS;
@@ -29,12 +28,11 @@ pub fn bucket(token: i64) -> u8 {
     to_unsigned(token).to_be_bytes()[0]
 }
 
-/// Since `ClusterVersion::V2`.
 pub fn partition(list: TagNumber, bucket: u8) -> String {
     format!("{PARTITION_PREFIX}{}/{bucket}", list.0)
 }
 
-/// The start of the keys with this token. Keys sort like their tokens. Since `ClusterVersion::V2`.
+/// The start of the keys with this token. Keys sort like their tokens.
 pub fn key_prefix(token: i64) -> String {
     format!("{:016x}", to_unsigned(token))
 }
@@ -121,7 +119,7 @@ impl Shard {
 }
 
 /// Writes the references to a customer's rows, and returns those rows. A reference outlives its row and holds its highest version, so the
-/// next one is higher whatever the clocks say. Since `ClusterVersion::V2`.
+/// next one is higher whatever the clocks say.
 async fn write_references(
     store: &dyn Store,
     customer: &CustomerId,

@@ -36,7 +36,7 @@ impl Prediction {
 pub struct EffectCheck {
     average: EffectMoments,
     gain: EffectMoments,
-    /// Since `ClusterVersion::V2`: the average and the gain of each offer. In the totals, a harmful offer cancels a useful one.
+    /// The average and the gain of each offer. In the totals, a harmful offer cancels a useful one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     by_offer: BTreeMap<Name, [EffectMoments; 2]>,
 }

@@ -15,7 +15,7 @@ const COMMON_VARIANCE: f64 = 0.2;
 /// Noise is far easier to predict than effects, so the model is trained on one batch in this many.
 const TRAINING_INTERVAL: u64 = 8;
 
-/// Since `ClusterVersion::V2`: a model of the probability that a trial's squared residual is above the mean.
+/// A model of the probability that a trial's squared residual is above the mean.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct NoiseModel {
     regression: OnlineRegression,

@@ -42,10 +42,9 @@ pub struct OnlineUplift {
     qini: [f64; 3],
     /// Trials so far: untreated, treated, and with an outcome.
     counts: [u64; 3],
-    /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     noise: Option<NoiseModel>,
-    /// Since `ClusterVersion::V2`: like `qini`, with the trials weighted by their precision, which gives the check more power.
+    /// Like `qini`, with the trials weighted by their precision, which gives the check more power.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     ranking: Option<[f64; 3]>,
 }

@@ -3,7 +3,7 @@
 use playbook::conditions::{Syntax, Token, tokens};
 use playbook::placeholder::Piece;
 
-/// The block's key. Since `ClusterVersion::V2`.
+/// The block's key.
 pub const KEY: &str = "rich_text";
 /// How a link's target may begin.
 const LINK_STARTS: [&str; 5] = ["https://", "http://", "mailto:", "tel:", "{{"];

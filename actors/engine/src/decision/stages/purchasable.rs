@@ -13,7 +13,7 @@ use playbook::{Name, Playbook};
 const PREFIX: &str = "refused purchase ";
 
 playbook::string_enum! {
-    /// Since `ClusterVersion::V3`: the offers that a refusal applies to.
+    /// The offers that a refusal applies to.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum PurchaseScope {
         Offer = "offer",

@@ -10,7 +10,6 @@ use playbook::base::sort::SharedSort;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ImportedPurchase {
     pub product: Name,

@@ -30,7 +30,7 @@ pub struct LogChain {
     pub(crate) item_hashes: ByteBuf,
     /// The tags written since the last frame.
     pub(crate) tags: DirtyTags,
-    /// Since `ClusterVersion::V2`: the derived tags written since the last frame; `None`: anything may differ.
+    /// The derived tags written since the last frame; `None`: anything may differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) derivations: Option<DirtyDerivations>,
 }

@@ -1,4 +1,4 @@
-//! A lossless compression of MessagePack, for large sections that are lists of similar records. Since `ClusterVersion::V2`.
+//! A lossless compression of MessagePack, for large sections that are lists of similar records.
 //!
 //! Each token is predicted to equal the last one in the same place: the same field of the record before. The format is a marker and a series
 //! of instructions. Their first byte holds the number of correct predictions and an operation, which yields the token after them. It knows

@@ -25,7 +25,7 @@ struct InboundImpression {
     decision: u64,
     clicked: bool,
     accepted: bool,
-    /// Since `ClusterVersion::V2`: the response window when it was first shown, if the playbook set one.
+    /// The response window when it was first shown, if the playbook set one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     window_ms: Option<i64>,
 }

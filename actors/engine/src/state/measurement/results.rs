@@ -105,7 +105,7 @@ pub struct ReportMemberships {
     baseline_products: Vec<Name>,
     #[serde(rename = "o", default, skip_serializing_if = "OpenTrials::is_empty")]
     pub(crate) open_trials: OpenTrials,
-    /// Since `ClusterVersion::V3`. A merge keeps the survivor's, whose id determines the groups.
+    /// A merge keeps the survivor's, whose id determines the groups.
     #[serde(rename = "a", default, skip_serializing_if = "Vec::is_empty")]
     frozen: Vec<FrozenValue>,
 }

@@ -40,7 +40,7 @@ pub struct PresentedOffer {
     pub holds_unit: bool,
 }
 
-/// An offer's price in one decision. Since `ClusterVersion::V2`.
+/// An offer's price in one decision.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PresentedPrice {
     /// `None` if the offer was presented without a price.
@@ -80,7 +80,7 @@ pub struct TopRecommendation {
     /// The plan offered with it.
     #[serde(default)]
     pub plan: Option<PlanTerms>,
-    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    /// The price that the decision presented.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<PresentedPrice>,
 }

@@ -50,7 +50,7 @@ pub struct Target {
     /// The data of the event that reached the target, for the order.
     pub event: Vec<(Name, Value)>,
     pub state: TargetState,
-    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    /// The price that the decision presented.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<PresentedPrice>,
 }

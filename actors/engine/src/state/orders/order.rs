@@ -74,7 +74,7 @@ pub struct Order {
     /// Whether the system may have accepted the order although no acknowledgement arrived.
     #[serde(default)]
     pub is_doubtful: bool,
-    /// `None` for an order of an earlier release. Since `ClusterVersion::V2`.
+    /// `None` for an order of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<Box<OrderAccount>>,
 }

@@ -12,7 +12,6 @@ use playbook::{Name, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SalesLedger {
     /// Oldest first. A sale is retained as long as its order, or a journey instance that may place one.
@@ -21,7 +20,7 @@ pub struct SalesLedger {
     pub limit_uses: BTreeMap<Name, Vec<Timestamp>>,
 }
 
-/// An offer as it was presented and accepted. Since `ClusterVersion::V2`.
+/// An offer as it was presented and accepted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AcceptedTerms {
     pub offer: Name,
@@ -32,7 +31,7 @@ pub struct AcceptedTerms {
     pub plan: Option<PlanTerms>,
 }
 
-/// An acceptance that leads to an order, with the effects that the order's failure undoes. Since `ClusterVersion::V2`.
+/// An acceptance that leads to an order, with the effects that the order's failure undoes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Sale {
     pub terms: AcceptedTerms,
@@ -56,7 +55,7 @@ pub struct Sale {
     pub released: Option<Refusals>,
 }
 
-/// An order's place in reports, limits and budgets. Since `ClusterVersion::V2`.
+/// An order's place in reports, limits and budgets.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OrderAccount {
     pub origin: Option<Origin>,
@@ -80,12 +79,12 @@ pub struct OrderAccount {
     pub is_paused: bool,
     /// `None` until the end of the turn that places the order.
     pub booking: Option<Booking>,
-    /// `None` for an order that was placed without texts. Since `ClusterVersion::V3`.
+    /// `None` for an order that was placed without texts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub texts: Option<ResultTexts>,
 }
 
-/// What an order needs to report its result to the customer. Since `ClusterVersion::V3`.
+/// What an order needs to report its result to the customer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResultTexts {
     /// The keys of the texts that it may still send, such as `on_done`.
@@ -96,7 +95,7 @@ pub struct ResultTexts {
     pub fields: Vec<(Name, Value)>,
 }
 
-/// How reports count an order. Corrections go to the same rows. Since `ClusterVersion::V2`.
+/// How reports count an order. Corrections go to the same rows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Booking {
     pub at: Timestamp,
@@ -107,7 +106,7 @@ pub struct Booking {
 }
 
 playbook::string_enum! {
-    /// The reason why an order can't be placed. Since `ClusterVersion::V2`.
+    /// The reason why an order can't be placed.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OrderBound {
         Limit = "order_limit",
@@ -164,7 +163,7 @@ impl SalesLedger {
     }
 }
 
-/// Many units of one quota, which are taken together or not at all. Since `ClusterVersion::V2`.
+/// Many units of one quota, which are taken together or not at all.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spending {
     pub unit: Unit,

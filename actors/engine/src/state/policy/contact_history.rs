@@ -68,7 +68,7 @@ pub struct Contact {
     /// `None` for an inbound contact, or one without an origin.
     #[serde(default)]
     pub charge: Option<Charge>,
-    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    /// The price that the decision presented.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<PresentedPrice>,
 }

@@ -10,11 +10,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Bounds the customer's size. The count that has not risen for longest is dropped.
 const COUNTS_MAX: usize = 64;
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FirstPlaces(Vec<FirstPlaceCount>);
 
-/// One rule's count for one offer, family, group or owner. Since `ClusterVersion::V3`.
+/// One rule's count for one offer, family, group or owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct FirstPlaceCount {
     /// Identifies the rule, wherever it is in the playbook.

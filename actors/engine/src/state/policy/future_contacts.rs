@@ -9,7 +9,7 @@ use playbook::base::limits::CLOCK_STEP_MS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// When each such contact was noticed, by its time of reservation. Since `ClusterVersion::V3`.
+/// When each such contact was noticed, by its time of reservation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FutureContacts(BTreeMap<Timestamp, Timestamp>);
 

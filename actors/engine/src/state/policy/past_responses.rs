@@ -6,11 +6,10 @@ use serde::{Deserialize, Serialize};
 /// Bounds the customer's size.
 pub const RESPONSES_MAX: usize = 64;
 
-/// The latest [`RESPONSES_MAX`] responses, oldest first, with one for each offer and day. Since `ClusterVersion::V3`.
+/// The latest [`RESPONSES_MAX`] responses, oldest first, with one for each offer and day.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastResponses(Vec<PastResponse>);
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct PastResponse {
     offer: Name,

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 /// The scope id of a suppression that covers all offers.
 const EVERYTHING: &str = "*";
-/// Marks a response to a journey that has the same id as an offer. Since `ClusterVersion::V2`.
+/// Marks a response to a journey that has the same id as an offer.
 pub(crate) const JOURNEY_PREFIX: &str = "journey:";
 
 /// Takes the place of a sale's id in a suppression that first places caused.
@@ -44,7 +44,7 @@ pub struct OfferSuppression {
     pub at: Timestamp,
     /// The end of the suppression, or `None` if it is permanent.
     pub until: Option<Timestamp>,
-    /// The sale whose failure lifts it, or 0 if a click or an acceptance does. Since `ClusterVersion::V2`.
+    /// The sale whose failure lifts it, or 0 if a click or an acceptance does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sale: Option<u64>,
 }

@@ -113,7 +113,6 @@ enum DerivationState {
     Ledger(Ledger),
     #[serde(rename = "w")]
     Dwell(Dwell),
-    /// Since `ClusterVersion::V3`.
     #[serde(rename = "p")]
     Periods(PeriodSums),
 }

@@ -11,7 +11,6 @@ use playbook::{Name, Timestamp};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct OwnershipTimes {
     pub(crate) products: BTreeMap<Name, ChangeTime>,
@@ -19,14 +18,14 @@ pub struct OwnershipTimes {
     pub(crate) evicted: Option<ChangeTime>,
 }
 
-/// Orders the changes of one product's ownership. Since `ClusterVersion::V3`.
+/// Orders the changes of one product's ownership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct ChangeTime {
     pub at: Timestamp,
     pub precedence: Precedence,
 }
 
-/// Orders changes at the same instant, which are common in tables of dates. Since `ClusterVersion::V3`.
+/// Orders changes at the same instant, which are common in tables of dates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Precedence {

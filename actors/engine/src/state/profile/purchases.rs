@@ -16,7 +16,7 @@ pub const DAYS_MAX: usize = 32;
 /// The days on which the latest [`PRODUCTS_MAX`] distinct products were bought, sorted by product.
 ///
 /// A full list has no day before the last purchase of its oldest product. It therefore depends only on the set of purchases, not on their
-/// order or on repeats. Since `ClusterVersion::V3`.
+/// order or on repeats.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Purchases(Vec<(Name, Purchase)>);
 

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 /// Maximum retirements per customer, which is also the most ids that one can have. The oldest are dropped.
 const RETIREMENTS_MAX: usize = 256;
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Retirement {
     /// The [`Playbook::address_key`] of an address, or any other id as it is written.
@@ -18,7 +17,7 @@ struct Retirement {
     at: Timestamp,
 }
 
-/// A customer's retirements, oldest first. Since `ClusterVersion::V2`.
+/// A customer's retirements, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Retirements(Vec<Retirement>);
 

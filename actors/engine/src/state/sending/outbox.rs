@@ -72,7 +72,7 @@ pub enum DeliveryState {
     Doubtful,
 }
 
-/// The times of a message that waits. Since `ClusterVersion::V3`.
+/// The times of a message that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Deferral {
     /// When the message was first due.
@@ -95,7 +95,7 @@ pub struct DeferredRequest {
     /// Whether it waits for a blocklist that is stale or could not be read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_blocklist: bool,
-    /// Sent in place of a decision; `request` then only supplies channel, purpose and origin. Since `ClusterVersion::V2`.
+    /// Sent in place of a decision; `request` then only supplies channel, purpose and origin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<Box<DeferredMessage>>,
 }
@@ -128,7 +128,7 @@ impl Serialize for DeferredRequest {
     }
 }
 
-/// A message that gets its contact when quiet hours end. Since `ClusterVersion::V2`.
+/// A message that gets its contact when quiet hours end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeferredMessage {
     /// The contact id derives from it.

@@ -49,7 +49,7 @@ pub struct OnlineRegression {
     pub changed_at: Option<Timestamp>,
     /// Rows so far, without decay.
     pub rows: u64,
-    /// Since `ClusterVersion::V3`: the finest pools with a row that [`is_estimated`](Row::is_estimated).
+    /// The finest pools with a row that [`is_estimated`](Row::is_estimated).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     estimated: BTreeSet<Name>,
 }

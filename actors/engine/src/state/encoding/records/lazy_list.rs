@@ -23,7 +23,7 @@ pub trait Keyed: Field {
     }
 }
 
-/// Serialises as a `Vec`. Since `ClusterVersion::V3`.
+/// Serialises as a `Vec`.
 #[derive(Clone)]
 pub struct LazyList<T> {
     items: Vec<Item<T>>,

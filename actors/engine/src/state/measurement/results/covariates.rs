@@ -5,7 +5,7 @@ use playbook::Name;
 use playbook::experiments::ADJUSTED_MAX;
 use serde::{Deserialize, Serialize};
 
-/// Since `ClusterVersion::V3`: the value by which a membership's results are adjusted.
+/// The value by which a membership's results are adjusted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Covariate {
     /// The holdout or experiment. Another's treatment may have changed the value, so it adjusts only this one's comparison.
@@ -15,7 +15,7 @@ pub struct Covariate {
     pub value: f64,
 }
 
-/// Since `ClusterVersion::V3`: a tag's value for all phases of a holdout or experiment.
+/// A tag's value for all phases of a holdout or experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrozenValue {
     #[serde(rename = "i")]

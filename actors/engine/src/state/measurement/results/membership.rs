@@ -56,13 +56,12 @@ pub(crate) struct ReportMembership {
     /// For a calendar period of the programme: its last day.
     #[serde(rename = "z", default, skip_serializing_if = "Option::is_none")]
     pub(super) last_day: Option<i32>,
-    /// Since `ClusterVersion::V2`: the results of the run's earlier rounds when this one began.
+    /// The results of the run's earlier rounds when this one began.
     #[serde(rename = "e", default, skip_serializing_if = "RoundTotals::is_empty")]
     pub(super) earlier_totals: RoundTotals,
-    /// Since `ClusterVersion::V2`: in the latest round, the results of those that are no longer retained.
+    /// In the latest round, the results of those that are no longer retained.
     #[serde(rename = "y", default, skip_serializing_if = "RoundTotals::is_empty")]
     pub(super) dropped_totals: RoundTotals,
-    /// Since `ClusterVersion::V3`.
     #[serde(rename = "a", default, skip_serializing_if = "Option::is_none")]
     pub(super) covariate: Option<Covariate>,
 }

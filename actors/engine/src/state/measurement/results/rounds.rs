@@ -15,7 +15,7 @@ pub fn amount_series(metric: &str) -> String {
     format!("{metric}/amount")
 }
 
-/// Since `ClusterVersion::V2`: the total of each series over some rounds.
+/// The total of each series over some rounds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct RoundTotals(BTreeMap<String, f64>);
 

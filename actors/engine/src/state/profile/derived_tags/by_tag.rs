@@ -16,7 +16,7 @@ pub(super) struct ByTag<T: PackedFormat> {
     events_from: Option<Timestamp>,
 }
 
-/// A second, shorter encoding for some values. Since `ClusterVersion::V2`.
+/// A second, shorter encoding for some values.
 pub(super) trait PackedFormat: SectionFormat + Clone {
     /// Returns `false`, and writes nothing, if the value has no packed form.
     fn write_packed(&self, out: &mut Vec<u8>) -> bool;

@@ -12,7 +12,7 @@ use playbook::{TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
 use smallvec::{SmallVec, smallvec};
 
-/// What may differ from an earlier state with the same tags. False positives are harmless. Since `ClusterVersion::V2`.
+/// What may differ from an earlier state with the same tags. False positives are harmless.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DirtyDerivations {
     /// Sorted.

@@ -17,7 +17,7 @@ pub struct Months {
     /// (month, sum), sorted.
     sums: Vec<(i64, f64)>,
     newest: Timestamp,
-    /// By month: the time as of which its sum was imported. The sum includes all earlier events. Since `ClusterVersion::V2`.
+    /// By month: the time as of which its sum was imported. The sum includes all earlier events.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     imported: BTreeMap<i64, Timestamp>,
 }

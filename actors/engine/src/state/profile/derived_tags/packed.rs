@@ -1,4 +1,4 @@
-//! The compact encoding of windows and monthly sums, at one to three bytes a bucket. Since `ClusterVersion::V2`.
+//! The compact encoding of windows and monthly sums, at one to three bytes a bucket.
 //!
 //! A state starts with a byte that names its kind. Other kinds, and all states of earlier versions, are MessagePack maps.
 

@@ -8,7 +8,6 @@ use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PeriodSums {
     /// The name of the unit by which the periods are numbered.

@@ -33,7 +33,7 @@ pub struct MessageStepRef {
     pub step: Name,
     /// Saved fields of the triggering events.
     pub event: Vec<(Name, Value)>,
-    /// The instance that sends the message. Since `ClusterVersion::V2`.
+    /// The instance that sends the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<JourneyRef>,
 }

@@ -8,7 +8,6 @@ use playbook::Timestamp;
 use playbook::base::limits::OPEN_RESPONSE_WINDOWS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PendingPrediction {
     pub contact_id: String,
@@ -18,7 +17,7 @@ pub struct PendingPrediction {
     pub until: Timestamp,
 }
 
-/// Since `ClusterVersion::V3`: oldest first.
+/// Oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PendingPredictions(Vec<PendingPrediction>);
 
