@@ -1,6 +1,6 @@
 //! A week of an operator with all recipes and a learned catalogue, on three nodes. Who must get what follows from the customers' numbers.
 //!
-//! The week is played at two sizes, and a step whose CPU time grows much faster than the customers is a fault.
+//! The week is played at each size in `RAPPORT_SIZE_CUSTOMERS`. A step whose CPU time grows much faster than the customers is a fault.
 
 mod deployment;
 mod week;
@@ -8,19 +8,26 @@ mod week;
 use rustix::time::{ClockId, clock_gettime};
 use week::{STEPS, Week};
 
-/// For ten times the customers.
-const GROWTH_MAX: f64 = 15.0;
+/// How much faster than the customers a step's CPU time may grow.
+const GROWTH_FACTOR_MAX: f64 = 1.5;
 
 #[test]
 #[ignore = "long"]
 fn a_week_at_size_reaches_the_right_customers_at_a_linear_cost() {
-    let customers = std::env::var("RAPPORT_SIZE_CUSTOMERS").map_or(100_000, |count| count.parse().unwrap());
-    let [small, large] = [customers / 10, customers].map(|count| play(count, customers / 100));
+    let sizes = std::env::var("RAPPORT_SIZE_CUSTOMERS").unwrap_or_else(|_| "10000,100000".to_owned());
+    let sizes =
+        Vec::from_iter(sizes.split(',').map(|size| size.parse::<usize>().expect("numbers of customers")));
+    let erasures = sizes.iter().max().unwrap() / 100;
+    let costs = Vec::from_iter(sizes.iter().map(|&customers| play(customers, erasures)));
 
     let mut faults = Vec::<&str>::new();
-    for (((name, _), small), large) in STEPS.iter().zip(small).zip(large) {
-        println!("| {name} | {small:.1} | {large:.1} | {:.1} |", large / small);
-        faults.extend((large / small > GROWTH_MAX).then_some(*name));
+    for (sizes, costs) in sizes.windows(2).zip(costs.windows(2)) {
+        let growth_max = GROWTH_FACTOR_MAX * sizes[1] as f64 / sizes[0] as f64;
+
+        for (((name, _), small), large) in STEPS.iter().zip(&costs[0]).zip(&costs[1]) {
+            println!("| {name} | {small:.1} | {large:.1} | {:.1} |", large / small);
+            faults.extend((large / small > growth_max).then_some(*name));
+        }
     }
     assert!(faults.is_empty(), "these steps grow too fast: {faults:?}");
 }
