@@ -1,4 +1,6 @@
-//! The fact log and its consumers in a cluster: through kills, and for an hour.
+//! The fact log and its consumers in a cluster, also through kills.
+
+mod soak;
 
 use super::fleet::Fleet;
 use super::traffic::Traffic;
@@ -7,7 +9,6 @@ use crate::feeds::{feed, playbook, webhook};
 use crate::harness::{Gateway, Node, rapport, until};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use tests::rng::Rng;
 
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
@@ -116,40 +117,4 @@ fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
     assert_all_arrive(&gateway, fleet.node(1));
     until("all consumers to catch up", || fleet.running().all(|node| lag_ms(node) < 5_000).then_some(()));
     until("the feed to say so", || (feed(fleet.node(2))["behind_seconds"] == 0.0).then_some(()));
-}
-
-/// Compares the last quarter of the run with the second, by their medians: caches fill in the first.
-#[test]
-#[ignore = "long"]
-fn memory_and_lag_stay_flat_for_an_hour() {
-    tests::needs!("cql");
-    const SAMPLES: u32 = 120;
-    let length = Duration::from_secs(setting("RAPPORT_TEST_SOAK_SECONDS", 3_600));
-    let fleet = with_parallel_feed("kind: file, path: facts.ndjson");
-    let resident_kb = |node: &Node| {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
-        line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
-    };
-    let crowd = Traffic::begin(fleet.running());
-    let mut samples = Vec::new();
-    for _ in 0..SAMPLES {
-        crowd.wait_for_responses(1);
-        std::thread::sleep(length / SAMPLES);
-        samples.push([
-            fleet.running().map(resident_kb).sum::<u64>(),
-            fleet.running().map(lag_ms).max().unwrap(),
-        ]);
-    }
-    let calls = crowd.end().calls();
-    let median = |quarter: usize, figure: usize| {
-        let samples = samples.chunks(SAMPLES as usize / 4).nth(quarter).unwrap();
-        let mut values: Vec<u64> = samples.iter().map(|sample| sample[figure]).collect();
-        values.sort_unstable();
-        values[values.len() / 2]
-    };
-    let [memory_kb, lag_ms] = [0, 1].map(|figure| (median(1, figure), median(3, figure)));
-    println!("{calls} calls in {length:?}; memory {memory_kb:?} kB, lag {lag_ms:?} ms");
-    assert!(memory_kb.1 <= memory_kb.0 * 11 / 10 + 16_000, "memory grew: {memory_kb:?} kB");
-    assert!(lag_ms.1 <= lag_ms.0 * 2 + 2_000, "lag grew: {lag_ms:?} ms");
 }
