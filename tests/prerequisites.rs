@@ -25,12 +25,17 @@ macro_rules! needs {
 /// Returns whether the current test can run, and otherwise reports it as skipped.
 ///
 /// # Panics
-/// A prerequisite that `RAPPORT_TEST_REQUIRE` lists is missing.
+/// A prerequisite that `RAPPORT_TEST_REQUIRE` lists is missing. `all` stands for every one.
 pub fn check(prerequisites: &[&str]) -> bool {
     let missing = Vec::from_iter(prerequisites.iter().copied().filter(|name| !is_met(name)));
     if !missing.is_empty() {
         for name in env::var("RAPPORT_TEST_REQUIRE").unwrap_or_default().split_whitespace() {
-            assert!(!missing.contains(&name), "{name} is missing, and RAPPORT_TEST_REQUIRE lists it");
+            let is_violated = name == "all" || missing.contains(&name);
+            assert!(
+                !is_violated,
+                "the test needs {}, and RAPPORT_TEST_REQUIRE lists {name}",
+                missing.join(", ")
+            );
         }
         report_skipped(&missing);
         return false;

@@ -1,4 +1,4 @@
-# For a tag such as v0.4.0: drafts a release with the binary and the Debian package, and pushes the image.
+# For a tag such as v0.4.0: runs the gate, drafts a release with the binary and the Debian package, and pushes the image.
 name: Release
 
 on:
@@ -10,7 +10,11 @@ permissions:
   packages: write
 
 jobs:
+  gate:
+    uses: ./.github/workflows/gate.yaml
+
   release:
+    needs: gate
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     env:

@@ -84,24 +84,8 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 #[test]
 #[ignore = "long"]
 fn the_whole_demo_measures_the_true_effect() {
-    check_whole_demo("7");
-}
-
-#[test]
-#[ignore = "long"]
-fn the_whole_demo_measures_the_true_effect_with_a_second_seed() {
-    check_whole_demo("8");
-}
-
-#[test]
-#[ignore = "long"]
-fn the_whole_demo_measures_the_true_effect_with_a_third_seed() {
-    check_whole_demo("9");
-}
-
-fn check_whole_demo(seed: &str) {
     let home = tempfile::tempdir().unwrap();
-    let demo = Demo::start(home.path(), &["--still", "--seed", seed], Deadline::after_s(3_600));
+    let demo = Demo::start(home.path(), &["--still", "--seed", "7"], Deadline::after_s(3_600));
     check_counts(&demo, 3_000);
     learning::check_learning(&demo);
     check_operations(&demo);

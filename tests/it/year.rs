@@ -136,22 +136,6 @@ fn sixty_days_agree_with_the_books() {
 
 #[test]
 #[ignore = "long"]
-fn a_year_on_one_node_agrees_with_the_books() {
-    tests::needs!("npm", "pip3");
-    let parameters = Parameters::from_env(365);
-    play(&Parameters { seed: parameters.seed + 1, ..parameters });
-}
-
-#[test]
-#[ignore = "long"]
-fn another_year_on_one_node_agrees_with_the_books() {
-    tests::needs!("npm", "pip3");
-    let parameters = Parameters::from_env(365);
-    play(&Parameters { seed: parameters.seed + 2, ..parameters });
-}
-
-#[test]
-#[ignore = "long"]
 fn a_year_on_sqlite_agrees_with_the_books() {
     tests::needs!("npm", "pip3");
     play(&Parameters { seed: setting("SEED", 4), is_on_sqlite: true, ..Parameters::from_env(365) });

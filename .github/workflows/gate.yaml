@@ -1,36 +1,21 @@
-# Every part of ./tests/run --long, each in a job of its own.
-name: Long tests
+# ./tests/run --gate, before a release and on request.
+name: Gate
 
 on:
-  schedule:
-    - cron: "17 2 * * *"
+  workflow_call:
   workflow_dispatch:
 
 permissions:
   contents: read
 
 jobs:
-  parts:
-    runs-on: ubuntu-24.04
-    outputs:
-      names: ${{ steps.list.outputs.names }}
-    steps:
-      - uses: actions/checkout@v4
-      - id: list
-        run: echo "names=$(tests/long --list | jq --raw-input . | jq --compact-output --slurp .)" >>"$GITHUB_OUTPUT"
-
-  long:
-    needs: parts
-    strategy:
-      fail-fast: false
-      matrix:
-        part: ${{ fromJSON(needs.parts.outputs.names) }}
+  gate:
     runs-on: ubuntu-24.04
     # .ci/run installs its tools as root on Debian. The init process reaps the servers that tests kill.
     container:
       image: rust:1.95-bookworm
       options: --init --shm-size 1g
-    timeout-minutes: 240
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
         with:
@@ -41,6 +26,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run --long "$PART"
-        env:
-          PART: ${{ matrix.part }}
+      - run: .ci/run --gate
