@@ -51,26 +51,10 @@ fn char_mask(word: &str) -> u64 {
 
 /// Edit distance with transpositions. Returns at least `limit + 1` if it exceeds `limit`.
 fn distance(from: &str, to: &str, limit: usize) -> usize {
-    let lowercase = |word: &str| -> Vec<char> { word.chars().map(|ch| ch.to_ascii_lowercase()).collect() };
-    let from = lowercase(from);
-    let to = lowercase(to);
-    if from.len() > 64 || to.len() > 64 {
+    if from.chars().count() > 64 || to.chars().count() > 64 {
         return limit + 1;
     }
-    let mut previous_row: Vec<usize> = Vec::new();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (i, a) in from.iter().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, b) in to.iter().enumerate() {
-            let mut best = (row[j] + usize::from(a != b)).min(row[j + 1] + 1).min(next[j] + 1);
-            if i > 0 && j > 0 && *a == to[j - 1] && from[i - 1] == *b {
-                best = best.min(previous_row[j - 1] + 1);
-            }
-            next.push(best);
-        }
-        previous_row = std::mem::replace(&mut row, next);
-    }
-    row.last().copied().unwrap_or(limit + 1)
+    strsim::osa_distance(&from.to_ascii_lowercase(), &to.to_ascii_lowercase())
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! Writes a message as a mail (RFC 5322 and MIME) in ASCII, which a relay can sign without converting it.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use mail_builder::MessageBuilder;
+use mail_builder::headers::address::Address;
+use mail_builder::headers::raw::Raw;
+use mail_builder::headers::url::URL;
 use playbook::escaping::escape_html;
 use playbook::mail::with_preheader;
 use playbook::protocols::{Mailbox, Smtp};
@@ -10,11 +12,7 @@ use playbook::{Timestamp, Value};
 
 /// Carries the contact's id. Delivery reports quote it, and unlike `Message-ID` no relay replaces it.
 pub const CONTACT_HEADER: &str = "X-Rapport-Contact-Id";
-/// Can't occur in quoted-printable text.
-const BOUNDARY: &str = "=_alternative";
-/// Bytes of text in one encoded word, so that its line has 76 characters at most.
-const WORD_BYTES: usize = 39;
-/// The longest header value that is sent without encoding.
+/// The longest header value that is sent without encoding. A run of spaces is not folded, and a line has 998 bytes at most.
 const PLAIN_BYTES_MAX: usize = 900;
 
 /// The inputs of an outgoing mail.
@@ -28,40 +26,46 @@ pub struct Mail<'a> {
 }
 
 impl Mail<'_> {
-    /// Serialises the mail, including its final line break. No line begins with a dot, so no dot-stuffing is needed.
+    /// Serialises the mail for `DATA`: dot-stuffed, and with its final line break.
     pub fn write(&self) -> String {
         let Mail { smtp, to, contact_id, content, unsubscribe_url, at } = *self;
         let field = |names: &[&str]| names.iter().find_map(|name| content.at(name)?.as_text());
-        let mut mail = String::new();
-        let mut header = |name: &str, value: &str| mail.extend([name, ": ", value, "\r\n"]);
-        header("From", &mailbox(&smtp.from));
-        header("To", &to.address);
-        smtp.reply_to.iter().for_each(|reply_to| header("Reply-To", &mailbox(reply_to)));
-        header("Subject", &encode_header(field(&["subject", "title"]).unwrap_or_default()));
-        header("Date", &at.to_jiff().strftime("%a, %d %b %Y %H:%M:%S +0000").to_string());
-        header("Message-ID", &format!("<{contact_id}@{}>", smtp.from.domain()));
-        header(CONTACT_HEADER, contact_id);
-        // Suppresses out-of-office replies (RFC 3834).
-        header("Auto-Submitted", "auto-generated");
+        let mut mail = MessageBuilder::new()
+            .from(address(&smtp.from))
+            .to(&*to.address)
+            .subject(header_text(field(&["subject", "title"]).unwrap_or_default()))
+            .date(at.ms().div_euclid(1_000))
+            .message_id(format!("{contact_id}@{}", smtp.from.domain()))
+            .header(CONTACT_HEADER, Raw::new(contact_id))
+            // Suppresses out-of-office replies (RFC 3834).
+            .header("Auto-Submitted", Raw::new("auto-generated"));
+        if let Some(reply_to) = &smtp.reply_to {
+            mail = mail.reply_to(address(reply_to));
+        }
         if let Some(url) = unsubscribe_url {
-            // Never folded: mail providers do not unfold a URL.
-            header("List-Unsubscribe", &format!("<{url}>"));
-            header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click");
+            // A single `URL` is never folded, which mail providers would not undo.
+            mail = mail
+                .header("List-Unsubscribe", URL::new(url))
+                .header("List-Unsubscribe-Post", Raw::new("List-Unsubscribe=One-Click"));
         }
-        header("MIME-Version", "1.0");
-        let preheader = escape_html(field(&["preheader"]).unwrap_or_default());
-        let html = field(&["html"]).map(|html| with_preheader(html, &preheader));
-        mail + &match (field(&["text", "body"]), html.as_deref()) {
-            (Some(text), Some(html)) => format!(
-                "Content-Type: multipart/alternative; boundary=\"{BOUNDARY}\"\r\n\r\n\
-                 --{BOUNDARY}\r\n{}--{BOUNDARY}\r\n{}--{BOUNDARY}--\r\n",
-                part("plain", text),
-                part("html", html)
-            ),
-            (None, Some(html)) => part("html", html),
-            (Some(text), None) => part("plain", text),
-            (None, None) => part("plain", &text_message(content, str::to_owned)),
+
+        let html = field(&["html"]);
+        if let Some(html) = html {
+            let preheader = escape_html(field(&["preheader"]).unwrap_or_default());
+            mail = mail.html_body(body_text(&with_preheader(html, &preheader)));
         }
+        if let Some(text) = field(&["text", "body"]) {
+            mail = mail.text_body(body_text(text));
+        } else if html.is_none() {
+            mail = mail.text_body(body_text(&text_message(content, str::to_owned)));
+        }
+
+        let mut bytes = Vec::new();
+        mail.serialize(&mut bytes);
+        if !bytes.ends_with(b"\r\n") {
+            bytes.extend(b"\r\n");
+        }
+        String::from_utf8_lossy(&bytes).replace("\n.", "\n..")
     }
 }
 
@@ -75,59 +79,22 @@ pub fn with_ascii_domain(mailbox: Mailbox) -> Mailbox {
     converted.unwrap_or(mailbox)
 }
 
-fn mailbox(mailbox: &Mailbox) -> String {
-    let Mailbox { name, address } = mailbox;
-    match encode_header(name) {
-        _ if name.is_empty() => address.to_string(),
-        plain if plain == **name => {
-            format!("\"{}\" <{address}>", plain.replace('\\', "\\\\").replace('"', "\\\""))
-        }
-        encoded => format!("{encoded}\r\n <{address}>"),
-    }
+fn address(mailbox: &Mailbox) -> Address<'_> {
+    let name = (!mailbox.name.is_empty()).then(|| header_text(&mailbox.name));
+    Address::new_address(name, &*mailbox.address)
 }
 
-/// Encodes a header value by RFC 2047 where needed. Line breaks become spaces.
-fn encode_header(text: &str) -> String {
-    let text = text.replace(char::is_control, " ");
-    if text.is_ascii() && text.len() <= PLAIN_BYTES_MAX && !text.contains("=?") {
-        return text;
+/// Replaces line breaks with spaces, and keeps mail clients from decoding text that resembles an encoded word (RFC 2047).
+fn header_text(text: &str) -> String {
+    let mut text = text.replace(char::is_control, " ");
+    if text.contains("=?") || text.len() > PLAIN_BYTES_MAX {
+        // `mail-builder` encodes a value that ends with a space.
+        text.push(' ');
     }
-    let mut rest = text.as_str();
-    let mut words = Vec::new();
-    while !rest.is_empty() {
-        let word;
-        (word, rest) = rest.split_at(rest.floor_char_boundary(WORD_BYTES));
-        words.push(format!("=?utf-8?B?{}?=", STANDARD.encode(word)));
-    }
-    words.join("\r\n ")
+    text
 }
 
-/// The headers and the quoted-printable body of a text.
-fn part(subtype: &str, text: &str) -> String {
-    let mut part = format!(
-        "Content-Type: text/{subtype}; charset=utf-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n"
-    );
-    for line in text.lines() {
-        let mut column = 0;
-        for (index, byte) in line.bytes().enumerate() {
-            if column > 72 {
-                part.push_str("=\r\n");
-                column = 0;
-            }
-            let is_literal = match byte {
-                b'=' => false,
-                b'.' => column > 0,
-                b' ' => index + 1 < line.len(),
-                _ => byte.is_ascii_graphic(),
-            };
-            if is_literal {
-                part.push(byte.into());
-            } else {
-                part.push_str(&format!("={byte:02X}"));
-            }
-            column += if is_literal { 1 } else { 3 };
-        }
-        part.push_str("\r\n");
-    }
-    part
+/// Ends lines with CRLF. `mail-builder` would send a lone CR or a NUL unencoded, which SMTP forbids.
+fn body_text(text: &str) -> String {
+    Vec::from_iter(text.lines().map(|line| line.replace(['\r', '\0'], " "))).join("\r\n")
 }

@@ -4,6 +4,7 @@ use super::rejection::RejectionKind;
 use super::session::Reply;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use futures_util::FutureExt;
+use mail_parser::MessageParser;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
 use playbook::{Timestamp, Value};
 use proptest::collection::vec;
@@ -166,6 +167,34 @@ fn deeply_nested_mails_are_no_report() {
     assert_eq!([nested, encoded].map(|mail| Report::parse(&mail)), [None, None]);
 }
 
+/// A mail with `text` in each of these fields of its content.
+fn write_mail(fields: &[&str], text: &str) -> String {
+    let from = Mailbox::parse("\"A \\ B\" <news@telco.example>").expect("a mailbox");
+    let (host, user, return_path) = ("".into(), "".into(), "".into());
+    let smtp = Smtp { host, port: 25, tls: SmtpTls::None, user, from, reply_to: None, return_path };
+    let fields = fields.iter().map(|name| (name.to_string(), Value::Text(text.to_owned())));
+    let content = Value::Map(fields.collect());
+    let at = Timestamp::from_ms(0);
+    Mail { smtp: &smtp, to: &smtp.from, contact_id: "c-1", content: &content, unsubscribe_url: None, at }
+        .write()
+}
+
+#[test]
+fn a_subject_is_read_as_it_was_written() {
+    for subject in ["=?utf-8?B?QQ==?=".to_owned(), format!("a{}b", " ".repeat(3_000))] {
+        let mail = write_mail(&["subject"], &subject);
+        assert!(mail.lines().all(|line| line.len() <= 998), "{mail}");
+        let parsed = MessageParser::new().parse(&mail).expect("a mail");
+        assert_eq!(parsed.subject().map(str::trim_end), Some(&*subject));
+    }
+}
+
+#[test]
+fn a_plain_body_is_dot_stuffed_and_ends_with_a_line_break() {
+    let mail = write_mail(&["text"], ".\n.a\n.");
+    assert!(mail.ends_with("\r\n\r\n..\r\n..a\r\n..\r\n"), "{mail}");
+}
+
 #[test]
 fn an_international_domain_is_sent_as_punycode() {
     let mailbox = Mailbox::parse("Ann@bücher.example").expect("a mailbox");
@@ -190,18 +219,14 @@ proptest! {
 
     #[test]
     fn no_text_adds_a_header_or_ends_the_mail(text in "(\r|\n|\\.|Bcc: x|--=_alternative|ü|🙂| |a{70}){0,40}") {
-        let from = Mailbox::parse("\"A \\ B\" <news@telco.example>").expect("a mailbox");
-        let (host, user, return_path) = ("".into(), "".into(), "".into());
-        let smtp = Smtp { host, port: 25, tls: SmtpTls::None, user, from, reply_to: None, return_path };
-        let field = |name: &str| (name.to_owned(), Value::Text(text.clone()));
-        let content = Value::Map(["subject", "text", "html"].map(field).into());
-        let at = Timestamp::from_ms(0);
-        let mail = Mail { smtp: &smtp, to: &smtp.from, contact_id: "c-1", content: &content, unsubscribe_url: None, at }.write();
+        let mail = write_mail(&["subject", "text", "html"], &text);
         let lines: Vec<&str> = mail.split("\r\n").collect();
         prop_assert!(mail.is_ascii() && mail.ends_with("\r\n"));
-        prop_assert!(lines.iter().all(|line| line.len() <= 998 && !line.starts_with('.') && !line.contains(['\r', '\n'])));
+        prop_assert!(lines.iter().all(|line| line.len() <= 998 && !line.contains(['\r', '\n'])));
+        prop_assert!(lines.iter().all(|line| !line.starts_with('.') || line.starts_with("..")));
         prop_assert_eq!(lines.iter().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with(' ')).count(), 9);
-        prop_assert_eq!(lines.iter().filter(|line| line.starts_with("--=_alternative")).count(), 3);
+        let delimiter = lines.iter().find(|line| line.starts_with("--")).expect("a first part");
+        prop_assert_eq!(lines.iter().filter(|line| line.starts_with(*delimiter)).count(), 3);
     }
 
     #[test]
