@@ -19,7 +19,19 @@ pub fn bounds(sample_count: u64, share: f64, count_max: Option<u64>) -> (u64, u6
     (two_digits(low, f64::floor), two_digits(high, f64::ceil))
 }
 
-fn two_digits(number: f64, round: fn(f64) -> f64) -> u64 {
+/// Rounds to two significant digits, in the direction of `round`.
+pub fn two_digits(number: f64, round: fn(f64) -> f64) -> u64 {
     let step = 10_u64.pow((number as u64).checked_ilog10().unwrap_or_default().saturating_sub(1));
-    round(number / step as f64) as u64 * step
+    (round(number / step as f64) as u64).saturating_mul(step)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_are_rounded_to_two_digits() {
+        let counts = [0.0, 9.0, 99.0, 100.0, 129.9, 1_999.0, 123_456.0];
+        assert_eq!(counts.map(|count| two_digits(count, f64::floor)), [0, 9, 99, 100, 120, 1_900, 120_000]);
+    }
 }

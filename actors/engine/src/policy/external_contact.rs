@@ -93,8 +93,7 @@ pub fn external_contact_id(source: &str, id: &str) -> String {
 
 /// Whether an offer has a purpose other than service or regulatory. Assumed true for an offer removed from the playbook.
 fn engages(playbook: &Playbook, offer: &str) -> bool {
-    let purpose = playbook.offer(offer).map(|offer| &*offer.purpose);
-    !matches!(purpose, Some("service" | "regulatory"))
+    playbook.offer(offer).is_none_or(|offer| !is_service(&offer.purpose))
 }
 
 /// Whether the report repeats this contact, ignoring its time.

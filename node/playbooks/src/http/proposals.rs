@@ -7,6 +7,7 @@ use crate::publishing::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::web;
 use engine::profile::segment::is_member;
+use node_api::estimate::two_digits;
 use node_api::limits;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemEdit;
@@ -187,7 +188,8 @@ pub async fn audience(
     let ((matched, ..), share) = sample.await?;
     let sampled_share = share.unwrap_or(1.0);
     let minimum = partner.audience_min.max(AUDIENCE_MIN);
-    let customers = round_to_two_digits(matched as f64 / sampled_share.max(f64::EPSILON));
+    // Rounded, so that comparing two rules does not reveal one customer.
+    let customers = two_digits(matched as f64 / sampled_share.max(f64::EPSILON), f64::floor);
     // Too few matches give an unreliable estimate.
     let is_disclosed = matched >= AUDIENCE_MIN && customers >= minimum;
     Ok(reply::json(&AudienceAnswer {
@@ -235,22 +237,5 @@ fn to_response(partner: &Partner, proposal: Proposal, is_published: bool) -> Pro
         files: proposal.files.into_iter().map(|(name, text)| ProposedFile { name, text }).collect(),
         warnings: Vec::new(),
         edits: Vec::new(),
-    }
-}
-
-/// Rounds to two significant digits, so that comparing two rules does not reveal one customer.
-fn round_to_two_digits(count: f64) -> u64 {
-    let unit = 10_f64.powi((count.max(1.0).log10().floor() as i32 - 1).max(0));
-    ((count / unit).floor() * unit) as u64
-}
-
-#[cfg(test)]
-mod tests {
-    use super::round_to_two_digits;
-
-    #[test]
-    fn counts_are_rounded_to_two_digits() {
-        let rounded = [0.0, 9.0, 99.0, 100.0, 129.9, 1_999.0, 123_456.0].map(round_to_two_digits);
-        assert_eq!(rounded, [0, 9, 99, 100, 120, 1_900, 120_000]);
     }
 }
