@@ -34,7 +34,7 @@ use tracing::{info, warn};
 use training::history::{CustomerHistory, HistorySample};
 use training::interactions::with_history;
 
-/// The name of the job and of its record. Since `ClusterVersion::V3`.
+/// The name of the job and of its record.
 const LEARNING_HISTORY: &str = "learning_history";
 const REPEAT_INTERVAL_MS: i64 = 7 * DAY_MS;
 /// Bounds a scan in which few customers have a history and consent.
@@ -46,7 +46,6 @@ const COMPARED_MAX: usize = 1_000;
 /// A run that was interrupted this often has failed, since it may be what stops its node.
 const ATTEMPTS_MAX: u32 = 5;
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct HistoryRuns {
     pub latest: Option<HistoryRun>,
@@ -58,7 +57,6 @@ pub(crate) struct HistoryRuns {
     pub is_cleared: bool,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct HistoryRun {
     pub id: String,
@@ -69,14 +67,13 @@ pub(crate) struct HistoryRun {
     pub outcome: Option<RunOutcome>,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum RunOutcome {
     Learned { at: Timestamp, report: HistoryReport },
     Failed(String),
 }
 
-/// The weekly repetition. Since `ClusterVersion::V3`.
+/// The weekly repetition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NextRun {
     pub at: Timestamp,
@@ -84,7 +81,6 @@ pub(crate) struct NextRun {
 }
 
 impl HistoryRuns {
-    /// Since `ClusterVersion::V3`.
     pub fn document(store: &dyn Store) -> Document<'_, HistoryRuns> {
         Document::new(store, LEARNING_HISTORY)
     }
