@@ -245,11 +245,6 @@ impl Findings {
 
     fn add_missing_report(&mut self, node: &str, reason: &NoReport) {
         let remedy = match reason {
-            NoReport::OlderRelease(_) => {
-                let detail =
-                    format!("not checked: {reason}. Upgrade it, or run `rapport cluster status` on it");
-                return self.warning(reason.kind(), Some(node), &detail);
-            }
             NoReport::Unreachable(_) => {
                 format!(
                     "Start it again, or repair the network; if its disk is lost, `rapport node remove {node}`"

@@ -485,12 +485,6 @@ impl From<Receipt> for ReceiptAnswer {
 impl ReceiptAnswer {
     /// A sentence about the files that may still name the customer, if there are any.
     pub fn remaining_files(&self) -> Option<String> {
-        if !self.skipped_nodes.is_empty() {
-            let nodes = self.skipped_nodes.join(", ");
-            return Some(format!(
-                "The files of {nodes} are unchanged, because the upgrade is not finalised: repeat the erasure there, with each id."
-            ));
-        }
         let nodes = self.pending_nodes.join(", ");
         (!nodes.is_empty())
             .then(|| format!("Pending in the files of {nodes}: a stopped node erases them when it returns."))

@@ -18,7 +18,6 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, Off
 use playbook::base::hold::Hold;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::value_map::ValueMap;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -129,7 +128,7 @@ impl DecisionQuestion {
             contact_key: None,
             run: None,
             explicit_origin: None,
-            skips_exploration: self.explore == Some(false) && ClusterVersion::active() >= ClusterVersion::V4,
+            skips_exploration: self.explore == Some(false),
         })
     }
 

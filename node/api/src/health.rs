@@ -115,6 +115,6 @@ pub struct LoggedWarning {
 pub struct MissingMember {
     /// Its name.
     pub node: String,
-    /// `unreachable`, `older_release` or `no_report`.
+    /// `unreachable` or `no_report`. Releases up to 0.5 also report `older_release`.
     pub reason: String,
 }

@@ -84,7 +84,7 @@ pub async fn start(
     core: web::Data<Core>,
     body: Body<ReachBody>,
 ) -> ApiResult<ReachCountAnswer> {
-    // The body is stored, and earlier releases do not know that field.
+    // A count ignores that field, and joins a running count with the same body.
     let body = ReachBody { lists_only: false, ..body.read(&core).await? };
     if body.limit.is_some() || body.cursor.is_some() {
         return Err(Problem::bad_request(
@@ -108,8 +108,7 @@ pub async fn show(
     core: web::Data<Core>,
     CountPath(id): CountPath,
 ) -> ApiResult<ReachCountAnswer> {
-    let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    to_response(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
+    to_response(&request, &core, &scan::require(&core, &KIND, &id).await?)
 }
 
 /// Masks the counts for this caller, who may not be the one who started the scan.

@@ -9,7 +9,6 @@ use engine::turn::{Command, Reply};
 use node_api::job::ScanAnswer;
 use node_api::unsent::{RESENT, RetryBody};
 use node_runtime::jobs::JobResult;
-use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
@@ -38,10 +37,6 @@ pub async fn start(core: web::Data<Core>, body: Body<RetryBody>) -> ApiResult<Sc
     let mut body = body.read(&core).await?;
     body.filter.check()?;
     core.node.require_playbook()?;
-    if !ClusterVersion::V4.is_active() {
-        let detail = "a bulk retry needs a finalised upgrade; see `rapport cluster version`";
-        return Err(Problem::conflict("not_finalized", detail));
-    }
 
     body.filter.reason.get_or_insert_with(|| EXPIRED.to_owned());
     Ok(reply::json(&scan::start_count(&core, KIND.name, json!(body)).await?.to_response()))
@@ -49,8 +44,7 @@ pub async fn start(core: web::Data<Core>, body: Body<RetryBody>) -> ApiResult<Sc
 
 /// `GET /v1/unsent/retries/{id}`
 pub async fn show(core: web::Data<Core>, RetryPath(id): RetryPath) -> ApiResult<ScanAnswer> {
-    let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    Ok(reply::json(&scan.ok_or_else(|| scan::not_found(&id))?.to_response()))
+    Ok(reply::json(&scan::require(&core, &KIND, &id).await?.to_response()))
 }
 
 async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {

@@ -57,8 +57,7 @@ pub async fn show(
     core: web::Data<Core>,
     CountPath(id): CountPath,
 ) -> ApiResult<CountAnswer> {
-    let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    count_response(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
+    count_response(&request, &core, &scan::require(&core, &KIND, &id).await?)
 }
 
 /// Builds the response, masked for this caller, who need not have started the count.

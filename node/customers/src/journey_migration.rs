@@ -14,7 +14,6 @@ use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of
 use node_web::scan::{self, PartGroup, PartPage, ScanCounters, ScanKind, ScanPart};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use playbook::{Journey, Name};
 use serde::Deserialize;
 use serde_json::json;
@@ -41,10 +40,6 @@ pub async fn start(core: web::Data<Core>, body: Body<JourneyMigrationBody>) -> A
     let body = body.read(&core).await?;
     body.check()?;
     let playbook = core.node.require_playbook()?.playbook;
-    if !ClusterVersion::V4.is_active() {
-        let detail = "a migration of all customers needs a finalised upgrade; see `rapport cluster version`";
-        return Err(Problem::conflict("not_finalized", detail));
-    }
 
     let journey = playbook.journeys.get(&body.journey).map(|journey| &**journey);
     if let Some(step) = body.steps.values().find(|step| ***step != *END && !has_step(journey, step)) {
@@ -59,8 +54,7 @@ pub async fn start(core: web::Data<Core>, body: Body<JourneyMigrationBody>) -> A
 
 /// `GET /v1/journey-migrations/{id}`
 pub async fn show(core: web::Data<Core>, MigrationPath(id): MigrationPath) -> ApiResult<ScanAnswer> {
-    let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    Ok(reply::json(&scan.ok_or_else(|| scan::not_found(&id))?.to_response()))
+    Ok(reply::json(&scan::require(&core, &KIND, &id).await?.to_response()))
 }
 
 async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {

@@ -81,7 +81,7 @@ impl Reporter {
     }
 }
 
-/// Compares all owners of shards, except those of an earlier release, which do not report.
+/// Compares all owners of shards.
 pub async fn slowest_node(
     store: &dyn Store,
     node: &NodeState,

@@ -5,7 +5,6 @@ use crate::Core;
 use node_runtime::store::kv::Document;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::StoreError;
@@ -24,10 +23,6 @@ struct MissedRound {
 
 /// Safe to repeat. If two scans have counted the same round, the larger count is kept.
 pub async fn record(core: &Core, journey: &str, since: Timestamp, count: u64) -> Result<(), StoreError> {
-    if !ClusterVersion::V4.is_active() {
-        return Ok(());
-    }
-
     let add = |rounds: &mut Vec<MissedRound>| {
         rounds.retain(|round| is_recent(core, round));
         match rounds.iter_mut().find(|round| round.journey == journey && round.since == since) {

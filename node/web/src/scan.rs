@@ -16,7 +16,7 @@ pub use group::PartGroup;
 pub use part::{PageEnd, PartPage, ScanPart};
 pub use registry::{
     NewScan, Scan, ScanCounters, ScanStart, cancel, get, list, merge_counters, not_found, notify_parts,
-    running, start, start_count,
+    require, running, start, start_count,
 };
 pub use runner::ScanKind;
 pub(crate) use runner::start_job;

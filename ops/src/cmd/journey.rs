@@ -2,8 +2,7 @@
 //!
 //! A migration is a scan on the nodes. It can be repeated, since migrated customers stay in the active version.
 
-use crate::client::{CallError, Client, pages};
-use crate::cmd::decide_many::RateLimit;
+use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::follow_scan;
 use crate::error::Failure;
@@ -13,13 +12,12 @@ use node_api::code_labels::missed_entry;
 use node_api::delivery::{JourneyMessages, StepMessages};
 use node_api::job::ScanAnswer;
 use node_api::journey::{
-    JourneyMigrationBody, JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage,
-    JourneyPositionsQuery, JourneyRemoval, MOVED, MoveJourneyAnswer, STAYED,
+    JourneyMigrationBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, JourneyRemoval,
+    MOVED, STAYED,
 };
 use node_api::url::{customer_path, encode};
-use playbook::Name;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const MIGRATIONS: &str = "/v1/journey-migrations";
 
@@ -214,17 +212,12 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
 
     let body = JourneyMigrationBody {
         journey: args.journey.as_str().into(),
-        steps: named_steps(args).collect(),
+        steps: args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into())).collect(),
         rate: args.rate,
     };
-    let (moved, stayed) = match client.post::<ScanAnswer>(MIGRATIONS, &body) {
-        Err(CallError::Refused(problem)) if problem.code == "not_finalized" || problem.status == 404 => {
-            migrate_one_by_one(&client, args)?
-        }
-        started => {
-            count_migrated(&*follow_scan(&client.with_reconnects()?, MIGRATIONS, started?, |job| job)?)?
-        }
-    };
+    let started = client.post::<ScanAnswer>(MIGRATIONS, &body)?;
+    let job = follow_scan(&client.with_reconnects()?, MIGRATIONS, started, |job| job)?;
+    let (moved, stayed) = count_migrated(&job)?;
     if !is_active && moved + stayed == 0 {
         return Err(unknown_journey(&args.journey));
     }
@@ -256,44 +249,6 @@ fn count_migrated(job: &ScanAnswer) -> Result<(u64, u64), Failure> {
         ))),
         None => Ok((count(MOVED), count(STAYED))),
     }
-}
-
-/// For a cluster before `ClusterVersion::V4`.
-fn migrate_one_by_one(client: &Client, args: &JourneyArgs) -> Result<(u64, u64), Failure> {
-    let mut moved = 0;
-    let mut stayed = 0;
-    let rate_limit = RateLimit::new(args.rate);
-    for_each_page(client, &args.journey, |page| {
-        let mut seen = BTreeSet::new();
-        for position in &page.standing {
-            match destination(args, page, position) {
-                Destination::UpToDate => {}
-                Destination::Unmapped => stayed += 1,
-                Destination::Step(_) if !seen.insert(&position.customer) => {}
-                Destination::Step(_) => {
-                    rate_limit.wait();
-                    let path = customer_path(&position.customer, "/journeys");
-                    let body = JourneyMoveBody {
-                        journey: args.journey.as_str().into(),
-                        steps: step_mapping(args, page),
-                    };
-                    moved += client.post::<MoveJourneyAnswer>(&path, &body)?.moved as u64;
-                }
-            }
-        }
-        Ok(())
-    })?;
-    Ok((moved, stayed))
-}
-
-fn named_steps(args: &JourneyArgs) -> impl Iterator<Item = (Name, Name)> {
-    args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))
-}
-
-/// Maps each step of the active version to itself, and adds the explicit mappings.
-fn step_mapping(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
-    let identity = page.steps.iter().map(|step| (step.clone(), step.clone()));
-    identity.chain(named_steps(args)).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ use node_api::job::ScanState;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use node_web::customer_rows::storage_key;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
 use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanKind, ScanPart, ScanStart};
 use playbook::base::customer_id::CustomerId;
@@ -109,7 +108,6 @@ impl WritingScan for Enrol<'_> {
 
     async fn attempt(&self, customer: &CustomerId, _: Duration) -> Result<String, NoOutcome> {
         let core = self.0;
-        let is_fenced = core.node.fence.agreed().is_some() || core.node.ownership().is_standalone();
         let response = match core.router.call_scanned(customer, Command::Timer((core.clock)())).await {
             Ok(response) => response,
             Err(error) => return outcome_of_error(error),
@@ -118,9 +116,6 @@ impl WritingScan for Enrol<'_> {
         match response.reply {
             Reply::Refused(refusal) => Ok(refusal.code.to_owned()),
             _ if response.revision == 0 => Ok("unknown_customer".to_owned()),
-            _ if !is_fenced && is_still_missing(core, customer).await.map_err(NoOutcome::Failure)? => {
-                Err(NoOutcome::Later)
-            }
             _ => Ok("entered".to_owned()),
         }
     }
@@ -128,14 +123,6 @@ impl WritingScan for Enrol<'_> {
     async fn count(&self, _: &PartPage<Self::Item>, outcomes: Vec<String>) -> JobResult<ScanCounters> {
         Ok(count_outcomes(outcomes))
     }
-}
-
-/// Before `ClusterVersion::V4`, the customer's node may have run the turn with the earlier playbook.
-async fn is_still_missing(core: &Core, id: &CustomerId) -> JobResult<bool> {
-    let phases = core.node.require_playbook()?.phases;
-    let stored = core.store.load(&storage_key(id)).await?;
-    let customer = stored.and_then(|stored| scan::decode_customer(id.as_str(), &stored));
-    Ok(customer.is_some_and(|customer| !customer.missed_holdout_phases(&phases.holdouts).is_empty()))
 }
 
 async fn record_end(core: &Core, scan: &Scan) -> JobResult {

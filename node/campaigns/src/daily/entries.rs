@@ -131,12 +131,6 @@ impl Entries<'_> {
             Ok(Reply::JourneyEntered { refusal_code }) => {
                 Ok(refusal_code.unwrap_or_else(|| "entered".to_owned()))
             }
-            // Before `ClusterVersion::V4`, the owner may still have the earlier playbook.
-            Ok(Reply::Refused(refusal))
-                if refusal.code == "unknown_journey" && playbook.journeys.get(&entry.journey).is_some() =>
-            {
-                Err(NoOutcome::Later)
-            }
             Ok(Reply::Refused(refusal)) => Ok(refusal.code.to_owned()),
             Ok(_) => Err(NoOutcome::Failure("the customer's turn returned no entry".into())),
             Err(error) => {
@@ -168,7 +162,7 @@ impl Entries<'_> {
     }
 }
 
-/// `daily:DATE:TIME:JOURNEY`. Since `ClusterVersion::V4`, and written before it too: an older node takes the scan for a repeated round.
+/// `daily:DATE:TIME:JOURNEY`. Since `ClusterVersion::V4`.
 fn detached_id(scan_id: &str, journey: &str) -> String {
     format!("{scan_id}:{journey}")
 }

@@ -15,7 +15,6 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 type Rows = BTreeMap<CustomerId, Vec<ImportedPurchase>>;
@@ -41,11 +40,6 @@ pub async fn replace(
 }
 
 async fn correct(core: &Core, payload: web::Payload, template: Correction) -> ApiResult<CorrectionAnswer> {
-    if !ClusterVersion::V4.is_active() {
-        let detail = "correcting purchases needs a finalised upgrade; see `rapport cluster version`";
-        return Err(Problem::conflict("not_finalized", detail));
-    }
-
     let _permit = acquire_permit(core)?;
     let mut response = CorrectionAnswer::default();
     let mut by_customer = read_rows(core, payload, &mut response).await?;

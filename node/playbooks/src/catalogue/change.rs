@@ -105,9 +105,7 @@ impl CatalogueChange {
             .chain(existing.iter().flat_map(|existing| &existing.seen_events));
 
         let was_retired = existing.is_some_and(|existing| existing.retirement.is_some());
-        let may_be_retired = self.kind == ResourceKind::Offering
-            && !is_on_sale
-            && (was_retired || ClusterVersion::active() >= ClusterVersion::V4);
+        let may_be_retired = self.kind == ResourceKind::Offering && !is_on_sale;
         let retirement =
             if may_be_retired { retirement(existing, after.as_ref(), context.now) } else { None };
 

@@ -16,7 +16,6 @@ use learning::OutcomeCountsTable;
 use learning::active::PlaybookState;
 use node_runtime::routing::cluster_change::change_cluster;
 use node_runtime::routing::{NodeState, Router};
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use storage::{Activation, StoreError};
@@ -46,7 +45,7 @@ impl Playbooks {
             crate::versions::stored::write(&*self.store, self.load_row(id).await?).await?;
         }
 
-        if router.peers().is_some() && ClusterVersion::V4.is_active() {
+        if router.peers().is_some() {
             let history = self.store.activations().await?;
             // A rollback waits for nobody.
             if history.iter().all(|earlier| earlier.playbook_id != id) {

@@ -9,7 +9,6 @@ use actors::serving::error::TurnError;
 use cluster::Epoch;
 use engine::turn::{Command, Reply};
 use playbook::base::identity::IdentityStep;
-use playbook::base::version::ClusterVersion;
 use std::cell::Cell;
 
 /// The way that an attempt takes to the owner.
@@ -63,7 +62,7 @@ impl Attempts {
 
         if self.is_from_scan && !creates_alias {
             Creation::Never
-        } else if is_exempt || is_immediate || !ClusterVersion::V4.is_active() {
+        } else if is_exempt || is_immediate {
             Creation::Allowed
         } else {
             Creation::UnlessErasedSince(mark)

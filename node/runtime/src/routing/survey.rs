@@ -7,7 +7,6 @@ use super::relay::WorkKind;
 use super::router::Router;
 use crate::blocking::spawn_blocking;
 use crate::peer::PeerError;
-use crate::version;
 use cluster::NodeId;
 use cluster::membership::{Member, Phase};
 use futures_util::future::BoxFuture;
@@ -33,9 +32,6 @@ const BUILDING_MAX: usize = 16;
 pub enum NoReport {
     #[error("it does not answer: {0}")]
     Unreachable(String),
-    /// With the name of its release.
-    #[error("its release, {0}, has no such report")]
-    OlderRelease(String),
     #[error("it is still starting, or too busy to report")]
     Starting,
     #[error("its report can't be read: {0}")]
@@ -47,7 +43,6 @@ impl NoReport {
     pub fn kind(&self) -> &'static str {
         match self {
             NoReport::Unreachable(_) => "unreachable",
-            NoReport::OlderRelease(_) => "older_release",
             NoReport::Starting | NoReport::Unreadable(_) => "no_report",
         }
     }
@@ -103,10 +98,6 @@ impl Router {
         let request = peers.relay(&member.address, node, vec![kind as u8], deadline);
         match timeout_at(deadline, request).await.map_err(|_| timed_out())? {
             Ok(Some(report)) => Ok(report),
-            // Every release refuses a kind of work that it does not know.
-            Ok(None) if member.release.version < version::release().version => {
-                Err(NoReport::OlderRelease(member.release.name.clone()))
-            }
             Ok(None) | Err(PeerError::Full) => Err(NoReport::Starting),
             Err(PeerError::NotSent(reason) | PeerError::OutcomeUnknown(reason)) => {
                 Err(NoReport::Unreachable(reason))

@@ -1,7 +1,7 @@
 //! The scans of the cluster: a record for each, and one list that all nodes watch. Both are written only when a scan starts or ends.
 
 use super::part::Checkpoint;
-use super::runner::kind_of;
+use super::runner::{ScanKind, kind_of};
 use super::writing::SELECTED;
 use crate::Core;
 use crate::error::Problem;
@@ -14,7 +14,6 @@ use node_runtime::store::kv::Document;
 use node_runtime::store::partial;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -47,7 +46,7 @@ pub fn merge_counters(counters: &mut ScanCounters, other: &ScanCounters) {
 pub struct NewScan<'a> {
     /// Its id, which appears in URLs.
     pub id: &'a str,
-    /// The name of its [`ScanKind`](super::ScanKind).
+    /// The name of its [`ScanKind`].
     pub kind: &'static str,
     /// Parameters for the kind's functions.
     pub params: Json,
@@ -109,7 +108,7 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
     let (after, rotation) = match new.start {
         ScanStart::Beginning => (None, None),
         ScanStart::After(cursor) => (Some(cursor.as_str().to_owned()), None),
-        ScanStart::Rotated(hash) => (None, ClusterVersion::V4.is_active().then_some(hash)),
+        ScanStart::Rotated(hash) => (None, Some(hash)),
     };
     let fresh = Scan {
         id: new.id.to_owned(),
@@ -176,6 +175,14 @@ pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
         checkpoints.iter().for_each(|checkpoint| scan.add_checkpoint(checkpoint));
     }
     Ok(Some(scan))
+}
+
+/// Like [`get`], for the route of one kind.
+///
+/// # Errors
+/// 404 `unknown_job`, also for a scan of another kind, or a store error.
+pub async fn require(core: &Core, kind: &ScanKind, id: &str) -> Result<Scan, Problem> {
+    get(core, id).await?.filter(|scan| scan.kind == kind.name).ok_or_else(|| not_found(id))
 }
 
 /// The running scans, and then the latest that have ended.

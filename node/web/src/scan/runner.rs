@@ -10,7 +10,6 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_runtime::routing::cluster_change::change_cluster;
-use playbook::base::version::ClusterVersion;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,7 +119,7 @@ async fn run_part(
 /// Waits until this node knows of every activation so far, including the one that may have caused the scan.
 async fn learn_activation(core: &Core, job: &JobContext) {
     let cluster = core.node.ownership();
-    if ClusterVersion::V4.is_active() && !cluster.is_standalone() {
+    if !cluster.is_standalone() {
         while change_cluster(cluster, OperatorRequest::ReadBarrier, None).await.is_err() {
             job.idle().await;
         }

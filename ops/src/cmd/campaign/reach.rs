@@ -20,7 +20,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let first_page = ReachBody { limit: Some(EXAMPLE_ROWS), ..args.reach_body() };
     let examples = client.post::<ReachPage>("/v1/reach", &first_page)?.into_inner().examples;
 
-    // Only the count decides the exit code. An older node has no launch check.
+    // Only the count decides the exit code.
     let check = launch_check::run(&client, &args.campaign_body(None), None)
         .inspect_err(|error| print_status(&format!("warning: the launch check failed: {error}")))
         .ok();

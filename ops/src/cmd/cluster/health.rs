@@ -1,6 +1,6 @@
 //! `rapport cluster check` and `rapport cluster bundle`, which ask all members through one node.
 
-use crate::client::{CallError, Client, TypedResponse};
+use crate::client::{Client, TypedResponse};
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, Show, Table, print, print_json};
@@ -40,17 +40,7 @@ pub fn write_bundle(file: &Path, call: &CallArgs) -> Result<(), Failure> {
 
 /// Makes one attempt: a node that is still starting says so, which is a result too.
 fn ask_all<T: DeserializeOwned>(client: Client, path: &str) -> Result<TypedResponse<T>, Failure> {
-    let client = client.without_retries();
-    client.get(path).map_err(|error| match error {
-        CallError::Refused(problem) if ["not_found", "method_not_allowed"].contains(&problem.code.as_str()) => {
-            Failure::Failed(format!(
-                "the node at {} runs an older release, which can't ask the other members; name an upgraded node with --server, or \
-                 use `rapport cluster status`",
-                client.server()
-            ))
-        }
-        error => error.into(),
-    })
+    Ok(client.without_retries().get(path)?)
 }
 
 fn render(health: &ClusterHealthAnswer, server: &str) -> String {

@@ -63,7 +63,7 @@ pub fn report_start(client: &Client, route: ImportRoute, file: &Path) -> ImportS
     summary
 }
 
-/// Errors are ignored: the import does not depend on the list, and older nodes have none.
+/// Errors are ignored: the import does not depend on the list.
 pub fn report(client: &Client, summary: &ImportSummary) {
     let path = if summary.kind == "consents" { "/v1/imports/consents/totals" } else { "/v1/imports" };
     let _ = client.clone().without_retries().post::<IgnoredAny>(path, summary);

@@ -135,7 +135,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
         rows.inspect(|row| row.iter().for_each(&mut count))
     });
     if !refused.is_empty() {
-        // Errors are ignored, because older nodes do not count refused values.
+        // Errors are ignored: the import does not depend on this count.
         let _ = transfer
             .call
             .client_and_format()

@@ -14,7 +14,6 @@ use node_web::access::token::new_id;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 
 /// `POST /v1/learning/history`: starts a run and returns immediately.
@@ -60,11 +59,6 @@ pub async fn show(core: web::Data<Core>) -> ApiResult<HistoryRunAnswer> {
 
 /// `DELETE /v1/learning/history`: also discards a run that is under way, and ends the weekly repetition.
 pub async fn clear(core: web::Data<Core>) -> ApiResult<ClearedHistoryAnswer> {
-    if !ClusterVersion::V4.is_active() {
-        let detail = "removing the model needs a finalised upgrade; see `rapport cluster version`";
-        return Err(Problem::conflict("not_finalized", detail));
-    }
-
     let active = core.node.require_playbook()?;
     history_runs::clear(&core).await?;
     let in_use = active.history().is_some() && active.playbook.learning.strength().is_some();
