@@ -32,7 +32,5 @@ mod staging;
 mod consumers;
 mod campaigns;
 mod upgrade;
-mod upgrade_opt_outs;
-mod upgrade_backlogs;
 
 pub use fleet::Fleet;

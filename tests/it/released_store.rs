@@ -189,10 +189,14 @@ pub fn replay_all(client: &Client, customer: &str) -> usize {
     let decisions = client.decisions(customer);
     assert!(!decisions.is_empty(), "{customer}");
     for id in decisions.iter().map(|decision| decision["decision_id"].as_str().unwrap()) {
-        let explained = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).ok();
-        assert_eq!(explained["replay_matches"], true, "{customer}: {explained}");
+        assert_replays(client, customer, id);
     }
     decisions.len()
+}
+
+pub fn assert_replays(client: &Client, customer: &str, decision_id: &str) {
+    let explained = client.get(&format!("/v1/customers/{customer}/decisions/{decision_id}")).ok();
+    assert_eq!(explained["replay_matches"], true, "{customer}: {explained}");
 }
 
 fn released() -> PathBuf {

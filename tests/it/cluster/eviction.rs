@@ -3,7 +3,7 @@
 use super::fleet::{Fleet, cluster_state, member, wait_until_drained};
 use super::timeline::now_ms;
 use super::traffic::Traffic;
-use super::upgrade_opt_outs::start_mixed_cluster;
+use super::upgrade::start_mixed_cluster;
 use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::{FAILOVER, Node, binary, event, rapport, until};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! `rapport cluster check` and `rapport cluster bundle` against real processes.
 
 use super::fleet::{Fleet, signal};
-use super::upgrade_opt_outs::start_mixed_cluster;
+use super::upgrade::start_mixed_cluster;
 use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::{CommandOutput, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};

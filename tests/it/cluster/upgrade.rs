@@ -1,13 +1,20 @@
 //! Rolling upgrades of three nodes under events, decisions, campaigns and an import.
 //!
 //! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
-//! `tests/upgrade` provides that binary.
+//! `tests/previous-release` provides that binary.
 
 mod catalogue;
 mod features;
+mod replays;
+mod mixed_cluster;
+mod opt_outs;
+mod backlogs;
+
+pub use mixed_cluster::start_mixed_cluster;
 
 use super::campaigns;
 use super::fleet::{Fleet, wait_until_drained};
+use super::timeline::now_ms;
 use super::traffic::{SHARED, Traffic};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::binary::{self, CommandOutput};
@@ -20,10 +27,11 @@ use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
 use catalogue::LearnedCatalogue;
 use playbook::base::version::ClusterVersion;
+use replays::Replays;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
-use std::thread::JoinHandle;
+use std::thread::{self, JoinHandle};
 
 const SWITCH: &str = "RAPPORT_TEST_NEXT_RELEASE";
 /// The channels and the tag that [`OpenWork`] and [`LearnedCatalogue`] need.
@@ -37,6 +45,7 @@ const WORK_TAGS: &str = "tags: [{id: mobile, type: string}]";
 const AUDIENCE: usize = 30;
 const RATE: u64 = 4;
 const IMPORT_BATCH: usize = 6;
+const CHECK_THREADS: usize = 4;
 
 #[test]
 fn a_rolling_upgrade_fails_no_call() {
@@ -45,7 +54,7 @@ fn a_rolling_upgrade_fails_no_call() {
     drill.upgrade();
     drill.finalize();
     drill.use_new_features();
-    drill.audit();
+    drill.audit(Replays::All);
 }
 
 #[test]
@@ -105,6 +114,9 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     drill.start_campaign();
     let leader = drill.fleet.leader();
     drill.restart((leader + 1) % 3, &new);
+    let [old_client, new_client] = [leader, (leader + 1) % 3].map(|ix| drill.fleet.node(ix).client());
+    features::assert_released_features_work(old_client, new_client);
+    features::assert_released_features_work(new_client, old_client);
     // Through an old node, which publishes a journey and replaces it after a new node has started.
     let work = drill.begin_work(leader, "old");
     drill.kill(leader, &new);
@@ -117,7 +129,7 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     features::add_confirmation(drill.fleet.node(0).client(), "first-credit").ok();
     drill.use_new_features();
     catalogue.check_and_train(&drill.fleet);
-    let mut fleet = drill.audit();
+    let mut fleet = drill.audit(Replays::FirstMiddleAndLast);
 
     println!("restarting all nodes");
     let finalized = version(fleet.node(0));
@@ -244,6 +256,8 @@ struct Drill {
     import: JoinHandle<usize>,
     /// The audience of each campaign run.
     runs: Vec<BTreeSet<String>>,
+    /// When each change of a node or of the cluster version was complete.
+    phase_starts_ms: Vec<i64>,
 }
 
 impl Drill {
@@ -273,7 +287,7 @@ impl Drill {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
             (0..IMPORT_BATCH).map(|n| line(n).to_string() + "\n").collect()
         });
-        Drill { old, new, fleet, gateway, crowd, import, runs: Vec::new() }
+        Drill { old, new, fleet, gateway, crowd, import, runs: Vec::new(), phase_starts_ms: Vec::new() }
     }
 
     fn upgrade(&mut self) {
@@ -317,6 +331,7 @@ impl Drill {
     fn start(&mut self, ix: usize, build: &Build) {
         self.crowd.use_node(ix, self.fleet.start_with(ix, &build.settings()));
         self.fleet.settle();
+        self.phase_starts_ms.push(now_ms());
         self.crowd.wait_for_responses(50);
         println!("{}", version(self.fleet.node(ix)));
     }
@@ -342,7 +357,7 @@ impl Drill {
     }
 
     /// The new version is active from this point, and no earlier.
-    fn finalize(&self) {
+    fn finalize(&mut self) {
         let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").assert_success().stdout);
         assert_eq!(version(self.fleet.node(0))["version"], self.old.version.0);
         for node in self.fleet.running() {
@@ -356,6 +371,7 @@ impl Drill {
         for node in self.fleet.running() {
             until("the new version", || (gauges(node) == [self.new.version.0; 2]).then_some(()));
         }
+        self.phase_starts_ms.push(now_ms());
     }
 
     fn use_new_features(&self) {
@@ -364,17 +380,19 @@ impl Drill {
         self.crowd.wait_for_responses(50);
     }
 
-    fn audit(self) -> Fleet {
-        let Drill { fleet, gateway, crowd, import, runs, .. } = self;
+    fn audit(self, replays: Replays) -> Fleet {
+        let Drill { fleet, gateway, crowd, import, runs, phase_starts_ms, .. } = self;
         let seen = crowd.end();
         let batches = import.join().unwrap();
         let client = fleet.node(0).client();
         println!("{} events, {batches} import batches, {} failures", seen.calls(), seen.failures.len());
         assert!(seen.failures_of_the_cluster().is_empty(), "{:#?}", seen.failures);
         seen.audit(client);
-        for (batch, n) in (0..batches).flat_map(|batch| (0..IMPORT_BATCH).map(move |n| (batch, n))) {
-            assert_eq!(client.value(&format!("import{batch}-{n}"), "step"), batch);
-        }
+        check_in_parallel(&Vec::from_iter(0..batches), |batch| {
+            for n in 0..IMPORT_BATCH {
+                assert_eq!(client.value(&format!("import{batch}-{n}"), "step"), *batch);
+            }
+        });
         for (number, audience) in runs.iter().enumerate() {
             let show = || campaigns::show(&fleet, &format!("run{number}"));
             let run = until("the run to end", || Some(show()).filter(|run| run["state"] == "ended"));
@@ -384,9 +402,18 @@ impl Drill {
         }
         assert_facts_equal_views(client, seen.customers());
         let customers = seen.customers().chain(runs.iter().flatten()).map(String::as_str).chain([SHARED]);
-        println!("{} decisions replay", customers.map(|id| replay_all(client, id)).sum::<usize>());
+        replays.check(client, customers, &phase_starts_ms);
         fleet
     }
+}
+
+fn check_in_parallel<T: Sync>(items: &[T], check: impl Fn(&T) + Sync) {
+    let check = &check;
+    thread::scope(|scope| {
+        for first in 0..CHECK_THREADS {
+            scope.spawn(move || items.iter().skip(first).step_by(CHECK_THREADS).for_each(check));
+        }
+    });
 }
 
 fn drill_keyspace() -> (String, String) {

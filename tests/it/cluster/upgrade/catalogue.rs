@@ -1,6 +1,6 @@
 //! A learned catalogue in the drill: each release ranks with the other's model, and replays its decisions.
 
-use super::{features, wait_for_playbook};
+use super::{check_in_parallel, features, wait_for_playbook};
 use crate::cluster::fleet::Fleet;
 use crate::harness::{Client, rapport, until};
 use crate::released_store::replay_all;
@@ -72,9 +72,7 @@ impl LearnedCatalogue {
             self.visitors.push(visitor);
         }
 
-        for visitor in &self.visitors {
-            assert_eq!(replay_all(client, visitor), 1);
-        }
+        check_in_parallel(&self.visitors, |visitor| assert_eq!(replay_all(client, visitor), 1));
     }
 }
 

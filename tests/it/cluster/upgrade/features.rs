@@ -1,7 +1,7 @@
 //! The features that wait for a cluster version. The drill checks that old and new nodes refuse each of them until the upgrade is
-//! finalised, and that it works afterwards.
+//! finalised, and that it works afterwards. Those of the previous release work throughout.
 
-use crate::harness::{Client, Reply};
+use crate::harness::{Client, Reply, until};
 use crate::playbooks::active;
 use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
@@ -68,6 +68,32 @@ pub fn assert_accepted(client: &Client, version: ClusterVersion) {
         let reply = (feature.request)(client);
         assert!(reply.status < 300, "{}: {reply}", feature.keyword);
     }
+}
+
+/// Uses features that both releases have. Each is begun through one node, and continued through the other.
+pub fn assert_released_features_work(first: &Client, second: &Client) {
+    complete_scan(first, second, "/v1/unsent/retries", &json!({"dry_run": true}));
+    complete_scan(first, second, "/v1/journey-migrations", &json!({"journey": "removed", "rate": 100}));
+
+    // Enough customers for each release to own some.
+    let customers = Vec::from_iter((0..12).map(|n| format!("returner{n}")));
+    let purchase = |customer| json!({"customer": customer, "product": "p0", "at": "2025-06-10T12:00:00Z"});
+    let lines = String::from_iter(customers.iter().map(|customer| format!("{}\n", purchase(customer))));
+    let send = |client: &Client, path: &str| {
+        client.send("POST", path, &[("content-type", "application/x-ndjson")], lines.as_bytes()).ok()
+    };
+    for customer in &customers {
+        first.grant(customer);
+    }
+    assert_eq!(send(first, "/v1/imports/purchases")["rejected_count"], 0);
+    assert_eq!(send(second, "/v1/imports/purchases/remove")["removed"], customers.len());
+}
+
+/// Starts a scan through one node, and waits until the other reports it as complete.
+pub fn complete_scan(starter: &Client, watcher: &Client, path: &str, body: &Json) {
+    let started = starter.json("POST", path, body).ok();
+    let path = format!("{path}/{}", started["id"].as_str().expect("an id"));
+    until(&format!("{path} to complete"), || (watcher.get(&path).ok()["state"] == "complete").then_some(()));
 }
 
 /// Publishes the active playbook with one more file.

@@ -1,6 +1,7 @@
-//! A busy channel in a cluster of two releases. `tests/upgrade` provides the older binary.
+//! A busy channel in a cluster of two releases.
 
-use super::upgrade_opt_outs::start_mixed_cluster;
+use super::features::complete_scan;
+use super::start_mixed_cluster;
 use crate::harness::{Gateway, rapport, until};
 use crate::outbound::{customer_ids, deliver, grant_all, playbook};
 use serde_json::json;
@@ -48,10 +49,7 @@ fn an_owner_from_the_previous_release_sends_parked_messages_and_slows_a_scan() {
         waiting["waiting"].as_array().unwrap().iter().any(|message| message["attempts"] == 0),
         "{waiting}"
     );
-    assert_eq!(
-        fleet.node(1).client().json("POST", "/v1/unsent/retries", &json!({})).json()["code"],
-        "not_finalized"
-    );
+    complete_scan(fleet.node(1).client(), fleet.node(0).client(), "/v1/unsent/retries", &json!({}));
 
     // It restarts with the previous release.
     assert!(fleet.take(1).terminate().success());
