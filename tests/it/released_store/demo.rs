@@ -87,7 +87,6 @@ fn the_demo_keyspace_of_0_4_0_opens_whole_and_replays() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_demo_store_of_0_5_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.5.0");
 }
