@@ -3,9 +3,8 @@
 use super::fleet::{Fleet, cluster_state, member, wait_until_drained};
 use super::timeline::now_ms;
 use super::traffic::Traffic;
-use super::upgrade::start_mixed_cluster;
 use crate::harness::cql_proxy::CqlProxy;
-use crate::harness::{FAILOVER, Node, binary, event, rapport, until};
+use crate::harness::{FAILOVER, Node, event, rapport, until};
 use std::time::Duration;
 
 #[test]
@@ -76,26 +75,6 @@ fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
     println!("a shard moved at most {moves:?} times");
     assert!(moves <= Some(2), "{}", fleet.node(leader).log());
     traffic.end().audit(fleet.node(follower).client());
-}
-
-#[test]
-#[ignore = "long"]
-fn a_leader_from_the_previous_release_evicts_a_sick_node() {
-    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
-    let mut fleet = start_mixed_cluster("+0", "+0");
-    let proxy = CqlProxy::start(fleet.store().0);
-    let program = binary::path().display().to_string();
-    assert!(fleet.take(1).terminate().success());
-    fleet.start_with(1, &[("RAPPORT_BIN", &program), ("RAPPORT_SCYLLA", &proxy.address)]);
-    fleet.settle();
-
-    proxy.cut();
-    fleet.node(1).until_not_ready(&["the store does not answer"]);
-    wait_until_drained(fleet.node(0), "n2");
-
-    let log = fleet.node(0).log();
-    assert!(!log.contains("skipped a message"), "{log}");
-    assert_eq!(member(&cluster_state(fleet.node(0)), "n2")["health"]["evicted"], true);
 }
 
 /// Waits until the other nodes serve all customers, and every node names the cause.

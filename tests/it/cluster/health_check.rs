@@ -1,7 +1,6 @@
 //! `rapport cluster check` and `rapport cluster bundle` against real processes.
 
 use super::fleet::{Fleet, signal};
-use super::upgrade::start_mixed_cluster;
 use crate::harness::cql_proxy::CqlProxy;
 use crate::harness::{CommandOutput, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};
@@ -45,21 +44,6 @@ fn a_frozen_member_is_named_and_holds_up_neither_command() {
 
 #[test]
 #[ignore = "long"]
-fn a_member_from_the_previous_release_checks_and_is_checked() {
-    tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
-    let fleet = start_mixed_cluster("+0", "+0");
-
-    until_check(fleet.node(1), 0, &["the upgrade is not finalised", "no problems"]);
-    until_check(fleet.node(0), 0, &["no problems"]);
-    for ix in 0..2 {
-        until("the reports of both members", || {
-            (bundle(fleet.home(ix), fleet.node(ix))["missing"] == json!([])).then_some(())
-        });
-    }
-}
-
-#[test]
-#[ignore = "long"]
 fn a_member_with_a_slow_store_is_named() {
     tests::needs!("cql");
     let mut fleet = Fleet::new(&["n1", "n2"]);
@@ -79,7 +63,7 @@ fn check(node: &Node) -> CommandOutput {
     rapport(&["cluster", "check", "--server", node.server()])
 }
 
-fn until_check(node: &Node, exit_code: i32, fragments: &[&str]) {
+pub fn until_check(node: &Node, exit_code: i32, fragments: &[&str]) {
     until(&format!("the check to exit with {exit_code} and print {fragments:?}"), || {
         let output = check(node);
         let is_expected = fragments.iter().all(|fragment| output.stdout.contains(fragment));
@@ -87,7 +71,7 @@ fn until_check(node: &Node, exit_code: i32, fragments: &[&str]) {
     });
 }
 
-fn bundle(home: &Home, node: &Node) -> Json {
+pub fn bundle(home: &Home, node: &Node) -> Json {
     let file = home.path().join("bundle.json");
     until("the node's own report", || {
         rapport(&["cluster", "bundle", file.to_str().unwrap(), "--server", node.server()]).assert_success();

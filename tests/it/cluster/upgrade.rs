@@ -9,8 +9,7 @@ mod replays;
 mod mixed_cluster;
 mod opt_outs;
 mod backlogs;
-
-pub use mixed_cluster::start_mixed_cluster;
+mod health;
 
 use super::campaigns;
 use super::fleet::{Fleet, wait_until_drained};

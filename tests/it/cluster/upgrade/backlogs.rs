@@ -1,7 +1,7 @@
 //! A busy channel in a cluster of two releases.
 
 use super::features::complete_scan;
-use super::start_mixed_cluster;
+use super::mixed_cluster::start_mixed_cluster;
 use crate::harness::{Gateway, rapport, until};
 use crate::outbound::{customer_ids, deliver, grant_all, playbook};
 use serde_json::json;
