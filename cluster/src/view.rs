@@ -159,7 +159,6 @@ impl View {
             cluster: self.state.cluster,
             shard_count: placement.shard_count(),
             frozen: self.state.frozen,
-            finalized_version: self.state.finalized.version,
             playbook: self.state.playbook.clone(),
             members: members.iter().map(member_status).collect(),
             handovers: self.handovers(),
@@ -213,8 +212,6 @@ pub struct Status {
     pub shard_count: ShardCount,
     /// Whether non-essential moves are suspended.
     pub frozen: bool,
-    /// The agreed cluster version.
-    pub finalized_version: u16,
     /// The id of the active playbook.
     pub playbook: Option<String>,
     /// All members by name, including removed ones.

@@ -5,7 +5,6 @@
 
 use crate::enums::{EnumStr, PhaseWord, SicknessWord, StandingWord};
 use crate::time::Time;
-use cluster::health::EVICTIONS_SINCE;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
 use cluster::view::{Handover, JoinState, MemberStatus, Status};
@@ -320,8 +319,6 @@ impl MemberHealthAnswer {
             let drain = format!("`rapport node drain {node}`");
             let (obstacle, action) = if cluster.frozen {
                 ("the cluster is frozen", "`rapport cluster thaw`")
-            } else if cluster.finalized_version < EVICTIONS_SINCE {
-                ("the upgrade is not finalised", drain.as_str())
             } else {
                 ("too many members are unhealthy", drain.as_str())
             };
