@@ -127,22 +127,7 @@ impl CountedBody {
 
     /// The fact's contribution to the lifetime totals.
     pub fn totals(&self, kind: &str, at: Timestamp) -> MessageTotals {
-        let ActivityCounts {
-            offered,
-            sent,
-            delivered,
-            opened,
-            clicked,
-            accepted,
-            rejected,
-            parts,
-            message_cost,
-            cost,
-            orders,
-            failed_orders,
-            unsubscribed,
-            ..
-        } = self.activity(kind);
+        let counts = self.activity(kind);
         let is_run_message = !self.offers.is_empty()
             && self.origin.as_ref().is_some_and(|origin| origin.starts_with("campaign:"));
         let playbook = self.playbook.as_ref().filter(|_| is_run_message);
@@ -154,24 +139,24 @@ impl CountedBody {
             BTreeMap::from_iter(code.map(|code| (code.to_owned(), change)))
         };
         MessageTotals {
-            unsubscribed,
+            unsubscribed: counts.unsubscribed,
             first_decision: decision.clone(),
             last_decision: decision,
-            orders,
-            failed_orders: failed_orders as u64,
+            orders: counts.orders,
+            failed_orders: counts.failed_orders as u64,
             withheld: by_code("withheld"),
             waiting: self.waiting as i64 as u64,
             not_sent: by_code("not_sent"),
-            offered,
-            sent,
-            delivered,
-            opened,
-            clicked,
-            accepted,
-            rejected,
-            parts,
-            message_cost,
-            cost,
+            offered: counts.offered,
+            sent: counts.sent,
+            delivered: counts.delivered,
+            opened: counts.opened,
+            clicked: counts.clicked,
+            accepted: counts.accepted,
+            rejected: counts.rejected,
+            parts: counts.parts,
+            message_cost: counts.message_cost,
+            cost: counts.cost,
         }
     }
 
