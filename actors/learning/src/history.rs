@@ -34,7 +34,6 @@ pub struct HistoryTable {
     layouts: Mutex<BTreeMap<Name, Arc<HistoryModel>>>,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct HistoryBody {
     pub learned_at: Timestamp,
@@ -53,7 +52,6 @@ pub struct HistoryBody {
     pub feature_means: Option<Vec<f32>>,
 }
 
-/// Since `ClusterVersion::V3`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum HistoryFeature {
     Bought(Name),
@@ -80,7 +78,6 @@ pub struct OfferHistory {
     pub details: Option<OfferDetails>,
 }
 
-/// Since `ClusterVersion::V4`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct OfferDetails {
     /// A bit for each weight whose evidence suffices for a reason.
@@ -125,7 +122,6 @@ pub struct HistoryReport {
     pub findings: Option<HistoryFindings>,
 }
 
-/// Since `ClusterVersion::V4`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HistoryFindings {
     /// The tags that follow from owning a product, each with one such product.

@@ -38,7 +38,6 @@ pub struct Observation {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PredictionCounts(BTreeMap<Name, BTreeMap<Scorer, Cohort>>);
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Cohort {
     first_decided_at: Timestamp,
@@ -47,7 +46,6 @@ struct Cohort {
     bins: BTreeMap<u8, Sums>,
 }
 
-/// Since `ClusterVersion::V2`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Sums {
     #[serde(rename = "n")]

@@ -209,11 +209,9 @@ pub struct MistakeAnswer {
     #[serde(skip)]
     pub tag: Option<String>,
     /// Its cause, such as `unknown_key` or `no_value`.
-    // Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub code: String,
     /// `SECTION/ID`, or only a section whose entries have no ids. Omitted if it concerns a whole file.
-    // Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub item: Option<String>,
 }

@@ -217,7 +217,6 @@ pub struct FindingAnswer {
     /// The finding, with advice.
     pub text: String,
     /// In a list that is cut: how many findings have this severity and code.
-    // Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total: Option<usize>,
 }

@@ -22,7 +22,6 @@ use std::time::Duration;
 
 path_parameter!(RetryPath, "id", "the retry's id");
 
-/// Since `ClusterVersion::V4`.
 pub(crate) const KIND: ScanKind = ScanKind {
     name: "retry",
     is_read_only: false,

@@ -25,7 +25,6 @@ use tokio::time::sleep;
 
 path_parameter!(MigrationPath, "id", "the migration's id");
 
-/// Since `ClusterVersion::V4`.
 pub(crate) const KIND: ScanKind = ScanKind {
     name: "journey_migration",
     is_read_only: false,

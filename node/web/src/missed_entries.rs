@@ -9,11 +9,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::StoreError;
 
-/// Since `ClusterVersion::V4`.
 const KEY: &str = "missed daily entries";
 const RETENTION_MS: i64 = 7 * DAY_MS;
 
-/// Since `ClusterVersion::V4`.
 #[derive(PartialEq, Serialize, Deserialize)]
 struct MissedRound {
     journey: String,
@@ -45,7 +43,6 @@ fn is_recent(core: &Core, round: &MissedRound) -> bool {
     (core.clock)().since_ms(round.since) < RETENTION_MS
 }
 
-/// Since `ClusterVersion::V4`.
 fn document(core: &Core) -> Document<'_, Vec<MissedRound>> {
     Document::new(&*core.store, KEY)
 }

@@ -20,7 +20,6 @@ const DEFAULTS_ONLY: [&str; 8] =
 
 maps! {
     /// A table of offers, or the defaults of those that come over TMF620.
-    // Since `ClusterVersion::V4`.
     CATALOGUE: Catalogue, named("catalogue") => finish_catalogue {
         /// Its name.
         id: Text = Text, required;

@@ -59,7 +59,6 @@ maps! {
         outcome: Option<Text> as omitted = Text;
         /// How long a sale [makes an owner](../holdings.md#sales): a duration, or `forever`. Owners can't buy it again.
         lasts: Option<Text> as omitted = Text, title("duration") => "0s";
-        // Since `ClusterVersion::V4`.
         catalogue: Option<Membership> as omitted;
     }
 

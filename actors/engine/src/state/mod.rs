@@ -202,7 +202,6 @@ pub struct Customer {
     pub ownership_times: Section<OwnershipTimes>,
     pub first_places: Section<FirstPlaces>,
     pub future_contacts: Section<FutureContacts>,
-    /// Since `ClusterVersion::V4`.
     pub holdings: Section<Holdings>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,

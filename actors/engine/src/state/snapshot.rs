@@ -106,7 +106,6 @@ sections! {
     48 => ownership_times,
     49 => first_places,
     50 => future_contacts,
-    // Since `ClusterVersion::V4`.
     51 => holdings,
 }
 

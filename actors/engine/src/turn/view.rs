@@ -75,7 +75,6 @@ pub struct CustomerView {
     /// The latest purchases, sorted by product.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub purchases: Vec<PurchaseView>,
-    /// Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holdings: Vec<Holding>,
 }

@@ -112,7 +112,6 @@ pub struct PeerCall {
     /// The W3C trace context of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traceparent: Option<playbook::Name>,
-    /// Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Creation::is_allowed")]
     pub creation: Creation,
 }

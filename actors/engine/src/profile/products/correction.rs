@@ -11,7 +11,6 @@ use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 
-/// Since `ClusterVersion::V4`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Correction {
     pub rows: Vec<ImportedPurchase>,

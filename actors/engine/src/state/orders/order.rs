@@ -252,7 +252,6 @@ impl Orders {
 pub struct BillingWithOrders {
     billing: Billing,
     pub orders: Orders,
-    /// Since `ClusterVersion::V2`.
     pub ledger: SalesLedger,
 }
 

@@ -19,7 +19,6 @@ use std::sync::OnceLock;
 /// The products that are no longer owned and keep their reports: about 50 KB with short ids.
 pub const ENDED_PRODUCTS_MAX: usize = 4096;
 
-/// Since `ClusterVersion::V4`.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Holdings {
     products: BTreeMap<Name, ProductReports>,
