@@ -1,8 +1,7 @@
 //! A baseline that a team might build instead of Rapport: a thin HTTP service over Redis or PostgreSQL.
 //!
-//! Implements the routes that `rapport bench` calls, so that both get the same load. Optimised as far as a team would get in a
-//! month: prepared scripts and statements, one round trip per call where possible, the catalogue in memory. `README.md` lists the
-//! omissions.
+//! Implements the routes that `compare` calls through `rapport bench`, so that both get the same load. `README.md` lists what is tuned
+//! and what is left out.
 
 mod catalogue;
 mod service;
@@ -11,16 +10,20 @@ mod postgres_store;
 
 use catalogue::Catalogue;
 use clap::{Parser, ValueEnum};
-use service::{Ranking, Service, Store};
+use postgres_store::PostgresStore;
+use redis_store::RedisStore;
 use std::path::PathBuf;
-use std::sync::Arc;
+
+/// The allocator that Rapport uses.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Parser)]
 struct Args {
     /// The database that stores customers
     #[arg(long, value_enum)]
     store: StoreKind,
-    /// Address of the database: redis://127.0.0.1:6390 or "host=/tmp/pg user=bench dbname=bench"
+    /// Address of the database: redis+unix:///tmp/redis.sock or "host=/tmp/pg user=bench dbname=bench"
     #[arg(long)]
     at: String,
     /// Where to listen
@@ -29,9 +32,6 @@ struct Args {
     /// The playbook that `rapport bench world` wrote
     #[arg(long)]
     world: PathBuf,
-    /// Where the offers are ranked (Redis only: lua)
-    #[arg(long, value_enum, default_value = "service")]
-    ranking: Ranking,
     /// Threads of the service
     #[arg(long, default_value_t = 2)]
     threads: usize,
@@ -45,15 +45,13 @@ enum StoreKind {
 
 #[actix_web::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let args = Args::parse();
-    let catalogue = Arc::new(Catalogue::read(&args.world)?);
-    eprintln!("{} offers", catalogue.offers.len());
-    let store = match args.store {
-        StoreKind::Redis => {
-            Store::Redis(redis_store::RedisStore::open(&args.at, &catalogue, args.ranking).await?)
+    let Args { store, at, http, world, threads } = Args::parse();
+    let catalogue = Catalogue::read(&world)?;
+    match store {
+        StoreKind::Redis => service::serve::<RedisStore>(catalogue, at, &http, threads).await,
+        StoreKind::Postgres => {
+            postgres_store::create_tables(&at).await?;
+            service::serve::<PostgresStore>(catalogue, at, &http, threads).await
         }
-        StoreKind::Postgres => Store::Postgres(postgres_store::PostgresStore::open(&args.at).await?),
-    };
-    service::serve(Service { catalogue, store, ranking: args.ranking }, &args.http, args.threads).await?;
-    Ok(())
+    }
 }

@@ -1,115 +1,117 @@
-//! Customers in PostgreSQL: a row each, tags as one jsonb, a table of event ids for dedupe, a table of months for the cap.
+//! Customers in PostgreSQL: a row with the packed tags, a narrow row that events update, and a table of event ids for deduplication.
 //!
 //! `synchronous_commit` stays on: an acknowledged event is on disk, as with the others.
 
-use crate::catalogue::Tags;
-use crate::service::{Event, MONTH_LIMIT, month, now_s};
-use std::error::Error;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use crate::catalogue::Customer;
+use crate::service::{Event, Failure, Store, now_s};
+use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, NoTls, Statement};
 
-/// The pool size. Commits on one connection are serial; the server groups the commits of several connections.
-const CONNECTIONS: usize = 32;
-
-/// The schema has no foreign keys or triggers, for speed.
+/// No foreign keys or triggers, for speed. The tags stay uncompressed in their row, and an update of `usage` finds room in its page.
 const SCHEMA: &str = "
-create table if not exists customers (id text primary key, tags jsonb not null default '{}') with (fillfactor = 60);
-create table if not exists event_ids (customer text, event text, primary key (customer, event));
-create table if not exists months (customer text, month bigint, used int not null, primary key (customer, month));
-create or replace function record_event(customer_id text, event_id text, mb float8, cost float8, cell text, roaming bool, at bigint)
-returns bool language plpgsql as $$
-begin
-  insert into event_ids values (customer_id, event_id) on conflict do nothing;
-  if not found then return false; end if;
-  insert into customers as c (id, tags) values (customer_id, jsonb_build_object('used_mb_30d', mb, 'used_count_7d', 1,
-      'cost_recent', cost, 'last_cell', cell))
-    on conflict (id) do update set tags = c.tags || jsonb_build_object(
-      'used_mb_30d', coalesce((c.tags->>'used_mb_30d')::float8, 0) + mb,
-      'used_count_7d', coalesce((c.tags->>'used_count_7d')::int, 0) + 1,
-      'cost_recent', coalesce((c.tags->>'cost_recent')::float8, 0) * 0.9 + cost,
-      'last_cell', cell) || case when roaming then jsonb_build_object('last_roaming_at', at) else '{}' end;
-  return true;
-end $$;";
+create table if not exists tags (customer text primary key, packed bytea not null) with (toast_tuple_target = 8160);
+create table if not exists usage (customer text primary key, mb float8 not null default 0, events float8 not null default 0,
+  cost float8 not null default 0, cell text, roaming_at float8, has_consent bool) with (fillfactor = 50);
+create table if not exists event_ids (customer text, event text, primary key (customer, event));";
 
-const RECORD_EVENT: &str = "select record_event($1, $2, $3, $4, $5, $6, $7)";
-const SET_TAGS: &str = "insert into customers as c (id, tags) values ($1, $2::text::jsonb) \
-    on conflict (id) do update set tags = c.tags || excluded.tags";
-const TAGS: &str = "select tags::text from customers where id = $1";
-const TAKE_SLOT: &str = "insert into months as m values ($1, $2, 1) \
-    on conflict (customer, month) do update set used = m.used + 1 where m.used < $3 returning used";
+/// Statements are planned once. The planner then expects few events, and would join them in quadratic time.
+const WRITER_SETTINGS: &str =
+    "set plan_cache_mode = force_generic_plan; set enable_nestloop = off; set jit = off";
 
-/// A round-robin connection pool.
+/// Updates each customer once, and returns the positions of the new events. Rows are locked in order, which prevents deadlocks.
+/// `age` is 0 for a customer's last event. The exponents are limited because an underflow is an error.
+const RECORD_EVENTS: &str = "
+with batch as (
+  select distinct on (customer, event) *
+  from unnest($1::text[], $2::text[], $3::float8[], $4::float8[], $5::text[], $6::float8[])
+    with ordinality as sent (customer, event, mb, cost, cell, roaming_at, position)
+  order by customer, event, position
+), inserted as (
+  insert into event_ids select customer, event from batch on conflict do nothing returning *
+), fresh as (
+  select *, row_number() over (partition by customer order by position desc) - 1 as age
+  from batch join inserted using (customer, event)
+), updated as (
+  insert into usage as old
+  select customer, sum(mb), count(*), sum(cost * 0.9::float8 ^ least(age, 1000)), min(cell) filter (where age = 0), max(roaming_at)
+  from fresh group by customer order by customer
+  on conflict (customer) do update set mb = old.mb + excluded.mb, events = old.events + excluded.events,
+    cost = old.cost * 0.9::float8 ^ least(excluded.events, 1000) + excluded.cost, cell = excluded.cell,
+    roaming_at = coalesce(excluded.roaming_at, old.roaming_at)
+)
+select array(select position from fresh)";
+const IMPORT: &str = "insert into tags select * from unnest($1::text[], $2::bytea[]) \
+    on conflict (customer) do update set packed = excluded.packed";
+const GRANT_CONSENT: &str = "insert into usage (customer, has_consent) values ($1, true) \
+    on conflict (customer) do update set has_consent = true";
+const LOAD: &str =
+    "select packed, mb, events, cost from tags left join usage using (customer) where customer = $1";
+
+/// Two connections, so that reads don't wait for commits. Statements are pipelined.
 pub struct PostgresStore {
-    connections: Vec<Connection>,
-    next: AtomicUsize,
+    writer: Client,
+    reader: Client,
+    record_events: Statement,
+    load: Statement,
 }
 
-struct Connection {
-    client: Client,
-    record_event: Statement,
-    set_tags: Statement,
-    tags: Statement,
-    take_slot: Statement,
+pub async fn create_tables(address: &str) -> Result<(), Failure> {
+    Ok(connect(address).await?.batch_execute(SCHEMA).await?)
 }
 
-impl PostgresStore {
-    /// Connects and creates the tables.
-    pub async fn open(address: &str) -> Result<Self, Box<dyn Error>> {
-        let mut connections = Vec::new();
-        for _ in 0..CONNECTIONS {
-            let (client, connection) = tokio_postgres::connect(address, NoTls).await?;
-            actix_web::rt::spawn(async move {
-                if let Err(error) = connection.await {
-                    eprintln!("a connection to the database ended: {error}");
-                }
-            });
-            if connections.is_empty() {
-                client.batch_execute(SCHEMA).await?;
-            }
-            let record_event = client.prepare(RECORD_EVENT).await?;
-            let set_tags = client.prepare(SET_TAGS).await?;
-            let tags = client.prepare(TAGS).await?;
-            let take_slot = client.prepare(TAKE_SLOT).await?;
-            connections.push(Connection { client, record_event, set_tags, tags, take_slot });
+impl Store for PostgresStore {
+    async fn open(address: &str) -> Result<Self, Failure> {
+        let writer = connect(address).await?;
+        writer.batch_execute(WRITER_SETTINGS).await?;
+        let reader = connect(address).await?;
+        let record_events = writer.prepare(RECORD_EVENTS).await?;
+        let load = reader.prepare(LOAD).await?;
+        Ok(PostgresStore { writer, reader, record_events, load })
+    }
+
+    async fn record_events(&self, events: &[Event]) -> Result<Vec<bool>, Failure> {
+        let now = now_s();
+        let columns: [&(dyn ToSql + Sync); 6] = [
+            &Vec::from_iter(events.iter().map(|event| &event.subject)),
+            &Vec::from_iter(events.iter().map(|event| &event.id)),
+            &Vec::from_iter(events.iter().map(|event| event.data.mb)),
+            &Vec::from_iter(events.iter().map(|event| event.data.cost)),
+            &Vec::from_iter(events.iter().map(|event| &event.data.cell)),
+            &Vec::from_iter(events.iter().map(|event| event.data.roaming.then_some(now))),
+        ];
+        let positions: Vec<i64> = self.writer.query_one(&self.record_events, &columns).await?.get(0);
+        let mut are_new = vec![false; events.len()];
+        for position in positions {
+            are_new[usize::try_from(position - 1)?] = true;
         }
-        Ok(PostgresStore { connections, next: AtomicUsize::new(0) })
+        Ok(are_new)
     }
 
-    /// Records an event. Returns false for a duplicate.
-    pub async fn record_event(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
-        let connection = self.connection();
-        let data = &event.data;
-        let at = i64::try_from(now_s())?;
-        let values: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
-            [&event.subject, &event.id, &data.mb, &data.cost, &data.cell, &data.roaming, &at];
-        Ok(connection.client.query_one(&connection.record_event, &values).await?.get(0))
-    }
-
-    pub async fn set_tags(&self, customer: &str, tags: &Tags) -> Result<(), Box<dyn Error>> {
-        let connection = self.connection();
-        connection.client.execute(&connection.set_tags, &[&customer, &serde_json::to_string(tags)?]).await?;
+    async fn import(&self, customers: &[&str], packed: &[Vec<u8>]) -> Result<(), Failure> {
+        self.writer.execute(IMPORT, &[&customers, &packed]).await?;
         Ok(())
     }
 
-    /// All tags that are numbers.
-    pub async fn tags(&self, customer: &str) -> Result<Tags, Box<dyn Error>> {
-        let connection = self.connection();
-        let Some(row) = connection.client.query_opt(&connection.tags, &[&customer]).await? else {
-            return Ok(Tags::new());
+    async fn grant_consent(&self, customer: &str) -> Result<(), Failure> {
+        self.writer.execute(GRANT_CONSENT, &[&customer]).await?;
+        Ok(())
+    }
+
+    async fn load(&self, customer: &str) -> Result<Customer, Failure> {
+        let Some(row) = self.reader.query_opt(&self.load, &[&customer]).await? else {
+            return Ok(Customer::default());
         };
-        let tags: serde_json::Map<String, serde_json::Value> = serde_json::from_str(row.get(0))?;
-        Ok(tags.into_iter().filter_map(|(tag, value)| Some((tag, value.as_f64()?))).collect())
+        let usage = [1, 2, 3].map(|column| row.get::<_, Option<f64>>(column).unwrap_or_default());
+        Ok(Customer { imported: row.get(0), usage })
     }
+}
 
-    /// Counts a contact against the monthly cap. Returns false if the cap is reached.
-    pub async fn take_slot(&self, customer: &str) -> Result<bool, Box<dyn Error>> {
-        let connection = self.connection();
-        let month = i64::try_from(month())?;
-        let limit = i32::try_from(MONTH_LIMIT)?;
-        Ok(connection.client.query_opt(&connection.take_slot, &[&customer, &month, &limit]).await?.is_some())
-    }
-
-    fn connection(&self) -> &Connection {
-        &self.connections[self.next.fetch_add(1, Ordering::Relaxed) % self.connections.len()]
-    }
+async fn connect(address: &str) -> Result<Client, Failure> {
+    let (client, connection) = tokio_postgres::connect(address, NoTls).await?;
+    actix_web::rt::spawn(async move {
+        if let Err(error) = connection.await {
+            eprintln!("a connection to the database ended: {error}");
+        }
+    });
+    Ok(client)
 }

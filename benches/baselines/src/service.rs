@@ -1,43 +1,33 @@
-//! The HTTP service: the subset of Rapport's API that the load generator calls.
+//! The HTTP service: the subset of Rapport's API that the comparison calls.
 
-use crate::catalogue::{Catalogue, RankedOffer, Tags};
-use crate::postgres_store::PostgresStore;
-use crate::redis_store::RedisStore;
+use crate::catalogue::{Catalogue, Customer, RankedOffer};
+use actix_web::error::{ErrorBadRequest, ErrorServiceUnavailable};
 use actix_web::web::{self, Bytes, Data, Json, Path};
-use actix_web::{App, HttpResponse, HttpServer, Result, error};
-use clap::ValueEnum;
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use std::sync::Arc;
+use actix_web::{App, HttpResponse, HttpServer, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
+use tokio::sync::{mpsc, oneshot};
 
-/// The cap on marketing contacts per customer and month. Time zones are ignored.
-pub const MONTH_LIMIT: i64 = 4;
+/// Requests whose events wait for a commit; further ones wait for room. More than the comparison has callers.
+const QUEUE_MAX: usize = 256;
+/// A commit takes no further request once it has this many events, because it blocks Redis or locks rows.
+const COMMIT_EVENTS_MAX: usize = 2_000;
 
-/// Where the offers are ranked.
-#[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub enum Ranking {
-    /// In this process.
-    Service,
-    /// In a script inside Redis.
-    Lua,
-}
+pub type Failure = Box<dyn std::error::Error>;
 
-/// Everything a request needs.
-pub struct Service {
-    /// The offers.
-    pub catalogue: Arc<Catalogue>,
-    /// The customers.
-    pub store: Store,
-    /// Where the offers are ranked.
-    pub ranking: Ranking,
-}
-
-/// One of the databases.
-pub enum Store {
-    Redis(RedisStore),
-    Postgres(PostgresStore),
+/// A thread's connections to a database. Every write is on disk when it returns.
+pub trait Store: Sized + 'static {
+    async fn open(address: &str) -> Result<Self, Failure>;
+    /// Returns for each event whether it is new, and not a duplicate.
+    async fn record_events(&self, events: &[Event]) -> Result<Vec<bool>, Failure>;
+    /// Replaces all imported tags of each customer.
+    async fn import(&self, customers: &[&str], packed: &[Vec<u8>]) -> Result<(), Failure>;
+    async fn grant_consent(&self, customer: &str) -> Result<(), Failure>;
+    async fn load(&self, customer: &str) -> Result<Customer, Failure>;
 }
 
 /// The fields of a CloudEvent that the service reads.
@@ -62,165 +52,142 @@ pub struct Usage {
 }
 
 #[derive(Deserialize)]
-struct TagLine {
-    customer: String,
-    set: Map<String, Value>,
+struct TagLine<'a> {
+    customer: &'a str,
+    set: HashMap<&'a str, Value>,
 }
 
 #[derive(Deserialize)]
 struct DecisionRequest {
     channel: String,
-    direction: String,
 }
 
-type Failure = Box<dyn std::error::Error>;
+#[derive(Serialize)]
+struct Decision<'a> {
+    decision_id: String,
+    channel: &'a str,
+    items: Vec<RankedOffer<'a>>,
+}
+
+/// The state of one thread.
+struct Worker<S> {
+    store: Rc<S>,
+    queue: mpsc::Sender<QueuedEvents>,
+}
+
+struct QueuedEvents {
+    events: Vec<Event>,
+    /// Receives the number of new events, and is dropped if the commit fails.
+    accepted: oneshot::Sender<usize>,
+}
 
 /// Serves until the process ends.
-pub async fn serve(service: Service, http: &str, threads: usize) -> std::io::Result<()> {
-    let service = Data::new(service);
-    HttpServer::new(move || {
+pub async fn serve<S: Store>(
+    catalogue: Catalogue,
+    address: String,
+    http: &str,
+    threads: usize,
+) -> Result<(), Failure> {
+    let catalogue = Data::new(catalogue);
+    let server = HttpServer::new(move || {
+        let address = address.clone();
         App::new()
-            .app_data(Data::clone(&service))
+            .app_data(Data::clone(&catalogue))
             .app_data(web::PayloadConfig::new(64 << 20))
-            .route("/v1/events", web::post().to(events))
-            .route("/v1/imports/tags", web::post().to(import))
-            .route("/v1/customers/{id}/consents", web::put().to(consents))
-            .route("/v1/customers/{id}/decisions", web::post().to(decide))
-            .route("/v1/customers/{id}/responses", web::post().to(respond))
-            .route("/v1/customers/{id}", web::get().to(view))
-    })
-    .workers(threads)
-    .bind(http)?
-    .run()
-    .await
+            .data_factory(move || start_worker::<S>(address.clone()))
+            .route("/v1/events", web::post().to(events::<S>))
+            .route("/v1/customers/{id}/decisions", web::post().to(decide::<S>))
+            .route("/v1/imports/tags", web::post().to(import::<S>))
+            .route("/v1/customers/{id}/consents", web::put().to(consents::<S>))
+    });
+    Ok(server.workers(threads).bind(http)?.run().await?)
 }
 
-/// Records one event or an NDJSON batch, with a concurrent database call per event.
-async fn events(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
-    let events: Vec<Event> = serde_json::Deserializer::from_slice(&body)
-        .into_iter::<Event>()
-        .collect::<Result<_, _>>()
-        .map_err(error::ErrorBadRequest)?;
-    let results =
-        futures_util::future::join_all(events.iter().map(|event| service.store.record_event(event))).await;
-    let mut accepted = 0;
-    let mut duplicate = 0;
-    for is_new in results {
-        if is_new.map_err(unavailable)? {
-            accepted += 1;
-        } else {
-            duplicate += 1;
+async fn start_worker<S: Store>(address: String) -> Result<Worker<S>, Failure> {
+    let store = Rc::new(S::open(&address).await.inspect_err(|error| eprintln!("can't connect: {error}"))?);
+    let (queue, queued) = mpsc::channel(QUEUE_MAX);
+    actix_web::rt::spawn(commit_in_groups(Rc::clone(&store), queued));
+    Ok(Worker { store, queue })
+}
+
+/// Writes the events of all waiting requests in one call of the database (group commit).
+async fn commit_in_groups(store: Rc<impl Store>, mut queued: mpsc::Receiver<QueuedEvents>) {
+    while let Some(first) = queued.recv().await {
+        let mut replies = vec![(first.events.len(), first.accepted)];
+        let mut events = first.events;
+        while events.len() < COMMIT_EVENTS_MAX
+            && let Ok(next) = queued.try_recv()
+        {
+            replies.push((next.events.len(), next.accepted));
+            events.extend(next.events);
+        }
+        match store.record_events(&events).await {
+            Ok(are_new) => {
+                let mut are_new = are_new.into_iter();
+                for (count, accepted) in replies {
+                    // The caller may have gone.
+                    let _ = accepted.send(are_new.by_ref().take(count).filter(|is_new| *is_new).count());
+                }
+            }
+            Err(error) => eprintln!("a commit failed: {error:?}"),
         }
     }
+}
+
+/// Records one event or an NDJSON batch.
+async fn events<S: Store>(worker: Data<Worker<S>>, body: Bytes) -> Result<HttpResponse> {
+    let events: Vec<Event> = parse_lines(&body)?;
+    let count = events.len();
+    let (accepted, committed) = oneshot::channel();
+    worker.queue.send(QueuedEvents { events, accepted }).await.map_err(ErrorServiceUnavailable)?;
+    let accepted = committed.await.map_err(ErrorServiceUnavailable)?;
+    let duplicate = count - accepted;
     Ok(HttpResponse::Ok()
         .json(json!({ "accepted": accepted, "duplicate": duplicate, "rejected_count": 0, "rejected": [] })))
 }
 
-/// Imports tags, with a concurrent database call per customer.
-async fn import(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
-    let lines: Vec<TagLine> = serde_json::Deserializer::from_slice(&body)
-        .into_iter::<TagLine>()
-        .collect::<Result<_, _>>()
-        .map_err(error::ErrorBadRequest)?;
-    let set = async |line: &TagLine| service.store.set_tags(&line.customer, &numeric_tags(&line.set)).await;
-    for written in futures_util::future::join_all(lines.iter().map(set)).await {
-        written.map_err(unavailable)?;
-    }
-    Ok(HttpResponse::Ok()
-        .json(json!({ "applied": lines.len(), "unchanged": 0, "rejected_count": 0, "rejected": [] })))
-}
-
-async fn consents(service: Data<Service>, id: Path<String>) -> Result<HttpResponse> {
-    let granted = Tags::from([("consent".to_owned(), 1.0)]);
-    service.store.set_tags(&id, &granted).await.map_err(unavailable)?;
-    Ok(HttpResponse::Ok().json(json!({})))
-}
-
-/// Loads the customer and ranks the offers. An outbound decision counts against the monthly cap.
-async fn decide(
-    service: Data<Service>,
+/// Loads the customer and ranks the offers. Writes nothing.
+async fn decide<S: Store>(
+    worker: Data<Worker<S>>,
+    catalogue: Data<Catalogue>,
     id: Path<String>,
     request: Json<DecisionRequest>,
 ) -> Result<HttpResponse> {
     static DECISIONS: AtomicU64 = AtomicU64::new(0);
-    let ranked = match (&service.store, service.ranking) {
-        (Store::Redis(redis), Ranking::Lua) => redis.rank(&id).await.map_err(unavailable)?,
-        (store, _) => service.catalogue.rank(&store.tags(&id).await.map_err(unavailable)?),
-    };
-    let permitted =
-        request.direction == "inbound" || service.store.take_slot(&id).await.map_err(unavailable)?;
-    let offers: &[RankedOffer] = if permitted { &ranked } else { &[] };
-    let number = DECISIONS.fetch_add(1, Ordering::Relaxed);
-    let items: Vec<Value> = offers
-        .iter()
-        .enumerate()
-        .map(|(index, item)| json!({ "rank": index + 1, "offer": item.offer, "priority": item.priority }))
-        .collect();
-    let decision_id = format!("{}-{number}", month());
+    let customer = worker.store.load(&id).await.map_err(ErrorServiceUnavailable)?;
+    Ok(HttpResponse::Ok().json(Decision {
+        decision_id: DECISIONS.fetch_add(1, Ordering::Relaxed).to_string(),
+        channel: &request.channel,
+        items: catalogue.rank(&customer),
+    }))
+}
+
+async fn import<S: Store>(
+    worker: Data<Worker<S>>,
+    catalogue: Data<Catalogue>,
+    body: Bytes,
+) -> Result<HttpResponse> {
+    let lines: Vec<TagLine<'_>> = parse_lines(&body)?;
+    let customers = Vec::from_iter(lines.iter().map(|line| line.customer));
+    let packed: Option<Vec<_>> = lines.iter().map(|line| catalogue.pack(&line.set)).collect();
+    let packed = packed.ok_or_else(|| ErrorBadRequest("a tag is unknown, or not a number or a boolean"))?;
+    worker.store.import(&customers, &packed).await.map_err(ErrorServiceUnavailable)?;
     Ok(HttpResponse::Ok()
-        .json(json!({ "decision_id": decision_id, "channel": request.channel, "items": items })))
+        .json(json!({ "applied": lines.len(), "unchanged": 0, "rejected_count": 0, "rejected": [] })))
 }
 
-async fn respond(service: Data<Service>, id: Path<String>) -> Result<HttpResponse> {
-    let clicked = Tags::from([("clicked".to_owned(), 1.0)]);
-    service.store.set_tags(&id, &clicked).await.map_err(unavailable)?;
-    Ok(HttpResponse::Ok().json(json!({ "applied": true })))
+async fn consents<S: Store>(worker: Data<Worker<S>>, id: Path<String>, _body: Bytes) -> Result<HttpResponse> {
+    worker.store.grant_consent(&id).await.map_err(ErrorServiceUnavailable)?;
+    Ok(HttpResponse::Ok().json(json!({})))
 }
 
-async fn view(service: Data<Service>, id: Path<String>) -> Result<HttpResponse> {
-    let tags = service.store.tags(&id).await.map_err(unavailable)?;
-    Ok(HttpResponse::Ok().json(json!({ "customer": *id, "tags": tags })))
-}
-
-fn unavailable(failure: Failure) -> actix_web::Error {
-    error::ErrorServiceUnavailable(failure.to_string())
-}
-
-fn numeric_tags(set: &Map<String, Value>) -> Tags {
-    let number =
-        |value: &Value| value.as_f64().or_else(|| value.as_bool().map(|flag| f64::from(u8::from(flag))));
-    set.iter().filter_map(|(tag, value)| Some((tag.clone(), number(value)?))).collect()
+fn parse_lines<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<Vec<T>> {
+    let lines = serde_json::Deserializer::from_str(str::from_utf8(body)?).into_iter();
+    lines.collect::<Result<_, _>>().map_err(ErrorBadRequest)
 }
 
 /// Seconds since 1970.
 #[allow(clippy::disallowed_methods, reason = "a standalone service that is never simulated")]
-pub fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map(|since| since.as_secs()).unwrap_or_default()
-}
-
-/// The current month's number. Months of 30 days are accurate enough for a benchmark.
-pub fn month() -> u64 {
-    now_s() / (30 * 86_400)
-}
-
-impl Store {
-    /// Records an event. Returns false for a duplicate.
-    async fn record_event(&self, event: &Event) -> Result<bool, Failure> {
-        match self {
-            Store::Redis(redis) => redis.record_event(event).await,
-            Store::Postgres(postgres) => postgres.record_event(event).await,
-        }
-    }
-
-    async fn set_tags(&self, customer: &str, tags: &Tags) -> Result<(), Failure> {
-        match self {
-            Store::Redis(redis) => redis.set_tags(customer, tags).await,
-            Store::Postgres(postgres) => postgres.set_tags(customer, tags).await,
-        }
-    }
-
-    async fn tags(&self, customer: &str) -> Result<Tags, Failure> {
-        match self {
-            Store::Redis(redis) => redis.tags(customer).await,
-            Store::Postgres(postgres) => postgres.tags(customer).await,
-        }
-    }
-
-    /// Counts a contact against the monthly cap. Returns false if the cap is reached.
-    async fn take_slot(&self, customer: &str) -> Result<bool, Failure> {
-        match self {
-            Store::Redis(redis) => redis.take_slot(customer).await,
-            Store::Postgres(postgres) => postgres.take_slot(customer).await,
-        }
-    }
+pub fn now_s() -> f64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
