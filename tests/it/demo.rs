@@ -113,7 +113,7 @@ fn the_whole_demo_measures_the_true_effect() {
     ] {
         let groups = report(path);
         let verdicts = groups.as_array().unwrap().iter().filter_map(|group| group.pointer(pointer)?.as_str());
-        assert_eq!(Vec::from_iter(verdicts), [expected], "{path} with seed {seed}: {groups}");
+        assert_eq!(Vec::from_iter(verdicts), [expected], "{path}: {groups}");
     }
     assert_eq!(report("experiment/insurance-first").as_array().unwrap().len(), 2);
 }
