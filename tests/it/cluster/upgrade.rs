@@ -114,8 +114,8 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     let leader = drill.fleet.leader();
     drill.restart((leader + 1) % 3, &new);
     let [old_client, new_client] = [leader, (leader + 1) % 3].map(|ix| drill.fleet.node(ix).client());
-    features::assert_released_features_work(old_client, new_client);
-    features::assert_released_features_work(new_client, old_client);
+    features::assert_released_features_work(old_client, new_client, "old-returner");
+    features::assert_released_features_work(new_client, old_client, "new-returner");
     // Through an old node, which publishes a journey and replaces it after a new node has started.
     let work = drill.begin_work(leader, "old");
     drill.kill(leader, &new);

@@ -71,12 +71,12 @@ pub fn assert_accepted(client: &Client, version: ClusterVersion) {
 }
 
 /// Uses features that both releases have. Each is begun through one node, and continued through the other.
-pub fn assert_released_features_work(first: &Client, second: &Client) {
+pub fn assert_released_features_work(first: &Client, second: &Client, customer_prefix: &str) {
     complete_scan(first, second, "/v1/unsent/retries", &json!({"dry_run": true}));
     complete_scan(first, second, "/v1/journey-migrations", &json!({"journey": "removed", "rate": 100}));
 
     // Enough customers for each release to own some.
-    let customers = Vec::from_iter((0..12).map(|n| format!("returner{n}")));
+    let customers = Vec::from_iter((0..12).map(|n| format!("{customer_prefix}{n}")));
     let purchase = |customer| json!({"customer": customer, "product": "p0", "at": "2025-06-10T12:00:00Z"});
     let lines = String::from_iter(customers.iter().map(|customer| format!("{}\n", purchase(customer))));
     let send = |client: &Client, path: &str| {
