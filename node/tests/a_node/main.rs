@@ -33,6 +33,7 @@ mod embedding;
 mod environments;
 mod retries;
 mod large_playbooks;
+mod scan_checkpoints;
 
 /// Part of `./tests/run --all`.
 #[path = "."]

@@ -15,17 +15,21 @@ use storage::{
 use tests::harness::{until, wait_until};
 
 const SHARDS: u64 = 16;
-/// On three nodes that is more than one page for each part.
-const CUSTOMERS: usize = 12_000;
+/// On one node that is several pages for each part.
+pub const CUSTOMERS: usize = 12_000;
 
 /// Nodes on which no scan runs but those of the test.
-struct Cluster {
-    nodes: Setup,
+pub struct Cluster {
+    pub nodes: Setup,
 }
 
 impl Cluster {
-    fn start(count: usize, store: Memory) -> Cluster {
-        let nodes = Setup::start(fixture::site(PLAYBOOK).with_store(store).with_failover(), count);
+    pub fn start(count: usize, store: Memory) -> Cluster {
+        let mut site = fixture::site(PLAYBOOK).with_store(store).with_failover();
+        // The size of a page follows the threads.
+        site.options.thread_count = 2;
+
+        let nodes = Setup::start(site, count);
         until("the index is filled", || wait(nodes.site.store.value("unsent index")).unwrap());
         nodes.cluster.catch_up().unwrap();
         Cluster { nodes }
@@ -36,7 +40,7 @@ impl Cluster {
     }
 
     /// A third of the customers are young, a third old, and a third young without consent to profiling.
-    fn fill(&self, count: usize) {
+    pub fn fill(&self, count: usize) {
         for (id, age, state) in [("c0", 20, "granted"), ("c1", 50, "granted"), ("c2", 20, "denied")] {
             let consents = json!([{"purpose": "profiling", "channel": "any", "state": state}]);
             ok(&self.client(0).json("PUT", &format!("/v1/customers/{id}/consents"), &consents));
@@ -57,7 +61,7 @@ impl Cluster {
     }
 
     /// Has a node's scans wait at a gate before each page.
-    fn hold_pages(&self, number: usize, gate: &Gate) {
+    pub fn hold_pages(&self, number: usize, gate: &Gate) {
         let gate = gate.clone();
         self.nodes.store_of(number).set_fault_policy(move |call| match call.operation {
             Operation::Scan => Fault::HoldBefore(gate.clone()),
@@ -65,12 +69,12 @@ impl Cluster {
         });
     }
 
-    fn begin_count(&self, segment: &str) -> String {
+    pub fn begin_count(&self, segment: &str) -> String {
         let begun = self.client(0).json("POST", "/v1/counts", &json!({"segment": segment}));
         ok(&begun).json()["job"]["id"].as_str().unwrap().to_owned()
     }
 
-    fn completed(&self, id: &str) -> Json {
+    pub fn completed(&self, id: &str) -> Json {
         let count = || self.client(0).get(&format!("/v1/counts/{id}")).json();
         wait_until("the count is complete", || count()["job"]["state"] == "complete");
         count()
@@ -80,7 +84,7 @@ impl Cluster {
         self.nodes.cluster.handles.iter().flatten().map(|store| store.rows_scanned()).collect()
     }
 
-    fn stop(self) {
+    pub fn stop(self) {
         self.nodes.cluster.stop().unwrap();
     }
 }
@@ -127,7 +131,7 @@ fn all_pages(client: &RawClient, path: &str, field: &str) -> (Vec<Json>, u64) {
     panic!("{path} has no last page");
 }
 
-fn totals(count: &Json) -> Json {
+pub fn totals(count: &Json) -> Json {
     json!([count["count"], count["not_looked_at"], count["job"]["walked"], count["job"]["progress"]])
 }
 
