@@ -2,6 +2,7 @@
 
 use crate::process::plaintext_peers;
 use actix_web::{HttpResponse, web};
+use actors::serving::backlog::results::GatewayStatus;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_api::cluster::{AgreedAnswer, Clocks};
 use node_api::hold::HoldsAnswer;
@@ -10,7 +11,6 @@ use node_api::node_status::{
 };
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
-use node_delivery::gateway::health::GatewayStatus;
 use node_ingest::sources::health::{SourceHealth, SourceStatus};
 use node_playbooks::versions::catalogue_versions::authored_id;
 use node_runtime::consumer::lag;

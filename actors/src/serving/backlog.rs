@@ -1,19 +1,20 @@
-//! Admission to the channels' queues on this node, which are kept short. What is not admitted is parked, or its scan waits.
+//! The state of each channel on this node, and admission to its queue, which is kept short. What is not admitted is parked, or its
+//! scan waits.
 //!
 //! Work that nobody waits for may queue what its channel sends in half a second, so a live message finds little ahead of it. Service
-//! messages overtake marketing, which therefore never makes them wait. While a gateway is down, one message per probe is admitted.
+//! messages overtake marketing, which therefore never makes them wait. While the [breaker] is open, one message per probe is admitted.
 
+pub mod breaker;
 pub(crate) mod parked;
+pub mod results;
 
-use engine::effects::outbound::OutboundMessage;
-use engine::sending::dispatch_report::DispatchResult;
-use engine::state::sending::parking::{Congestion, Lane};
+use breaker::Breaker;
+use engine::state::sending::parking::{Congestion, Lane, ProbeGroup};
 use parked::ParkedQueue;
 use parking_lot::Mutex;
-use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
+use results::Results;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -21,8 +22,6 @@ use tokio::time::Instant;
 
 /// Nothing is admitted behind this many messages.
 pub const QUEUE_CAPACITY: u32 = 1_024;
-/// The longest time between two probes, short enough that a recovered gateway is noticed soon.
-pub const PROBE_INTERVAL_MS_MAX: u64 = 60_000;
 /// The period over which attempts are counted.
 const WINDOW: Duration = Duration::from_millis(500);
 /// The bounds of the limit for [`Urgency::Backlog`].
@@ -42,10 +41,18 @@ pub struct Backlog {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// The reaction to a call, or a retry.
+    /// The reaction to a call.
     Live,
-    /// The message of a timer or a scan, or a parked one.
+    /// The message of a timer or a scan, a retry, or a parked one.
     Backlog,
+}
+
+/// How a channel takes a message. Of several, the least goes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Room {
+    Free,
+    /// As the probe that has been due since this time.
+    Probe(Timestamp),
 }
 
 /// Takes room in a queue, until it is dropped.
@@ -64,30 +71,29 @@ struct ChannelBacklog {
     attempts: (u32, u32),
     window_started_at: Instant,
     paused_until: [Instant; 2],
-    /// Set while the gateway is down.
-    probe_at: Option<Timestamp>,
-    /// Until when the result of each attempt is expected.
-    outstanding: BTreeMap<AttemptId, Timestamp>,
+    breaker: Breaker,
+    results: Results,
 }
 
-/// The hash of an attempt's key, and its number.
-type AttemptId = (u64, u32);
-
 impl Backlog {
-    pub fn congestion(
+    /// # Errors
+    /// Why the channel takes no message of this kind now.
+    pub fn find_room(
         &self,
         channel: &Name,
         lane: Lane,
+        group: &ProbeGroup,
         urgency: Urgency,
         now: Timestamp,
-    ) -> Option<Congestion> {
+    ) -> Result<Room, Congestion> {
         if self.is_closed() {
-            return Some(Congestion::Busy);
+            return Err(Congestion::Busy);
         }
 
         self.update(channel, |backlog| {
-            if backlog.probe_at.is_some() {
-                return (!backlog.may_probe(now)).then_some(Congestion::Down);
+            if let Some(probe_at) = backlog.breaker.probe_at(group, now) {
+                let may_probe = probe_at <= now && backlog.is_idle(lane, now);
+                return may_probe.then_some(Room::Probe(probe_at)).ok_or(Congestion::Down);
             }
 
             let (limit, pause_max) = match (urgency, lane) {
@@ -95,8 +101,8 @@ impl Backlog {
                 (Urgency::Live, Lane::Regulatory) => (QUEUE_CAPACITY, BUSY_MAX),
                 (Urgency::Live, _) => ((2 * backlog.limit()).max(LIVE_LIMIT_MIN), 2 * WINDOW),
             };
-            (backlog.ahead_of(lane) >= limit || backlog.paused_for(lane) > pause_max)
-                .then_some(Congestion::Busy)
+            let has_room = backlog.ahead_of(lane) < limit && backlog.paused_for(lane) <= pause_max;
+            has_room.then_some(Room::Free).ok_or(Congestion::Busy)
         })
     }
 
@@ -112,11 +118,6 @@ impl Backlog {
     pub fn enter(self: &Arc<Self>, channel: &Name, lane: Lane) -> BacklogEntry {
         self.update(channel, |backlog| backlog.waiting[level(lane)] += 1);
         BacklogEntry { backlog: Arc::clone(self), channel: Name::clone(channel), lane }
-    }
-
-    /// How many messages are parked, as far as they fit in memory, and when the first of them expires.
-    pub fn count_parked(&self, channel: &Name) -> (usize, Option<Timestamp>) {
-        self.parked.lock().count(channel)
     }
 
     /// Measures the channel's speed.
@@ -142,57 +143,8 @@ impl Backlog {
         });
     }
 
-    /// When the gateway is tried again, if it is down.
-    pub fn probe_at(&self, channel: &Name) -> Option<Timestamp> {
-        self.channels.lock().get(channel)?.probe_at
-    }
-
-    pub fn set_probe_at(&self, channel: &Name, probe_at: Option<Timestamp>) {
-        self.update(channel, |backlog| backlog.probe_at = probe_at);
-    }
-
-    /// Expects the result of an attempt up to this time, or no longer.
-    pub fn expect_result(&self, message: &OutboundMessage, until: Option<Timestamp>) {
-        let id = (CustomerId::hash_of(&message.contact_id), message.attempt);
-        self.update(&message.channel, |backlog| match until {
-            Some(until) => backlog.outstanding.insert(id, until),
-            None => backlog.outstanding.remove(&id),
-        });
-    }
-
-    pub fn is_outstanding(&self, key: &str, attempt: u32, now: Timestamp) -> bool {
-        let id = (CustomerId::hash_of(key), attempt);
-        self.channels.lock().values().any(|backlog| backlog.outstanding.get(&id) > Some(&now))
-    }
-
-    /// Forgets the results that are overdue.
-    pub fn expire_results(&self, now: Timestamp) {
-        self.channels
-            .lock()
-            .values_mut()
-            .for_each(|backlog| backlog.outstanding.retain(|_, until| now < *until));
-    }
-
-    /// Records that a result is saved. This is also how a node that only relays learns of an outage.
-    pub(crate) fn record_result(&self, key: &str, attempts: RangeInclusive<u32>, result: &DispatchResult) {
-        let hash = CustomerId::hash_of(key);
-        for backlog in self.channels.lock().values_mut() {
-            let mut matching = backlog.outstanding.range((hash, *attempts.start())..=(hash, *attempts.end()));
-            let Some((&id, &until)) = matching.next_back() else { continue };
-            backlog.outstanding.remove(&id);
-
-            let is_relayed = until < Timestamp::MAX;
-            match result {
-                _ if !is_relayed => {}
-                DispatchResult::Sent | DispatchResult::Refused { .. } => backlog.probe_at = None,
-                DispatchResult::NotSent { not_before, .. }
-                    if result.congestion() == Some(Congestion::Down) =>
-                {
-                    backlog.probe_at = *not_before;
-                }
-                _ => {}
-            }
-        }
+    pub fn with_breaker<T>(&self, channel: &Name, action: impl FnOnce(&mut Breaker) -> T) -> T {
+        self.update(channel, |backlog| action(&mut backlog.breaker))
     }
 
     fn update<T>(&self, channel: &Name, change: impl FnOnce(&mut ChannelBacklog) -> T) -> T {
@@ -203,8 +155,8 @@ impl Backlog {
             attempts: (0, 0),
             window_started_at: now,
             paused_until: [now; 2],
-            probe_at: None,
-            outstanding: BTreeMap::new(),
+            breaker: Breaker::default(),
+            results: Results::default(),
         });
 
         let age = now.duration_since(backlog.window_started_at);
@@ -233,15 +185,9 @@ impl ChannelBacklog {
         self.paused_until[level(lane)].duration_since(Instant::now())
     }
 
-    fn may_probe(&self, now: Timestamp) -> bool {
-        let is_early = self.probe_at.is_some_and(|at| is_before_probe(now, at));
-        !is_early && self.waiting == [0; 2] && self.outstanding.values().all(|until| *until <= now)
+    fn is_idle(&self, lane: Lane, now: Timestamp) -> bool {
+        self.waiting == [0; 2] && self.paused_for(lane).is_zero() && !self.results.expects_any(now)
     }
-}
-
-/// A wait beyond the longest interval means that the clock was set back.
-pub fn is_before_probe(now: Timestamp, probe_at: Timestamp) -> bool {
-    (1..=PROBE_INTERVAL_MS_MAX as i64).contains(&probe_at.since_ms(now))
 }
 
 /// A queue has two levels, and the first overtakes the second.
@@ -261,7 +207,8 @@ mod tests {
 
     fn fill(backlog: &Arc<Backlog>, lane: Lane, urgency: Urgency) -> Vec<BacklogEntry> {
         let sms = Name::from("sms");
-        let has_room = || backlog.congestion(&sms, lane, urgency, Timestamp::from_ms(0)).is_none();
+        let has_room =
+            || backlog.find_room(&sms, lane, &ProbeGroup::Orders, urgency, Timestamp::from_ms(0)).is_ok();
         (0..2_000).map_while(|_| has_room().then(|| backlog.enter(&sms, lane))).collect()
     }
 
@@ -314,9 +261,16 @@ mod tests {
 
     #[test]
     fn a_gateway_that_is_down_gets_one_message_per_probe() {
-        for (probe_at_ms, expected) in [(1, 0), (0, 1), (86_400_000, 1)] {
+        for (opened_at_ms, expected) in [(-1, 0), (-1_000, 1), (86_400_000, 1)] {
             let backlog = Arc::<Backlog>::default();
-            backlog.set_probe_at(&"sms".into(), Some(Timestamp::from_ms(probe_at_ms)));
+            let started_at = Timestamp::from_ms(opened_at_ms);
+            let attempt = breaker::Attempt {
+                group: ProbeGroup::Orders,
+                started_at,
+                is_at_most_once: false,
+                is_slow: false,
+            };
+            backlog.with_breaker(&"sms".into(), |breaker| breaker.open(&attempt, "503", started_at));
             assert_eq!(fill(&backlog, Lane::Regulatory, Urgency::Live).len(), expected);
         }
     }

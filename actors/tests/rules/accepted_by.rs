@@ -52,6 +52,7 @@ fn report_dispatch(ann: &mut Subject, decision: &Decision, result: DispatchResul
         attempt: 1,
         result,
         at: ann.now,
+        returned: None,
     }))
 }
 

@@ -55,9 +55,15 @@ fn dispatched(ann: &mut Subject, channel: &str) -> OutboundMessage {
 fn report(ann: &mut Subject, message: &OutboundMessage, result: DispatchResult) -> Vec<OutboundMessage> {
     let contact_id = message.contact_id.clone();
     let attempt = message.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
-        .effects
-        .dispatches
+    ann.apply(&Command::Dispatched(DispatchReport {
+        contact_id,
+        attempt,
+        result,
+        at: ann.now,
+        returned: None,
+    }))
+    .effects
+    .dispatches
 }
 
 fn sent(ann: &mut Subject, channel: &str) -> OutboundMessage {

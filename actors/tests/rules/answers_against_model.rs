@@ -278,7 +278,13 @@ impl World<'_> {
         let contact_id = message.contact_id;
         let attempt = message.attempt;
         let at = self.ann.now;
-        self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
+        self.reports.extend(result.map(|result| DispatchReport {
+            contact_id,
+            attempt,
+            result,
+            at,
+            returned: None,
+        }));
     }
 
     fn take(&mut self, named: Response, offer: &str, channel: &str) {

@@ -67,7 +67,13 @@ fn cancel_last(ann: &mut Subject) -> Outcome {
 fn report(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
     let contact_id = dispatch.contact_id.clone();
     let attempt = dispatch.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
+    ann.apply(&Command::Dispatched(DispatchReport {
+        contact_id,
+        attempt,
+        result,
+        at: ann.now,
+        returned: None,
+    }))
 }
 
 fn fire_timer(ann: &mut Subject) -> Outcome {

@@ -6,7 +6,7 @@ use actors::serving::backlog::{Backlog, BacklogEntry, Urgency};
 use actors::serving::options::{MessageSink, RegionOptions};
 use cluster::Epoch;
 use engine::inputs::event::Event;
-use engine::state::sending::parking::Lane;
+use engine::state::sending::parking::{Lane, ProbeGroup};
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::hold::{Hold, HoldScope, Holds, RunDeadline};
@@ -212,7 +212,10 @@ async fn deferred_messages_wait_for_a_busy_channel_and_others_pass_them() {
         let early = night.dispatched();
         assert!(early.len() <= 100 && early.contains(&"zoe".to_owned()), "{early:?}");
         assert!(
-            night.backlog.congestion(&"sms".into(), Lane::Marketing, Urgency::Backlog, morning()).is_some()
+            night
+                .backlog
+                .find_room(&"sms".into(), Lane::Marketing, &ProbeGroup::Unknown, Urgency::Backlog, morning())
+                .is_err()
         );
         while night.dispatched().len() <= DEFERRED {
             queue.lock().expect("not poisoned").clear();

@@ -37,7 +37,13 @@ fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
     let result = DispatchResult::NotSent { reason: "connection refused".into(), not_before: None };
     let contact_id = message.contact_id.clone();
     let attempt = message.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }));
+    ann.apply(&Command::Dispatched(DispatchReport {
+        contact_id,
+        attempt,
+        result,
+        at: ann.now,
+        returned: None,
+    }));
     message.clone()
 }
 

@@ -124,7 +124,8 @@ impl Case {
                 DispatchResult::Sent
             };
             let contact_id = dispatch.contact_id.clone();
-            let report = DispatchReport { contact_id, attempt: dispatch.attempt, result, at: now };
+            let report =
+                DispatchReport { contact_id, attempt: dispatch.attempt, result, at: now, returned: None };
             self.ann.apply(&Command::Dispatched(report));
         }
     }

@@ -62,7 +62,13 @@ fn sent_out(outcome: &Outcome) -> &OutboundMessage {
 fn report(subject: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
     let contact_id = dispatch.contact_id.clone();
     let attempt = dispatch.attempt;
-    subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: subject.now }))
+    subject.apply(&Command::Dispatched(DispatchReport {
+        contact_id,
+        attempt,
+        result,
+        at: subject.now,
+        returned: None,
+    }))
 }
 
 fn not_sent() -> DispatchResult {

@@ -150,7 +150,13 @@ impl World {
         let contact_id = dispatch.contact_id;
         let attempt = dispatch.attempt;
         let at = self.ann.now;
-        self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
+        self.reports.extend(result.map(|result| DispatchReport {
+            contact_id,
+            attempt,
+            result,
+            at,
+            returned: None,
+        }));
     }
 
     fn take(&mut self, dispatch: &OutboundMessage) {
@@ -167,7 +173,13 @@ impl World {
                     let attempt = dispatch.attempt;
                     let at = self.ann.now;
                     let result = DispatchResult::Sent;
-                    self.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
+                    self.apply(&Command::Dispatched(DispatchReport {
+                        contact_id,
+                        attempt,
+                        result,
+                        at,
+                        returned: None,
+                    }));
                 }
             }
             let Some(due) = self.ann.customer().next_due() else { return };
@@ -230,7 +242,7 @@ fn check_detects_a_false_gateway_result() {
     let contact_id = dispatch.contact_id;
     let attempt = dispatch.attempt;
     let at = world.ann.now;
-    world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
+    world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned: None }));
     world.run_until_idle();
     world.check();
 }

@@ -154,7 +154,7 @@ impl Subject {
         }
     }
 
-    fn turn(&self) -> Turn<'_> {
+    pub fn turn(&self) -> Turn<'_> {
         Turn {
             before: &self.snapshot,
             units_left: &self.left,

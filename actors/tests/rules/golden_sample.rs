@@ -92,6 +92,7 @@ pub fn with_history() -> Subject {
         last_error: Some("the gateway answered 500".into()),
         request: Some(Box::new(decision_request)),
         fallback_channels: Vec::new(),
+        status: None,
     });
     customer.hours.record(18);
     let entry = LedgerEntry::Cancelled(CancelledPlan {

@@ -53,7 +53,7 @@ fn stopped(subject: &mut Subject, message: &OutboundMessage) {
     let attempt = message.attempt;
     let at = subject.now;
     let result = DispatchResult::NotSent { reason: "held".into(), not_before: None };
-    subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
+    subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned: None }));
 }
 
 fn fire_timer(subject: &mut Subject) -> Outcome {
@@ -234,7 +234,13 @@ fn an_abandoned_message_is_not_resent_during_a_hold() {
     let attempt = message.attempt;
     let at = ann.now;
     let result = DispatchResult::Refused { reason: "no such number".into() };
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id: contact_id.clone(), attempt, result, at }));
+    ann.apply(&Command::Dispatched(DispatchReport {
+        contact_id: contact_id.clone(),
+        attempt,
+        result,
+        at,
+        returned: None,
+    }));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);
     let refused = ann.apply(&Command::SendAgain(contact_id.clone()));
     assert!(matches!(refused.reply, Reply::Refused(refusal) if refusal.code == "held"));

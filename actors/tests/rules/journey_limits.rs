@@ -3,8 +3,8 @@
 use crate::fixture::{Subject, playbook_of};
 use crate::journeys::{advance_time, assert_at_step, consenting, ended};
 use compiler::compile::compile;
-use engine::sending::waiting::WaitReason;
 use engine::state::journey::SENDING_DELAY_MS_MAX;
+use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
 use playbook::Dictionary;
 use playbook::base::hold::{Hold, HoldScope, Holds};

@@ -149,7 +149,7 @@ impl World {
         if how != 1 {
             let contact_id = message.contact_id;
             let attempt = message.attempt;
-            let report = DispatchReport { contact_id, attempt, result, at: self.now() };
+            let report = DispatchReport { contact_id, attempt, result, at: self.now(), returned: None };
             self.done(Command::Dispatched(report)).await;
         }
         Ok(())

@@ -197,7 +197,8 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     let contact_id = sent.contact_id.clone();
     let attempt = sent.attempt;
     let at = ann.now;
-    let report = engine::sending::dispatch_report::DispatchReport { contact_id, attempt, result, at };
+    let report =
+        engine::sending::dispatch_report::DispatchReport { contact_id, attempt, result, at, returned: None };
     ann.apply(&Command::Dispatched(report));
     assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     switch(&mut ann, &edited("text: old}", "text: new}"));

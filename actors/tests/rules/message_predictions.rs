@@ -24,7 +24,7 @@ fn decide(ann: &mut Subject, delivery: Delivery) -> String {
 }
 
 fn report(ann: &mut Subject, contact_id: String, result: DispatchResult) -> Vec<OutcomeChange> {
-    let report = DispatchReport { contact_id, attempt: 1, result, at: ann.now };
+    let report = DispatchReport { contact_id, attempt: 1, result, at: ann.now, returned: None };
     ann.apply(&Command::Dispatched(report)).effects.count_changes
 }
 

@@ -90,7 +90,13 @@ fn only(outcome: &Outcome) -> &OutboundMessage {
 fn dispatched(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
     let contact_id = dispatch.contact_id.clone();
     let attempt = dispatch.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
+    ann.apply(&Command::Dispatched(DispatchReport {
+        contact_id,
+        attempt,
+        result,
+        at: ann.now,
+        returned: None,
+    }))
 }
 
 fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp>) -> Outcome {

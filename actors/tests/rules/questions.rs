@@ -113,7 +113,13 @@ impl Case {
                 DispatchResult::NotSent { reason: "503".into(), not_before: None }
             };
             let contact_id = dispatch.contact_id.clone();
-            let report = DispatchReport { contact_id, attempt: dispatch.attempt, result, at: self.ann.now };
+            let report = DispatchReport {
+                contact_id,
+                attempt: dispatch.attempt,
+                result,
+                at: self.ann.now,
+                returned: None,
+            };
             self.ann.apply(&Command::Dispatched(report));
         }
     }

@@ -49,6 +49,7 @@ impl Scenario {
                 attempt: dispatch.attempt,
                 result: DispatchResult::Sent,
                 at: self.who.now,
+                returned: None,
             };
             if dispatch.order.is_some() { &mut self.ordered } else { &mut self.sent }.push(dispatch);
             leaving.extend(self.who.apply(&Command::Dispatched(report)).effects.dispatches);

@@ -5,7 +5,7 @@ use crate::fixture::{PLAYBOOK, Subject, at, playbook_of};
 use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::sending::send_and_retry::MessageToSend;
-use engine::sending::waiting::WaitReason;
+use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::Timestamp;
@@ -41,7 +41,7 @@ fn report(ann: &mut Subject, sent: &OutboundMessage, result: DispatchResult) -> 
     let contact_id = sent.contact_id.clone();
     let attempt = sent.attempt;
     let at = ann.now;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }))
+    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned: None }))
 }
 
 fn not_sent() -> DispatchResult {

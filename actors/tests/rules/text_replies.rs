@@ -36,7 +36,8 @@ fn sent(ann: &mut Subject, channel: &str) -> String {
     let dispatch = outcome.effects.dispatches.first().expect("sent").clone();
     let contact_id = dispatch.contact_id.clone();
     let attempt = dispatch.attempt;
-    let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: ann.now };
+    let report =
+        DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: ann.now, returned: None };
     ann.apply(&Command::Dispatched(report));
     dispatch.contact_id
 }

@@ -2,12 +2,18 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at};
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::{ChannelState, Turn};
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::sending::send_and_retry::MessageToSend;
-use engine::sending::waiting::{DelayReason, PendingDispatch, WaitReason};
+use engine::sending::waiting::PendingDispatch;
+use engine::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
+use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
+use playbook::Name;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 
 fn ann() -> Subject {
     let mut ann = Subject::consenting(with_channels(&[]));
@@ -25,15 +31,21 @@ fn not_sent(reason: &str) -> DispatchResult {
 
 #[test]
 fn wait_reason_follows_the_last_attempts_result() {
+    check_wait_reasons(ClusterVersion::V4);
+    check_wait_reasons(ClusterVersion::V5);
+}
+
+fn check_wait_reasons(version: ClusterVersion) {
     let check = |result: Option<DispatchResult>, expected: Option<WaitReason>| {
         let mut ann = ann();
+        ann.version = Some(version);
         let decided_at = ann.now;
         let sent = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).effects.dispatches.remove(0);
         ann.wait(1_000);
         if let Some(result) = result.clone() {
             let contact_id = sent.contact_id.clone();
             let attempt = sent.attempt;
-            let report = DispatchReport { contact_id, attempt, result, at: ann.now };
+            let report = DispatchReport { contact_id, attempt, result, at: ann.now, returned: None };
             ann.apply(&Command::Dispatched(report));
         }
         let waiting = pending(&ann);
@@ -50,9 +62,9 @@ fn wait_reason_follows_the_last_attempts_result() {
     check(None, Some(WaitReason::InFlight));
     check(Some(not_sent("connection refused")), Some(WaitReason::Retry));
     check(Some(DispatchResult::Doubtful { reason: "reset".into() }), Some(WaitReason::Retry));
-    check(Some(not_sent(DelayReason::GatewayFailing.as_str())), Some(WaitReason::GatewayDown));
-    check(Some(not_sent(DelayReason::QueueFull.as_str())), Some(WaitReason::QueueFull));
-    check(Some(not_sent(DelayReason::ConcurrencyLimit.as_str())), Some(WaitReason::QueueFull));
+    check(Some(not_sent("the gateway has failed several times in a row")), Some(WaitReason::GatewayDown));
+    check(Some(not_sent("too many messages wait for their gateways")), Some(WaitReason::QueueFull));
+    check(Some(not_sent("it waited too long for capacity on its channel")), Some(WaitReason::QueueFull));
     check(Some(DispatchResult::Sent), None);
     check(Some(DispatchResult::Refused { reason: "no such number".into() }), None);
 }
@@ -92,4 +104,113 @@ fn messages_deferred_by_quiet_hours_are_listed() {
         ]
     );
     assert!(waiting.iter().all(|message| message.next_at == at("2026-11-11T07:00:00Z")));
+}
+
+#[test]
+fn a_request_keeps_its_reason_after_quiet_hours_are_removed() {
+    for version in [ClusterVersion::V4, ClusterVersion::V5] {
+        let mut ann = ann();
+        ann.version = Some(version);
+        ann.now = at("2026-11-10T22:00:00Z");
+        ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
+
+        let without_quiet_hours =
+            crate::fixture::playbook_of("tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]");
+        let waiting = ann.customer().pending_dispatches(&without_quiet_hours, ann.now);
+        assert_eq!(waiting[0].reason, WaitReason::QuietHours, "{version:?}");
+    }
+}
+
+/// A channel that admits everything, or nothing.
+#[derive(Debug)]
+struct Channel(Result<bool, Congestion>);
+
+impl ChannelState for Channel {
+    fn admit(&self, _: &Name, _: Lane, group: ProbeGroup) -> Result<Admission, Congestion> {
+        self.0.map(|is_probe| Admission { group, is_probe })
+    }
+
+    fn is_outstanding(&self, _: &str, _: u32) -> bool {
+        false
+    }
+}
+
+fn apply(ann: &mut Subject, command: &Command, channel: &Channel) -> Vec<OutboundMessage> {
+    let mut customer = ann.customer();
+    let turn = Turn { channels: Some(channel), ..ann.turn() };
+    let dispatches = customer.apply(command, turn).effects.dispatches;
+    ann.snapshot = customer.encode();
+    dispatches
+}
+
+/// Makes the waiting message due, by its place or by its timer.
+fn wake(ann: &mut Subject, channel: &Channel) -> Vec<OutboundMessage> {
+    let command = ann.customer().places().into_keys().next().map(Command::Unpark).unwrap_or_else(|| {
+        ann.now = ann.customer().next_due().expect("a timer");
+        Command::Timer(ann.now)
+    });
+    apply(ann, &command, channel)
+}
+
+fn fail(ann: &mut Subject, message: &OutboundMessage, returned: Option<WaitReason>) {
+    let contact_id = message.contact_id.clone();
+    let report = DispatchReport {
+        contact_id,
+        attempt: message.attempt,
+        result: not_sent("503"),
+        at: ann.now,
+        returned,
+    };
+    apply(ann, &Command::Dispatched(report), &Channel(Ok(false)));
+}
+
+#[test]
+fn only_failures_at_the_gateway_lengthen_the_back_off_and_attempts_keep_rising() {
+    // Whether the first six attempts are probes, why they are returned, and the delay after the seventh.
+    let cases = [
+        (false, None, 900),
+        (true, None, 30),
+        (false, Some(WaitReason::QueueFull), 30),
+        (false, Some(WaitReason::Held), 30),
+    ];
+    for (is_probe, returned, delay_s) in cases {
+        let mut ann = ann();
+        let decide = Command::Decide(Box::new(to_deliver("sms")));
+        let mut message = apply(&mut ann, &decide, &Channel(Ok(is_probe))).remove(0);
+        for attempt in 2..=7 {
+            fail(&mut ann, &message, returned);
+            message = wake(&mut ann, &Channel(Ok(is_probe && attempt < 7))).remove(0);
+            assert_eq!((message.attempt, message.probe_group().has_failed()), (attempt, returned.is_none()));
+        }
+
+        let delay_ms = pending(&ann)[0].next_at.since_ms(ann.now);
+        assert!(
+            (delay_s * 1_000..=delay_s * 1_250).contains(&delay_ms),
+            "{delay_ms} ms, {is_probe} {returned:?}"
+        );
+    }
+}
+
+#[test]
+fn a_parked_message_has_the_released_sentence_until_v5_and_leaves_under_either_version() {
+    const SENTENCE: &str = "it waited for its gateway to recover";
+    let [old, new] = [ClusterVersion::V4, ClusterVersion::V5];
+    for (parked_under, sent_under) in [(old, old), (old, new), (new, new)] {
+        let mut ann = ann();
+        ann.version = Some(parked_under);
+        apply(&mut ann, &Command::Decide(Box::new(to_deliver("sms"))), &Channel(Err(Congestion::Down)));
+
+        let stored = ann.customer().outbox.waiting().next().expect("a message").clone();
+        let is_old = parked_under == old;
+        assert_eq!(
+            (stored.last_error.as_deref(), stored.status.is_none()),
+            (is_old.then_some(SENTENCE), is_old)
+        );
+        let listed = pending(&ann).remove(0);
+        assert_eq!((listed.reason, listed.last_error.as_deref()), (WaitReason::GatewayDown, Some(SENTENCE)));
+
+        ann.version = Some(sent_under);
+        assert_eq!(wake(&mut ann, &Channel(Ok(false))).len(), 1);
+        assert_eq!((pending(&ann)[0].reason, ann.customer().places().len()), (WaitReason::InFlight, 0));
+    }
 }

@@ -205,7 +205,7 @@ impl OrderAnswer {
             order: order.order.clone(),
             to: order.channel.clone(),
             state: order.state.as_str().into(),
-            reason: order.reason.clone(),
+            reason: order.description(),
             code: order.code.clone(),
             offer: order.offer.clone(),
             journey: order.journey.as_ref().map(|origin| origin.journey.clone()),

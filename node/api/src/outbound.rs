@@ -180,7 +180,7 @@ impl OutboxAnswer {
             attempts: message.attempts,
             next_at: Time(message.next_at),
             give_up_at: Time(message.give_up_at),
-            last_error: message.last_error.clone(),
+            last_error: message.description(),
         };
         let deferred = |deferral: &DeferredRequest| DeferredAnswer {
             channel: deferral.request.channel.clone(),

@@ -475,7 +475,7 @@ async fn to_response(
     let legacy = !run.has_origins && run.has_evaluated();
     let format_time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
-    let waiting = core.state::<Gateway>().health.statuses(&active.playbook, now);
+    let waiting = Gateway::statuses(core);
     let waiting = waiting.get(&run.spec.channel).map_or(0, |gateway| gateway.waiting);
     let (offers, use_case) = match run.spec.offer_filter {
         None => (None, None),

@@ -15,7 +15,7 @@ use actors::serving::backlog::Urgency;
 use engine::policy::holds;
 use engine::rendering::links::NO_LINKS_URL;
 use engine::sending::campaign::OVER_BUDGET;
-use engine::state::sending::parking::Lane;
+use engine::state::sending::parking::{Lane, ProbeGroup};
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::PlaybookState;
@@ -155,8 +155,9 @@ impl WritingScan for Worker<'_> {
         let backlog = &self.core.state::<Gateway>().sink.backlog;
         let spec = &self.run().spec;
         let lane = Lane::of_purpose(&spec.purpose);
+        let group = ProbeGroup::Run(self.run().run.as_str().into());
         while spec.journey.is_none()
-            && backlog.congestion(&spec.channel, lane, Urgency::Backlog, (self.core.clock)()).is_some()
+            && backlog.find_room(&spec.channel, lane, &group, Urgency::Backlog, (self.core.clock)()).is_err()
         {
             if !self.pause(BUSY_CHECK_INTERVAL).await? {
                 return Ok(false);

@@ -5,7 +5,6 @@ use super::pass::KIND;
 use super::registry::{INDEX_KEY, RunError, RunRegistry, is_over};
 use super::rejects;
 use super::run::{CampaignRun, RunStep};
-use actors::serving::backlog::is_before_probe;
 use node_api::job::ScanState;
 use node_delivery::gateway::holds::{HoldRegistry, run_key};
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
@@ -50,7 +49,7 @@ pub fn step(core: &Core, run: &CampaignRun) -> RunStep {
     let Some(active) = core.node.playbook() else { return RunStep::Wait(now) };
     match run.next_step(now, &active.playbook) {
         RunStep::Evaluate if run.blocking_hold(&holds, &active.playbook).is_some() => RunStep::Wait(now),
-        RunStep::Evaluate if run.gateway_wait(core).is_some_and(|at| is_before_probe(now, at)) => {
+        RunStep::Evaluate if run.gateway_wait(core).is_some_and(|at| (core.clock)() < at) => {
             RunStep::Wait(now)
         }
         step => step,

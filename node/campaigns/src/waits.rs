@@ -4,7 +4,8 @@ use crate::audience::Member;
 use crate::run::{CampaignRun, RunState};
 use engine::forecast::run_hours;
 use engine::policy::windows::quiet_until;
-use engine::sending::waiting::WaitReason;
+use engine::state::sending::parking::ProbeGroup;
+use engine::state::sending::wait::WaitReason;
 use node_api::campaign::CampaignWait;
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
@@ -27,11 +28,11 @@ impl CampaignRun {
 
     /// When this node tries the run's gateway again, if it is down.
     pub fn gateway_wait(&self, core: &Core) -> Option<Timestamp> {
-        core.state::<Gateway>()
-            .sink
-            .backlog
-            .probe_at(&self.spec.channel)
-            .filter(|_| self.spec.journey.is_none())
+        let group = ProbeGroup::Run(self.run.as_str().into());
+        let backlog = &core.state::<Gateway>().sink.backlog;
+        let probe_at =
+            backlog.with_breaker(&self.spec.channel, |breaker| breaker.probe_at(&group, (core.clock)()));
+        probe_at.filter(|_| self.spec.journey.is_none())
     }
 
     pub fn current_wait(&self, core: &Core, playbook: &Playbook) -> Option<CampaignWait> {

@@ -7,9 +7,11 @@
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
 use actix_web::{HttpRequest, web};
+use actors::serving::backlog::results::GatewayStatus;
 use engine::policy::holds::holds_for_customer;
-use engine::sending::waiting::{DelayReason, PendingDispatch, WaitReason};
+use engine::sending::waiting::PendingDispatch;
 use engine::state::Customer;
+use engine::state::sending::wait::WaitReason;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::outbound::UnsentAnswer;
 use node_api::scan::{
@@ -20,7 +22,6 @@ use node_api::time::Time;
 use node_api::unsent::UnsentQuery;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_delivery::gateway::Gateway;
-use node_delivery::gateway::health::GatewayStatus;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -153,7 +154,7 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
         let detail = format!("channel {channel} can't send; these can: {}", senders.join(", "));
         return Err(Problem::bad_request("bad_query", detail));
     }
-    let gateways = core.state::<Gateway>().health.statuses(&playbook, now);
+    let gateways = Gateway::statuses(&core);
     let holds = core.node.holds();
     let scan = page.read(&core, move |customer: Customer| {
         let holds = holds_for_customer(&customer, &playbook, &holds);
@@ -183,7 +184,7 @@ pub(super) fn waiting_dispatches(core: &Core, customer: &Customer) -> Vec<Waitin
     let Some(active) = core.node.playbook() else { return Vec::new() };
     let playbook = &active.playbook;
     let now = (core.clock)();
-    let gateways = core.state::<Gateway>().health.statuses(playbook, now);
+    let gateways = Gateway::statuses(core);
     let holds = core.node.holds();
     let holds = holds_for_customer(customer, playbook, &holds);
     let pending = customer.pending_dispatches(playbook, now).into_iter();
@@ -201,8 +202,7 @@ fn describe_waiting(
     let gateway = gateways.get(&pending.channel);
     let reason = current_wait_reason(&pending, gateway);
     // While the circuit breaker is open, the gateway's earlier error is more informative.
-    let was_breaker_open =
-        pending.last_error.as_deref().and_then(DelayReason::parse) == Some(DelayReason::GatewayFailing);
+    let was_breaker_open = pending.reason == WaitReason::GatewayDown && reason == pending.reason;
     let gateway_error =
         gateway.map(|gateway| &*gateway.last_error).filter(|error| was_breaker_open && !error.is_empty());
     let last_error = gateway_error.map(Name::from).or_else(|| pending.last_error.clone());

@@ -4,8 +4,8 @@
 //! module needs no durable state. Each channel has its own queue, so a slow or failed gateway blocks neither other channels nor
 //! decisions. Turns dispatch only what the [backlog](actors::serving::backlog) admits, which bounds the queues.
 //!
-//! Reading order: [`holds`], ordering (`priority_queue`), a channel's queue (`channel_queue`), its circuit [`breaker`] and
-//! [`health`], and test messages ([`test_send`]). The channel's [kind](crate::kinds) makes the attempt.
+//! Reading order: [`holds`], ordering (`priority_queue`), a channel's queue (`channel_queue`), and test messages ([`test_send`]). The
+//! channel's [kind](crate::kinds) makes the attempt. The backlog has its circuit breaker and its counts.
 
 pub mod holds;
 pub(crate) mod links;
@@ -13,30 +13,28 @@ mod priority_queue;
 mod channel_queue;
 mod node_share;
 pub(crate) mod pacer;
-pub mod breaker;
-pub mod health;
 pub mod bounce_surge;
 pub(crate) mod test_send;
 
 use crate::metrics;
 use crate::vouchers::VoucherPools;
+use actors::serving::backlog::results::GatewayStatus;
 use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{Clock, MessageSink};
 use channel_queue::ChannelQueue;
 use engine::effects::outbound::OutboundMessage;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use health::{GatewayChange, GatewayHealth, GatewayStatus};
 use holds::{HoldRegistry, InFlightMessages};
 pub use links::MessageLinks;
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::routing::Router;
 use node_web::Core;
 use node_web::feature::Setup;
-use playbook::{Name, Timestamp};
+use playbook::Name;
 use priority_queue::{MessageQueue, message_queue};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use test_send::{TestSend, TestSender};
 use tokio::sync::Mutex;
@@ -66,14 +64,12 @@ pub struct QueuedMessage {
 
 impl Drop for QueuedMessage {
     fn drop(&mut self) {
-        self.expected_by.iter().for_each(|backlog| backlog.expect_result(&self.message, None));
+        self.expected_by.iter().for_each(|backlog| backlog.forget_result(&self.message));
     }
 }
 
-/// The inbox between turns and channel queues, and the health of the channels' gateways.
+/// The inbox between turns and channel queues.
 pub struct Gateway {
-    /// The state of each gateway.
-    pub health: Arc<GatewayHealth>,
     pub links: Arc<MessageLinks>,
     /// Sends test messages.
     pub test_sender: TestSender,
@@ -92,7 +88,6 @@ struct GatewayContext {
     core: Arc<Core>,
     backlog: Arc<Backlog>,
     in_flight: Arc<InFlightMessages>,
-    health: Arc<GatewayHealth>,
     vouchers: VoucherPools,
     links: Arc<MessageLinks>,
 }
@@ -106,7 +101,7 @@ impl Gateway {
         let test_sender = TestSender { inbox: inbox_sender.clone(), backlog: Arc::clone(&backlog) };
         let sink_backlog = Arc::clone(&backlog);
         let mut sink = MessageSink::new(move |message, epoch| {
-            sink_backlog.expect_result(&message, Some(Timestamp::MAX));
+            sink_backlog.expect_result(&message);
             inbox_sender.push(QueuedMessage {
                 backlog_entry: Some(sink_backlog.enter(&message.channel, message.lane())),
                 expected_by: Some(Arc::clone(&sink_backlog)),
@@ -116,11 +111,10 @@ impl Gateway {
                 _pending: weak.upgrade().unwrap_or_default(),
             });
         });
-        let health = Arc::new(GatewayHealth::new(Arc::clone(&backlog)));
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let inbox = Mutex::new(inbox);
-        Gateway { health, links, test_sender, sink, inbox, pending }
+        Gateway { links, test_sender, sink, inbox, pending }
     }
 
     /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.
@@ -130,10 +124,10 @@ impl Gateway {
 
     /// The state of the gateways of the active playbook's channels.
     pub fn statuses(core: &Core) -> BTreeMap<Name, GatewayStatus> {
-        let health = &core.state::<Gateway>().health;
+        let backlog = &core.state::<Gateway>().sink.backlog;
         core.node
             .playbook()
-            .map_or_else(BTreeMap::new, |active| health.statuses(&active.playbook, (core.clock)()))
+            .map_or_else(BTreeMap::new, |active| backlog.statuses(&active.playbook, (core.clock)()))
     }
 
     /// Sets the gauges of the gateways.
@@ -163,8 +157,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     bounce_surge::start_job(core);
     test_send::start_job(core);
     let last_warning = RefCell::new(None);
+    let down_channels = RefCell::default();
     core.on_every_node(Job::periodic("gateway_health", HEALTH_CHECK_INTERVAL), async move |core, _| {
-        core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);
+        log_changes(core, &mut down_channels.borrow_mut());
         let authorities = &core.outbound.options().authorities;
         let warning = core.node.playbook().and_then(|active| authorities.warning(&active.playbook));
         if let Some(new) = warning.as_ref().filter(|_| warning != *last_warning.borrow()) {
@@ -184,7 +179,6 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
         core: Arc::clone(core),
         backlog: Arc::clone(&gateway.sink.backlog),
         in_flight: Arc::clone(&core.state::<HoldRegistry>().in_flight),
-        health: Arc::clone(&gateway.health),
         vouchers: core.state::<VoucherPools>().clone(),
         links: Arc::clone(&gateway.links),
     });
@@ -213,7 +207,7 @@ async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
             queued = inbox.next() => {
                 let Some(queued) = queued else { return };
                 let queue = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
-                    let (queue, send_all) = ChannelQueue::new(Name::clone(channel), Arc::clone(context));
+                    let (queue, send_all) = ChannelQueue::new(Name::clone(channel), context);
                     send_loops.push(send_all);
                     queue
                 });
@@ -224,14 +218,19 @@ async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
     }
 }
 
-fn log_change(change: &GatewayChange) {
-    let GatewayChange { channel, status } = change;
-    match status.down_since {
-        Some(since) => warn!(
-            %channel, %since, waiting = status.waiting, error = status.last_error,
-            "the gateway is not accepting messages: check that it runs and that the playbook has its \
-             address; `rapport message waiting` lists the queue"
-        ),
-        None => info!(%channel, waiting = status.waiting, "the gateway is accepting messages again"),
+/// Logs the gateways that went down or recovered.
+fn log_changes(core: &Core, down_channels: &mut BTreeSet<Name>) {
+    for (channel, status) in Gateway::statuses(core) {
+        match status.down_since {
+            Some(since) if down_channels.insert(Name::clone(&channel)) => warn!(
+                %channel, %since, waiting = status.waiting, error = status.last_error,
+                "the gateway is not accepting messages: check that it runs and that the playbook has its \
+                 address; `rapport message waiting` lists the queue"
+            ),
+            None if down_channels.remove(&channel) && status.last_response_at.is_some() => {
+                info!(%channel, waiting = status.waiting, "the gateway is accepting messages again");
+            }
+            _ => {}
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::state::Order;
 use crate::state::orders::billing::Instruction;
-use crate::state::sending::parking::Lane;
+use crate::state::sending::parking::{Admission, Lane, ProbeGroup};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::HoldAttributes;
 use playbook::lawful::is_service;
@@ -44,9 +44,24 @@ pub struct OutboundMessage {
     pub expires_at: Timestamp,
     /// The W3C trace context of the request whose turn dispatched the message.
     pub traceparent: Option<Name>,
+    /// When it is repeated if it fails. Only the customer's node knows this.
+    #[serde(skip)]
+    pub retry_at: Option<Timestamp>,
+    /// Since `ClusterVersion::V5`, before which it is removed from a relayed message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admission: Option<Admission>,
 }
 
 impl OutboundMessage {
+    pub fn probe_group(&self) -> ProbeGroup {
+        let run = self.hold_attributes.as_ref().and_then(|attributes| attributes.run.clone());
+        match &self.admission {
+            Some(admission) => admission.group.clone(),
+            None if self.attempt > 1 => ProbeGroup::Failed,
+            None => run.map_or_else(|| ProbeGroup::Messages(Name::clone(&self.purpose)), ProbeGroup::Run),
+        }
+    }
+
     pub fn lane(&self) -> Lane {
         if self.instruction.is_some() || self.order.is_some() {
             Lane::Service

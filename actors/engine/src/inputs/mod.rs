@@ -13,7 +13,7 @@ pub(crate) use response::{Response, ResponseTarget, TextReply};
 
 use crate::inputs::addresses::AddressLookups;
 use crate::state::Unit;
-use crate::state::sending::parking::{Congestion, Lane};
+use crate::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
 use learning::active::PlaybookState;
 use playbook::base::version::ClusterVersion;
 use playbook::{Name, OrderTemplate, Timestamp};
@@ -62,8 +62,11 @@ impl<'a> Turn<'a> {
 
 /// What the node knows about its channels' queues.
 pub trait ChannelState: std::fmt::Debug {
-    /// Why no attempt may be dispatched now.
-    fn congestion(&self, channel: &Name, lane: Lane, earlier_attempts: u32) -> Option<Congestion>;
+    /// Lets an attempt be dispatched now.
+    ///
+    /// # Errors
+    /// Why it has to wait.
+    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, Congestion>;
 
     /// Whether the node still expects the result of this attempt.
     fn is_outstanding(&self, key: &str, attempt: u32) -> bool;

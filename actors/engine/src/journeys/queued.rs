@@ -107,11 +107,11 @@ impl Customer {
         let waiting = self
             .outbox
             .waiting()
-            .filter(|message| message.state != DeliveryState::Doubtful || message.last_error.is_some())
+            .filter(|message| message.state != DeliveryState::Doubtful || message.description().is_some())
             .filter(|message| self.waiting_sender(message).is_some_and(is_own))
             .map(|message| QueuedMessage {
                 next_at: message.next_at,
-                is_delayed: message.attempts == 0 || message.last_error.is_some(),
+                is_delayed: message.attempts == 0 || message.description().is_some(),
             });
         let deferred = self
             .outbox

@@ -3,14 +3,13 @@
 use crate::effects::{Effects, OutboundMessage};
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
-use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult};
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
-use crate::state::sending::parking::Lane;
-use crate::state::{DeliveryState, LedgerEntry};
+use crate::state::sending::parking::{Admission, Lane, ProbeGroup};
+use crate::state::{LedgerEntry, Retried};
 use playbook::base::customer_id::CustomerId;
 use playbook::channels::BILLING;
-use playbook::{Adapter, Name, Timestamp};
+use playbook::{Adapter, Name};
 
 impl OrdersMut<'_> {
     /// Queues this turn's ledger entries for billing and starts sending them.
@@ -35,14 +34,16 @@ impl OrdersMut<'_> {
         let customer = self.id.clone();
         let Some(first) = self.billing_mut().waiting.first_mut() else { return };
         let key = first.instruction.key();
-        let must_wait = first.update_attempts(|attempts| {
-            attempts.await_result(&key, turn)
-                || attempts.park_if_congested(&key, &BILLING.into(), Lane::Service, turn)
+        let admission = first.update_attempts(turn.version, |attempts| {
+            if attempts.await_result(&key, turn) {
+                return None;
+            }
+            attempts.admit(&key, &BILLING.into(), Lane::Service, ProbeGroup::Orders, turn)
         });
+        let Some(admission) = admission else { return };
 
         match &turn.active.playbook.billing {
-            _ if must_wait => {}
-            Some(adapter) => effects.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
+            Some(adapter) => effects.dispatches.push(first.start_attempt(customer, admission, adapter, turn)),
             None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
         }
     }
@@ -76,9 +77,15 @@ impl OrdersMut<'_> {
 }
 
 impl PendingInstruction {
-    fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
+    fn start_attempt(
+        &mut self,
+        customer: CustomerId,
+        admission: Admission,
+        adapter: &Adapter,
+        turn: Turn<'_>,
+    ) -> OutboundMessage {
         let key = self.instruction.key();
-        self.update_attempts(|attempts| attempts.start(&key, adapter, now));
+        self.update_attempts(turn.version, |attempts| attempts.start(&key, &admission, adapter, turn.now));
 
         let plan = match &self.instruction.entry {
             LedgerEntry::Issued(issued) => Name::clone(&issued.terms.offer),
@@ -89,7 +96,7 @@ impl PendingInstruction {
             purpose: BILLING.into(),
             offer: plan,
             instruction: Some(Box::new(self.instruction.clone())),
-            ..OutboundMessage::from_attempt(customer, &key, &self.attempts(), adapter, now)
+            ..OutboundMessage::from_attempt(customer, &key, &self.attempts(), admission, adapter, turn.now)
         }
     }
 
@@ -97,32 +104,14 @@ impl PendingInstruction {
         let retry_max_ms = turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
         // A refusal is not final, but retries will be refused too until the cause is fixed.
         let result = match &report.result {
-            DispatchResult::Refused { reason } => &DispatchResult::NotSent {
+            DispatchResult::Refused { reason } => DispatchResult::NotSent {
                 reason: format!("billing refused it: {reason}"),
                 not_before: Some(turn.now.plus_ms(retry_max_ms)),
             },
-            other => other,
+            other => other.clone(),
         };
 
-        self.update_attempts(|attempts| attempts.record(&report.contact_id, result, turn));
-    }
-}
-
-/// An instruction never expires. It is repeated until it is acknowledged, so doubt is not stored.
-impl Retried for PendingInstruction {
-    fn attempts(&self) -> Attempts {
-        Attempts {
-            count: self.attempts,
-            state: DeliveryState::NotSent,
-            next_at: self.next_at,
-            give_up_at: None,
-            last_error: self.last_error.clone(),
-        }
-    }
-
-    fn set_attempts(&mut self, attempts: Attempts) {
-        self.attempts = attempts.count;
-        self.next_at = attempts.next_at;
-        self.last_error = attempts.last_error;
+        let report = DispatchReport { result, ..report.clone() };
+        self.update_attempts(turn.version, |attempts| attempts.record(&report, turn));
     }
 }

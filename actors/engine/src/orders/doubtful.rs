@@ -4,24 +4,21 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL};
-use crate::sending::attempts::Retried;
-use crate::state::{Order, OrderState, UnsentMessage};
+use crate::state::{Attempts, Order, OrderState, Retried, UnsentMessage};
 use playbook::Name;
 use playbook::base::origin::Origin;
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
-    pub(crate) fn claim_order(&mut self, claim: &AttemptClaim) -> bool {
+    pub(crate) fn claim_order(&mut self, claim: &AttemptClaim, turn: Turn<'_>) -> bool {
         let Some(order) = self.billing_mut().orders.get_mut(&claim.contact_id) else { return false };
-        let mut attempts = order.attempts();
-        if order.state != OrderState::Waiting || !attempts.claim(claim.attempt) {
-            return false;
-        }
-
-        // An order stores a claimed attempt as doubtful, until its result arrives.
-        attempts.time_out();
-        order.set_attempts(attempts);
-        true
+        let claim = |attempts: &mut Attempts| {
+            let is_granted = attempts.claim(claim.attempt);
+            // An order stores a claimed attempt as doubtful, until its result arrives.
+            attempts.time_out();
+            is_granted
+        };
+        order.state == OrderState::Waiting && order.update_attempts(turn.version, claim)
     }
 
     /// Lists an order that may have been fulfilled as unsent, until its result is reported.

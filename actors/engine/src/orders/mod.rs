@@ -30,15 +30,14 @@ use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
 use crate::profile::ProfileMut;
 use crate::profile::journey_inputs::JourneyInputs;
-use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::sending::{SendingMut, at_most_once};
 use crate::state::area::area;
 use crate::state::orders::order::BillingWithOrders;
-use crate::state::sending::parking::{Lane, Place};
+use crate::state::sending::parking::{Lane, Place, ProbeGroup};
 use crate::state::{
-    AcceptedTerms, Customer, DeliveryState, JourneyInstance, JourneyRef, Order, OrderBound, OrderState,
-    Section, Target,
+    AcceptedTerms, Attempts, Customer, JourneyInstance, JourneyRef, Order, OrderBound, OrderState, Retried,
+    Section, Target, WaitReason,
 };
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -99,7 +98,7 @@ impl From<&Order> for OrderReceipt {
             order_id: Name::clone(&order.key),
             order: Name::clone(&order.order),
             state: order.state,
-            reason: order.reason.clone(),
+            reason: order.description(),
             code: order.code.clone(),
         }
     }
@@ -150,11 +149,12 @@ impl OrdersMut<'_> {
         true
     }
 
-    pub(crate) fn unpark_orders(&mut self, place: &Place, now: Timestamp, effects: &mut Effects) {
-        let parked = self.orders().all().iter().filter(|order| order.place().as_ref() == Some(place));
+    pub(crate) fn unpark_orders(&mut self, place: &Place, turn: Turn<'_>, effects: &mut Effects) {
+        let parked =
+            self.orders().all().iter().filter(|order| order.place().is_some_and(|(own, _)| own == *place));
         for key in Vec::from_iter(parked.map(|order| Name::clone(&order.key))) {
             let Some(order) = self.billing_mut().orders.get_mut(&key) else { continue };
-            order.update_attempts(|attempts| attempts.unpark(now));
+            order.update_attempts(turn.version, |attempts| attempts.unpark(turn.now));
             effects.changed = true;
         }
     }
@@ -178,13 +178,13 @@ impl OrdersMut<'_> {
         let adapter = turn.active.playbook.adapter(&order.channel);
 
         if order.state == OrderState::Waiting
-            && order.update_attempts(|attempts| attempts.await_result(key, turn))
+            && order.update_attempts(turn.version, |attempts| attempts.await_result(key, turn))
         {
             return;
         }
 
         // Without a result, the system may have fulfilled the order.
-        order.update_attempts(Attempts::time_out);
+        order.update_attempts(turn.version, Attempts::time_out);
         order.is_doubtful |= order.state == OrderState::Taken;
 
         if let Some(adapter) = adapter
@@ -201,7 +201,7 @@ impl OrdersMut<'_> {
                 at_most_once::detail(order.reason.as_deref())
             }
             _ if order.attempts().has_expired(turn.now) => {
-                let last_error = order.reason.as_deref().unwrap_or("no response was received");
+                let last_error = order.description().unwrap_or("no response was received".into());
                 format!("it was not accepted in time; {last_error}")
             }
             (_, Some(adapter)) => return self.dispatch_order(key, adapter, turn, effects),
@@ -217,15 +217,21 @@ impl OrdersMut<'_> {
             self.orders().get(key).and_then(|order| self.address(&order.channel, playbook, turn.now));
         let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
         let channel = Name::clone(&order.channel);
-        if order.update_attempts(|attempts| attempts.park_if_congested(key, &channel, Lane::Service, turn)) {
-            return;
-        }
-        order.update_attempts(|attempts| attempts.start(key, adapter, turn.now));
+        let admit =
+            |attempts: &mut Attempts| attempts.admit(key, &channel, Lane::Service, ProbeGroup::Orders, turn);
+        let Some(admission) = order.update_attempts(turn.version, admit) else { return };
+        order.update_attempts(turn.version, |attempts| attempts.start(key, &admission, adapter, turn.now));
 
         if address.is_none() && playbook.address_source(&order.channel).is_some() {
             // Retry later, since the address may still be supplied.
-            let result = DispatchResult::NotSent { reason: NO_ADDRESS.into(), not_before: None };
-            return order.update_attempts(|attempts| attempts.record(key, &result, turn));
+            let report = DispatchReport {
+                contact_id: key.to_owned(),
+                attempt: order.attempts,
+                result: DispatchResult::NotSent { reason: NO_ADDRESS.into(), not_before: None },
+                at: turn.now,
+                returned: None,
+            };
+            return order.record_result(&report, turn);
         }
 
         let journey = order.journey.as_ref().map(|instance| &instance.journey);
@@ -236,7 +242,7 @@ impl OrdersMut<'_> {
             line: order.line.clone(),
             to: address.map(|address| address.for_gateway()),
             order: Some(Box::new(order.clone())),
-            ..OutboundMessage::from_attempt(customer, key, &order.attempts(), adapter, turn.now)
+            ..OutboundMessage::from_attempt(customer, key, &order.attempts(), admission, adapter, turn.now)
         });
     }
 
@@ -360,6 +366,7 @@ impl Customer {
             reported_at: None,
             is_doubtful: false,
             account: Some(Box::new(account)),
+            status: None,
         };
         if let Some(bound) = exceeded {
             order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
@@ -383,9 +390,11 @@ impl Order {
         let hold = turn.active.holds.find_blocking_order(&order_hold_attributes(self, &turn.active.playbook));
         if hold.is_some() || self.is_paused() {
             let next_at = hold.map_or(turn.now, |hold| hold.next_check_at(&self.key, turn.now));
-            self.next_at = Some(next_at);
             self.give_up_at = next_at.plus_ms(adapter.give_up_after_ms);
-            self.reason = hold.map(|hold| hold.description().into());
+            self.update_attempts(turn.version, |attempts| {
+                attempts.wait(WaitReason::Held, next_at);
+                attempts.last_error = hold.map(|hold| hold.description().into());
+            });
         }
         if let Some(account) = &mut self.account {
             account.is_paused = hold.is_some();
@@ -396,7 +405,7 @@ impl Order {
     fn record_result(&mut self, report: &DispatchReport, turn: Turn<'_>) {
         let result = &report.result;
         let now = turn.now;
-        self.update_attempts(|attempts| attempts.record(&report.contact_id, result, turn));
+        self.update_attempts(turn.version, |attempts| attempts.record(report, turn));
 
         match (result, self.report_within_ms) {
             (DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. }, _) => {}
@@ -404,6 +413,7 @@ impl Order {
             (DispatchResult::Sent, Some(within_ms)) => {
                 self.state = OrderState::Taken;
                 self.changed_at = now;
+                (self.reason, self.status) = (None, None);
                 self.next_at = Some(now.plus_ms(within_ms));
                 self.data.clear();
             }
@@ -411,36 +421,6 @@ impl Order {
                 let reason = truncate_error(&format!("it was refused: {reason}"));
                 self.settle(OrderState::Failed, Some(reason), now);
             }
-        }
-    }
-}
-
-/// An order without an account does not store that an attempt is in flight.
-impl Retried for Order {
-    fn attempts(&self) -> Attempts {
-        let state = match &self.account {
-            _ if self.is_doubtful => DeliveryState::Doubtful,
-            Some(account) if account.is_in_flight => DeliveryState::InFlight,
-            _ => DeliveryState::NotSent,
-        };
-
-        Attempts {
-            count: self.attempts,
-            state,
-            next_at: self.next_at.unwrap_or(self.give_up_at),
-            give_up_at: Some(self.give_up_at),
-            last_error: self.reason.clone(),
-        }
-    }
-
-    fn set_attempts(&mut self, attempts: Attempts) {
-        self.attempts = attempts.count;
-        self.is_doubtful = attempts.state == DeliveryState::Doubtful;
-        // A settled order has no timer.
-        self.next_at = self.is_open().then_some(attempts.next_at);
-        self.reason = attempts.last_error;
-        if let Some(account) = &mut self.account {
-            account.is_in_flight = attempts.state == DeliveryState::InFlight;
         }
     }
 }

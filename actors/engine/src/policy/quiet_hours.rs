@@ -4,7 +4,7 @@ use crate::effects::Decision;
 use crate::policy::blocklists;
 use crate::policy::candidate::Candidate;
 use crate::policy::windows::{quiet_until, quiet_until_all};
-use crate::state::Revision;
+use crate::state::{Revision, WaitReason};
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -13,6 +13,7 @@ use playbook::contact_rules::{OnQuiet, QuietHours};
 /// Current quiet hours, and how a contact is handled during them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuietHold {
+    pub reason: WaitReason,
     pub on_hit: OnQuiet,
     /// When the quiet hours end.
     pub until: Timestamp,
@@ -26,6 +27,7 @@ impl QuietHold {
         let after_ms =
             decision.withheld.iter().find_map(|withheld| blocklists::retry_after_ms(&withheld.code))?;
         let hold = QuietHold {
+            reason: WaitReason::Blocklist,
             on_hit: OnQuiet::Defer,
             until: decision.at.plus_ms(after_ms),
             expire_ms: CONTACT_TTL_MS,
@@ -35,7 +37,8 @@ impl QuietHold {
 
     /// Defers a contact to a better hour, from which it has the normal lifetime.
     pub(crate) fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
-        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_TTL_MS }
+        let expire_ms = until.since_ms(now) + CONTACT_TTL_MS;
+        QuietHold { reason: WaitReason::BestHour, on_hit: OnQuiet::Defer, until, expire_ms }
     }
 }
 
@@ -59,7 +62,12 @@ impl<'a> QuietPeriods<'a> {
         let matching = self.current.iter().filter(|(hours, _)| candidate.is_subject_to(&hours.matches));
         let (hours, _) = matching.max_by_key(|(hours, until)| (drops(hours), *until))?;
         let until = self.end_at(candidate, candidate.now)?;
-        Some(QuietHold { on_hit: hours.on_hit, until, expire_ms: hours.expire_ms })
+        Some(QuietHold {
+            reason: WaitReason::QuietHours,
+            on_hit: hours.on_hit,
+            until,
+            expire_ms: hours.expire_ms,
+        })
     }
 
     /// The end of the candidate's quiet hours around `at`, if any.

@@ -1,44 +1,19 @@
 //! The attempts to hand something to another system: one state machine for messages, orders and billing instructions.
 //!
-//! Each of these stores the state in a format of its own, and decides what follows from a success, a refusal or an expiry.
+//! Each of these [stores the state](crate::state::sending::attempts), and decides what follows from a success, a refusal or an expiry.
 
 use crate::effects::OutboundMessage;
 use crate::inputs::Turn;
-use crate::sending::dispatch_report::{DispatchResult, truncate_error};
-use crate::state::{DeliveryState, WaitingMessage};
+use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
+use crate::state::sending::parking::Admission;
+use crate::state::{Attempts, DeliveryState, Wait, WaitReason};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Adapter, Name, Timestamp, Value};
 
-/// The next attempt is scheduled when one starts, so a lost result loses nothing.
-#[derive(Clone, Debug)]
-pub(crate) struct Attempts {
-    pub count: u32,
-    pub state: DeliveryState,
-    pub next_at: Timestamp,
-    /// No attempt starts at or after this time. `None` means never.
-    pub give_up_at: Option<Timestamp>,
-    pub last_error: Option<Name>,
-}
-
-/// A record that stores [`Attempts`].
-pub(crate) trait Retried {
-    fn attempts(&self) -> Attempts;
-
-    fn set_attempts(&mut self, attempts: Attempts);
-
-    fn update_attempts<T>(&mut self, transition: impl FnOnce(&mut Attempts) -> T) -> T {
-        let mut attempts = self.attempts();
-        let result = transition(&mut attempts);
-        self.set_attempts(attempts);
-        result
-    }
-}
-
 impl Attempts {
-    pub fn start(&mut self, key: &str, adapter: &Adapter, now: Timestamp) {
+    pub fn start(&mut self, key: &str, admission: &Admission, adapter: &Adapter, now: Timestamp) {
         debug_assert!(!self.has_expired(now), "no attempt starts after the expiry");
 
-        self.unpark(now);
         self.time_out();
         // An at-most-once attempt is in flight only once it is claimed.
         if self.state == DeliveryState::NotSent && !adapter.is_at_most_once() {
@@ -46,7 +21,20 @@ impl Attempts {
         }
 
         self.count += 1;
-        self.next_at = now.plus_ms(retry_delay_ms(key, self.count, adapter));
+        self.status.failures += u32::from(!admission.is_probe);
+        self.await_gateway(now.plus_ms(retry_delay_ms(key, self.status.failures, adapter)));
+    }
+
+    /// Makes no attempt before `until`, and expires in time.
+    pub fn wait(&mut self, reason: WaitReason, until: Timestamp) {
+        self.status.wait = Wait::new(reason, until);
+        self.next_at = self.limit_to_expiry(until);
+    }
+
+    /// Waits for the result of the latest attempt, even beyond the expiry.
+    pub fn await_gateway(&mut self, until: Timestamp) {
+        self.status.wait = Wait::new(WaitReason::InFlight, until);
+        self.next_at = until;
     }
 
     /// Returns whether an at-most-once attempt may be sent: it is the latest, and nothing may have been sent before.
@@ -57,6 +45,7 @@ impl Attempts {
 
         self.state = DeliveryState::InFlight;
         self.last_error = None;
+        self.await_gateway(self.next_at);
         true
     }
 
@@ -68,24 +57,35 @@ impl Attempts {
     }
 
     /// Records the result of the latest attempt. It does not remove the doubt about an earlier one.
-    pub fn record(&mut self, key: &str, result: &DispatchResult, turn: Turn<'_>) {
+    pub fn record(&mut self, report: &DispatchReport, turn: Turn<'_>) {
         if self.state == DeliveryState::InFlight {
             self.state = DeliveryState::NotSent;
         }
 
-        match result {
-            DispatchResult::Sent => self.last_error = None,
-            DispatchResult::NotSent { reason, not_before } => {
-                self.last_error = Some(truncate_error(reason));
-                let retry_at = self.next_at.max(not_before.unwrap_or(self.next_at));
-                self.next_at = self.limit_to_expiry(retry_at);
-                self.park_if_returned(key, result, turn);
-            }
+        let (error, not_before) = match &report.result {
+            DispatchResult::Sent => return self.last_error = None,
+            DispatchResult::NotSent { reason, not_before } => (reason, *not_before),
             DispatchResult::Doubtful { reason } => {
-                self.last_error = Some(truncate_error(reason));
                 self.state = DeliveryState::Doubtful;
+                (reason, None)
             }
-            DispatchResult::Refused { reason } => self.last_error = Some(truncate_error(reason)),
+            DispatchResult::Refused { reason } => (reason, None),
+        };
+
+        let returned = report.return_reason();
+        match returned {
+            Some(_) => self.status.failures = self.status.failures.saturating_sub(1),
+            None => self.status.has_failed = true,
+        }
+        self.wait(
+            returned.unwrap_or(WaitReason::Retry),
+            self.next_at.max(not_before.unwrap_or(self.next_at)),
+        );
+
+        match returned.and_then(WaitReason::congestion) {
+            Some(congestion) if turn.channels.is_some() => self.park(&report.contact_id, congestion, turn),
+            Some(_) => {}
+            None => self.last_error = Some(truncate_error(error)),
         }
     }
 
@@ -104,6 +104,7 @@ impl OutboundMessage {
         customer: CustomerId,
         key: &str,
         attempts: &Attempts,
+        admission: Admission,
         adapter: &Adapter,
         now: Timestamp,
     ) -> Self {
@@ -129,34 +130,17 @@ impl OutboundMessage {
             begin_by: attempts.limit_to_expiry(begin_by),
             expires_at: attempts.give_up_at.unwrap_or(attempts.next_at),
             traceparent: None,
+            retry_at: Some(attempts.next_at),
+            admission: Some(admission),
         }
-    }
-}
-
-impl Retried for WaitingMessage {
-    fn attempts(&self) -> Attempts {
-        Attempts {
-            count: self.attempts,
-            state: self.state,
-            next_at: self.next_at,
-            give_up_at: Some(self.give_up_at),
-            last_error: self.last_error.clone(),
-        }
-    }
-
-    fn set_attempts(&mut self, attempts: Attempts) {
-        self.attempts = attempts.count;
-        self.state = attempts.state;
-        self.next_at = attempts.next_at;
-        self.last_error = attempts.last_error;
     }
 }
 
 /// The retry delay: exponential backoff up to the adapter's maximum, plus up to 25 % jitter to spread retries. Deterministic for
-/// a key and attempt.
-pub fn retry_delay_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
-    let doublings = attempt.saturating_sub(1).min(20);
+/// a key and count.
+fn retry_delay_ms(key: &str, failures: u32, adapter: &Adapter) -> i64 {
+    let doublings = failures.saturating_sub(1).min(20);
     let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_max_ms);
-    let jitter_hash = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), u64::from(attempt));
+    let jitter_hash = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), u64::from(failures));
     base + (jitter_hash % (base as u64 / 4 + 1)) as i64
 }

@@ -12,7 +12,7 @@ use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::sending::SendingMut;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::state::{Customer, DeferredRequest, Unit};
+use crate::state::{Customer, DeferredRequest, Unit, WaitReason};
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
@@ -60,7 +60,7 @@ impl SendingMut<'_> {
         };
         let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
         let next_at = self.next_pause_check(hold, paused, turn);
-        self.outbox_mut().defer(DeferredRequest { next_at, ..deferred });
+        self.outbox_mut().defer(DeferredRequest { next_at, ..deferred }.with_reason(WaitReason::Held, turn));
         None
     }
 }

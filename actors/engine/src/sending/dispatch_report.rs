@@ -6,9 +6,9 @@ use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
-use crate::sending::attempts::Retried;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::{Contact, OutboundContent, UnsentMessage};
+use crate::state::sending::wait_text;
+use crate::state::{Contact, OutboundContent, Retried, UnsentMessage, WaitReason};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
@@ -42,7 +42,7 @@ impl SendingMut<'_> {
         } else {
             return false;
         }
-        self.recheck_blocked_messages(turn.now);
+        self.recheck_blocked_messages(turn);
         effects.changed = true;
         true
     }
@@ -51,7 +51,7 @@ impl SendingMut<'_> {
         let id = &report.contact_id;
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox_mut().message_mut(id) else { return };
-        message.update_attempts(|attempts| attempts.record(id, &report.result, turn));
+        message.update_attempts(turn.version, |attempts| attempts.record(report, turn));
 
         match &report.result {
             DispatchResult::Sent | DispatchResult::NotSent { .. } => {}
@@ -85,7 +85,7 @@ impl SendingMut<'_> {
         effects: &mut Effects,
     ) {
         let Some(message) = self.outbox_mut().take(contact_id) else { return };
-        self.recheck_blocked_messages(turn.now);
+        self.recheck_blocked_messages(turn);
         let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
             return;
         };
@@ -203,6 +203,17 @@ pub struct DispatchReport {
     pub attempt: u32,
     pub result: DispatchResult,
     pub at: Timestamp,
+    /// Why the node did not pass the attempt to its gateway. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returned: Option<WaitReason>,
+}
+
+impl DispatchReport {
+    /// Like the field `returned`, also for a report from before it.
+    pub fn return_reason(&self) -> Option<WaitReason> {
+        let DispatchResult::NotSent { reason, .. } = &self.result else { return None };
+        self.returned.or_else(|| wait_text::parse(reason))
+    }
 }
 
 /// The outcome of a send attempt, as reported by the adapter.

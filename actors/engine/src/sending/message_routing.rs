@@ -18,7 +18,8 @@ use crate::state::policy::contact_history::{ContactSubject, MESSAGE};
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::{
-    Contact, Customer, DeferredRequest, DeliveryState, MessageStepRef, Reservation, WaitingMessage,
+    Contact, Customer, DeferredRequest, DeliveryState, MessageStepRef, Reservation, WaitReason,
+    WaitingMessage,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -101,10 +102,8 @@ impl SendingMut<'_> {
                 Delay::Pause { check_at, wait_ms_max: 0 }
             };
             let deferral = delay.plan(pending.since, pending.give_up_at, turn)?;
-            self.outbox_mut().defer(DeferredRequest {
-                message: Some(deferred),
-                ..DeferredRequest::new(request.clone(), deferral)
-            });
+            let paused = DeferredRequest::new(request.clone(), deferral).with_reason(delay.reason(), turn);
+            self.outbox_mut().defer(DeferredRequest { message: Some(deferred), ..paused });
             Ok(())
         });
 
@@ -216,7 +215,7 @@ impl SendingMut<'_> {
             let since = earlier.map_or(turn.now, |earlier| earlier.since);
             let deferral = delay.plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
 
-            let mut deferred = DeferredRequest::new(request, deferral);
+            let mut deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason(), turn);
             deferred.message = Some(Box::new(DeferredMessage {
                 key: message.key.clone(),
                 journey: Name::clone(&message.subject),
@@ -233,13 +232,17 @@ impl SendingMut<'_> {
             content: message.content.clone(),
             script: String::new(),
             attempts: 0,
-            next_at: route.pause_check_at.unwrap_or(turn.now),
+            next_at: turn.now,
             give_up_at: route.give_up_at,
             state: DeliveryState::NotSent,
             last_error: None,
             request: None,
             fallback_channels,
+            status: None,
         });
+        if let Some(check_at) = route.pause_check_at {
+            self.delay_message(&contact.id, WaitReason::Held, check_at, turn);
+        }
         if step.is_some() {
             self.outbox_mut().insert_draft(MessageDraft {
                 contact_id: contact.id.clone(),

@@ -3,6 +3,7 @@
 //! * Outbound messages are queued in the customer's outbox and retried from there (ADR 17):
 //!   `send_and_retry.rs`, `node/delivery/src/gateway.rs`.
 //! * Messages, orders and billing share one state machine of attempts: `attempts.rs`.
+//! * A record stores why it waits: `actors/engine/src/state/sending/wait.rs`.
 //! * One rule decides how long any message may wait: `deferral/mod.rs`.
 //! * Unsent and waiting messages are counted by origin; the delivery log is a view of contacts and the
 //!   outbox: `not_sent.rs`, `waiting_counts.rs`, `node/customers/src/deliveries.rs`.

@@ -16,17 +16,17 @@ use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking
 use crate::policy::quiet_hours::QuietHold;
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
-use crate::sending::attempts::Retried;
 use crate::sending::campaign::RUN_ENDED;
 use crate::sending::deferral::spreading::PausedWork;
 use crate::sending::deferral::{Delay, EXPIRED, deferring_quiet_hours};
 use crate::sending::dispatch_report::truncate_error;
 use crate::sending::not_sent::DECIDED_AGAIN;
 use crate::sending::unit_reuse::unit_limits;
-use crate::sending::waiting::DelayReason;
 use crate::state::sending::outbox::drafts::MessageDraft;
+use crate::state::sending::parking::Admission;
 use crate::state::{
-    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, TraceEvent, UnsentMessage, WaitingMessage,
+    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, Retried, TraceEvent, UnsentMessage,
+    WaitReason, WaitingMessage,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
@@ -95,6 +95,7 @@ impl SendingMut<'_> {
             last_error: None,
             request: Some(Box::new(pending.request.clone())),
             fallback_channels: self.channels_after(&decision.channel, pending.request, playbook),
+            status: None,
         };
         self.outbox_mut().enqueue(message);
         self.outbox_mut().insert_draft(draft);
@@ -125,12 +126,8 @@ impl SendingMut<'_> {
             latest = latest.min(deferral.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
         }
 
-        let awaits_blocklist = QuietHold::for_blocklist(decision).is_some();
-        self.defer_in_slot(
-            DeferredRequest { awaits_blocklist, ..DeferredRequest::new(request, deferral) },
-            latest,
-            turn,
-        );
+        let deferred = DeferredRequest::new(request, deferral).with_reason(quiet_hold.reason, turn);
+        self.defer_in_slot(deferred, latest, turn);
     }
 
     /// Decides deferred requests that are due. Returns the response windows that have closed.
@@ -152,8 +149,15 @@ impl SendingMut<'_> {
         self.outbox_mut().take_closed_windows(turn.now)
     }
 
-    /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
-    pub(crate) fn check_and_send(&mut self, contact_id: &str, turn: Turn<'_>, effects: &mut Effects) {
+    /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared. Without an
+    /// `admission`, it asks its channel for one.
+    pub(crate) fn check_and_send(
+        &mut self,
+        contact_id: &str,
+        admission: Option<Admission>,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id) else {
@@ -188,7 +192,7 @@ impl SendingMut<'_> {
         }
 
         if turn.now >= message.give_up_at {
-            let last_error = message.last_error.as_deref().unwrap_or("no response was received");
+            let last_error = message.description().unwrap_or("no response was received".into());
             let detail = format!("it was not sent in time; {last_error}");
             return self.end_message(contact_id, EXPIRED, detail, turn, effects);
         }
@@ -201,7 +205,12 @@ impl SendingMut<'_> {
             let address_objection = self.address_objection(contact, turn);
             match address_objection.as_ref().and_then(|objection| retry_after_ms(objection.code)) {
                 Some(after_ms) if objections.is_empty() => {
-                    return self.await_blocklist(contact_id, turn.now.plus_ms(after_ms));
+                    return self.delay_message(
+                        contact_id,
+                        WaitReason::Blocklist,
+                        turn.now.plus_ms(after_ms),
+                        turn,
+                    );
                 }
                 Some(_) => {}
                 None => objections.extend(address_objection),
@@ -220,8 +229,10 @@ impl SendingMut<'_> {
             };
             let next_at = self.next_pause_check(hold, paused, turn);
             if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-                message.next_at = next_at;
-                message.last_error = Some(truncate_error(&hold.description()));
+                message.update_attempts(turn.version, |attempts| {
+                    attempts.wait(WaitReason::Held, next_at);
+                    attempts.last_error = Some(truncate_error(&hold.description()));
+                });
             }
             return;
         }
@@ -231,11 +242,14 @@ impl SendingMut<'_> {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
                 return self.end_message(contact_id, "no_adapter", detail, turn, effects);
             };
-            if self.await_question_gap(contact_id, turn) || self.park_if_congested(contact_id, turn) {
-                return;
+            // A retry of a message that may have arrived asks nothing new.
+            if let Some(until) = self.question_gap_end(contact, turn).filter(|_| !message.is_doubtful()) {
+                return self.delay_message(contact_id, WaitReason::QuestionGap, until, turn);
             }
-            if self.refresh_message_text(contact_id, turn, effects) {
-                self.send_to_adapter(contact_id, adapter, turn, effects);
+            if let Some(admission) = admission.or_else(|| self.admit_message(contact_id, turn))
+                && self.refresh_message_text(contact_id, turn, effects)
+            {
+                self.send_to_adapter(contact_id, admission, adapter, turn, effects);
             }
             return;
         };
@@ -243,13 +257,6 @@ impl SendingMut<'_> {
         match deferring_quiet_hours(&objections, contact, self, turn) {
             Some(hold) => self.defer_for_quiet_hours(contact_id, hold, turn, effects),
             None => self.end_message(contact_id, first.code, first.detail.clone(), turn, effects),
-        }
-    }
-
-    fn await_blocklist(&mut self, contact_id: &str, until: Timestamp) {
-        if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-            message.next_at = until.min(message.give_up_at);
-            message.last_error = Some(DelayReason::Blocklist.as_str().into());
         }
     }
 
@@ -263,7 +270,7 @@ impl SendingMut<'_> {
         effects: &mut Effects,
     ) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.next_at = hold.until.min(message.give_up_at);
+        message.update_attempts(turn.version, |attempts| attempts.wait(hold.reason, hold.until));
         if hold.until >= message.give_up_at {
             // It expires at its own time, and is then listed with the gateway's last error.
             return;
@@ -280,7 +287,8 @@ impl SendingMut<'_> {
             && !message.is_doubtful()
             && let Some(deferred) = self.cancel_and_recover_request(contact_id, hold.until, turn, effects)
         {
-            self.defer_in_slot(DeferredRequest { give_up_at, ..deferred }, give_up_at, turn);
+            let deferred = DeferredRequest { give_up_at, ..deferred }.with_reason(hold.reason, turn);
+            self.defer_in_slot(deferred, give_up_at, turn);
         }
     }
 
@@ -330,11 +338,12 @@ impl SendingMut<'_> {
         {
             let next_at =
                 self.next_pause_check(hold, PausedWork::for_request(self.id(), request, give_up_at), turn);
-            return self.outbox_mut().defer(DeferredRequest { next_at, awaits_blocklist: false, ..deferred });
+            let deferred = DeferredRequest { next_at, ..deferred };
+            return self.outbox_mut().defer(deferred.with_reason(WaitReason::Held, turn));
         }
         if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
-            let next_at = wait.until.min(give_up_at);
-            return self.outbox_mut().defer(DeferredRequest { next_at, awaits_blocklist: true, ..deferred });
+            let deferred = DeferredRequest { next_at: wait.until.min(give_up_at), ..deferred };
+            return self.outbox_mut().defer(deferred.with_reason(wait.reason, turn));
         }
 
         let recorded = self.record_decision(&pending, effective_request, decided, env, &before, turn);
@@ -344,6 +353,7 @@ impl SendingMut<'_> {
     fn send_to_adapter(
         &mut self,
         contact_id: &str,
+        admission: Admission,
         adapter: &Adapter,
         turn: Turn<'_>,
         effects: &mut Effects,
@@ -364,7 +374,9 @@ impl SendingMut<'_> {
         };
 
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.update_attempts(|attempts| attempts.start(contact_id, adapter, turn.now));
+        message.update_attempts(turn.version, |attempts| {
+            attempts.start(contact_id, &admission, adapter, turn.now);
+        });
 
         effects.changed = true;
         effects.dispatches.push(OutboundMessage {
@@ -377,7 +389,14 @@ impl SendingMut<'_> {
             script: message.script.clone(),
             hold_attributes: Some(hold_attributes),
             expires_at,
-            ..OutboundMessage::from_attempt(customer, contact_id, &message.attempts(), adapter, turn.now)
+            ..OutboundMessage::from_attempt(
+                customer,
+                contact_id,
+                &message.attempts(),
+                admission,
+                adapter,
+                turn.now,
+            )
         });
     }
 }

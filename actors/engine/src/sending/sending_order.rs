@@ -8,9 +8,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
-use crate::sending::attempts::Retried;
-use crate::sending::waiting::DelayReason;
-use crate::state::{Contact, Customer, DeliveryState, WaitingMessage};
+use crate::state::{Contact, Customer, DeliveryState, Retried, WaitReason, WaitingMessage};
 use playbook::Timestamp;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::sort::SharedSort;
@@ -37,44 +35,32 @@ impl SendingMut<'_> {
 
     fn send_in_order(&mut self, contact_id: &str, turn: Turn<'_>, effects: &mut Effects) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        if message.update_attempts(|attempts| attempts.await_result(contact_id, turn)) {
+        if message.update_attempts(turn.version, |attempts| attempts.await_result(contact_id, turn)) {
             return;
         }
-        self.unpark(contact_id, turn.now);
+        self.unpark(contact_id, turn);
 
         if let Some(until) = self.blocked_until(contact_id, turn) {
-            return self.mark_blocked(contact_id, until);
+            return self.delay_message(contact_id, WaitReason::InOrder, until, turn);
         }
-        self.clear_blocked(contact_id);
 
         let Some(parked_id) = self.first_parked_ahead(contact_id, turn.now) else {
-            return self.check_and_send(contact_id, turn, effects);
+            return self.check_and_send(contact_id, None, turn, effects);
         };
-        if !self.park_if_congested(contact_id, turn) {
+        if let Some(admission) = self.admit_message(contact_id, turn) {
             // It takes the room of this message, which stays due.
-            self.unpark(&parked_id, turn.now);
-            self.check_and_send(&parked_id, Turn { channels: None, ..turn }, effects);
+            self.unpark(&parked_id, turn);
+            self.check_and_send(&parked_id, Some(admission), turn, effects);
         }
     }
 
     /// Rechecks the messages queued behind one that has a result.
-    pub(crate) fn recheck_blocked_messages(&mut self, now: Timestamp) {
-        for message in self.outbox_mut().waiting_mut().filter(|message| is_blocked(message)) {
-            message.next_at = message.next_at.min(now);
-        }
-    }
-
-    fn mark_blocked(&mut self, contact_id: &str, until: Timestamp) {
-        if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-            message.next_at = until;
-            message.last_error = Some(DelayReason::InOrder.as_str().into());
-        }
-    }
-
-    fn clear_blocked(&mut self, contact_id: &str) {
-        if let Some(message) = self.outbox_mut().message_mut(contact_id).filter(|message| is_blocked(message))
-        {
-            message.last_error = None;
+    pub(crate) fn recheck_blocked_messages(&mut self, turn: Turn<'_>) {
+        for message in self.outbox_mut().waiting_mut() {
+            if message.wait_reason() == WaitReason::InOrder {
+                message
+                    .update_attempts(turn.version, |attempts| attempts.wait(WaitReason::InOrder, turn.now));
+            }
         }
     }
 }
@@ -136,17 +122,12 @@ impl Customer {
             DeliveryState::InFlight => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {
-                let delay = message.last_error.as_deref().and_then(DelayReason::parse);
-                !matches!(delay, Some(DelayReason::Blocklist | DelayReason::QuestionGap))
+                !matches!(message.wait_reason(), WaitReason::Blocklist | WaitReason::QuestionGap)
                     && !self.awaits_quiet_hours_end(contact, playbook, turn.now)
                     && find_blocking_hold(contact, self, playbook, &turn.active.holds).is_none()
             }
         }
     }
-}
-
-fn is_blocked(message: &WaitingMessage) -> bool {
-    message.last_error.as_deref().map(DelayReason::parse) == Some(Some(DelayReason::InOrder))
 }
 
 fn is_to_be_sent(contact: &Contact, now: Timestamp) -> bool {

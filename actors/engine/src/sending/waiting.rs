@@ -1,19 +1,17 @@
 //! Lists pending messages and why each is waiting.
 //!
-//! Reads only the stored customer. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
+//! Reads only the stored customer, and guesses only for records from before `ClusterVersion::V5`. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
 
 use crate::effects::outbound::ORDER;
 use crate::policy::clearance::send_objections;
-use crate::policy::holds::CODE;
 use crate::policy::windows::quiet_until;
-use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::orders::billing::PendingInstruction;
 use crate::state::policy::contact_history::{MESSAGE, is_journey_subject};
-use crate::state::sending::parking::Congestion;
 use crate::state::{
-    Contact, Customer, DeferredRequest, DeliveryState, JourneyInstance, Order, OrderState, WaitingMessage,
+    Attempts, Contact, Customer, DeferredRequest, JourneyInstance, Order, OrderState, Retried, WaitReason,
+    WaitingMessage,
 };
 use playbook::base::hold::{HoldAttributes, Holds};
 use playbook::base::origin::Origin;
@@ -22,98 +20,6 @@ use playbook::channels::BILLING;
 use playbook::contact_rules::OnQuiet;
 use playbook::lawful::needs_consent;
 use playbook::{Name, Playbook, Timestamp};
-
-playbook::string_enum! {
-    /// The reason why a message has not been sent yet.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub enum WaitReason {
-        /// The gateway is unavailable. The message is retried automatically.
-        GatewayDown = "gateway_down",
-        /// The last attempt failed, and a retry is scheduled.
-        Retry = "retry",
-        /// The message was dispatched and has no result yet.
-        InFlight = "in_hand",
-        /// The gateway's queue is full.
-        QueueFull = "queue_full",
-        QuietHours = "quiet_hours",
-        /// The message waits for the hour at which the customer is most responsive.
-        BestHour = "best_hour",
-        /// An earlier message in the channel, or an earlier billing instruction, must be sent first.
-        InOrder = "in_order",
-        /// A hold has paused sending.
-        Held = CODE,
-        /// A blocklist is stale, or could not be read.
-        Blocklist = "blocklist",
-        /// The run's deferred messages leave at its rate.
-        RunRate = "run_rate",
-        /// Another marketing question was sent in the channel too recently.
-        QuestionGap = "question_gap",
-    }
-}
-
-impl WaitReason {
-    /// Whether the message waits only for its gateway.
-    pub fn awaits_gateway(self) -> bool {
-        matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InFlight)
-    }
-}
-
-/// Why a message was delayed without calling its gateway. The text is stored as the message's last error, so it must never
-/// change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DelayReason {
-    /// The gateway's circuit breaker is open.
-    GatewayFailing,
-    /// A dispatch queue was full.
-    QueueFull,
-    /// The channel had too many attempts in flight.
-    ConcurrencyLimit,
-    /// An earlier message has not been sent yet.
-    InOrder,
-    /// A blocklist is stale, or could not be read.
-    Blocklist,
-    /// The channel's `question_gap` has not passed.
-    QuestionGap,
-}
-
-impl DelayReason {
-    const ALL: [DelayReason; 6] = [
-        DelayReason::GatewayFailing,
-        DelayReason::QueueFull,
-        DelayReason::ConcurrencyLimit,
-        DelayReason::InOrder,
-        DelayReason::Blocklist,
-        DelayReason::QuestionGap,
-    ];
-
-    /// The human-readable, stored text, which [`DelayReason::parse`] parses.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            DelayReason::GatewayFailing => "the gateway has failed several times in a row",
-            DelayReason::QueueFull => "too many messages wait for their gateways",
-            DelayReason::ConcurrencyLimit => "it waited too long for capacity on its channel",
-            DelayReason::Blocklist => "a blocklist is older than its max_age, or could not be read",
-            DelayReason::InOrder => "an earlier message has not been sent yet",
-            DelayReason::QuestionGap => "another question was sent too recently",
-        }
-    }
-
-    /// Parses a message's last error. Returns `None` for an error from the gateway.
-    pub fn parse(last_error: &str) -> Option<Self> {
-        let reason = DelayReason::ALL.into_iter().find(|reason| reason.as_str() == last_error);
-        reason.or_else(|| Congestion::from_name(last_error).map(DelayReason::from))
-    }
-
-    fn to_wait_reason(self) -> WaitReason {
-        match self {
-            DelayReason::GatewayFailing => WaitReason::GatewayDown,
-            DelayReason::QueueFull | DelayReason::ConcurrencyLimit => WaitReason::QueueFull,
-            DelayReason::InOrder => WaitReason::InOrder,
-            DelayReason::Blocklist => WaitReason::Blocklist,
-            DelayReason::QuestionGap => WaitReason::QuestionGap,
-        }
-    }
-}
 
 /// A message, deferred request, order or billing instruction that has not been sent yet.
 #[derive(Clone, Debug, PartialEq)]
@@ -170,18 +76,11 @@ impl Customer {
         playbook: &Playbook,
         now: Timestamp,
     ) -> PendingDispatch {
-        let delay = message.last_error.as_deref().and_then(DelayReason::parse);
-        let reason = match (message.state, delay) {
-            (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist | DelayReason::QuestionGap))) => {
-                delay.to_wait_reason()
+        let reason = match message.wait_reason() {
+            WaitReason::InFlight | WaitReason::Retry if message.status.is_none() => {
+                self.guess_message_wait(message, contact, playbook, now)
             }
-            (_, Some(delay)) if message.is_parked() => delay.to_wait_reason(),
-            _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
-            (DeliveryState::InFlight, _) => WaitReason::InFlight,
-            (_, Some(delay)) => delay.to_wait_reason(),
-            _ if self.awaits_quiet_hours_end(contact, playbook, now) => WaitReason::QuietHours,
-            _ if message.attempts > 0 && message.last_error.is_none() => WaitReason::InFlight,
-            _ => WaitReason::Retry,
+            reason => reason,
         };
         let is_journey_message = *contact.kind == *MESSAGE;
         let subject = Some(Name::clone(&contact.offer));
@@ -202,8 +101,25 @@ impl Customer {
                 &contact.channel,
                 &contact.purpose,
                 contact.reserved_at,
-                message.attempts(),
+                &message.attempts(),
             )
+        }
+    }
+
+    /// Quiet hours and pauses have no sentence.
+    fn guess_message_wait(
+        &self,
+        message: &WaitingMessage,
+        contact: &Contact,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> WaitReason {
+        match message.wait_reason() {
+            WaitReason::InFlight if message.attempts > 0 => WaitReason::InFlight,
+            _ if self.awaits_quiet_hours_end(contact, playbook, now) => WaitReason::QuietHours,
+            WaitReason::Retry if message.attempts == 0 => WaitReason::Held,
+            _ if message.attempts == 0 => WaitReason::QuietHours,
+            reason => reason,
         }
     }
 
@@ -218,16 +134,37 @@ impl Customer {
         !objections.is_empty() && objections.iter().all(|objection| objection.on_hit == Some(OnQuiet::Defer))
     }
 
-    /// A deferred request waits for a blocklist, for quiet hours to end, for the best hour, or for its slot in a run.
+    fn guess_request_wait(
+        &self,
+        deferred: &DeferredRequest,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> WaitReason {
+        let zone = self.zone(playbook, now);
+        let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
+        match playbook.best_hour {
+            _ if deferred.awaits_blocklist => WaitReason::Blocklist,
+            _ if is_quiet || deferred.message.is_some() => WaitReason::QuietHours,
+            Some(_) => WaitReason::BestHour,
+            None if deferred.request.run.is_some() => WaitReason::RunRate,
+            None => WaitReason::QuietHours,
+        }
+    }
+
     fn pending_request(
         &self,
         deferred: &DeferredRequest,
         playbook: &Playbook,
         now: Timestamp,
     ) -> PendingDispatch {
-        let zone = self.zone(playbook, now);
-        let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
-        let has_run_rate = deferred.request.run.as_ref().is_some_and(|params| params.per_second > 0);
+        let reason = match deferred.wait {
+            Some(wait) if wait.until.is_some_and(|until| until <= now && until < deferred.next_at) => {
+                WaitReason::RunRate
+            }
+            Some(wait) => wait.reason,
+            None => self.guess_request_wait(deferred, playbook, now),
+        };
+
         PendingDispatch {
             contact_id: None,
             channel: Name::clone(&deferred.request.channel),
@@ -246,13 +183,7 @@ impl Customer {
                 .filter(|subject| is_journey_subject(subject)),
             origin: Some(deferred.request.origin()),
             since: deferred.since,
-            reason: match is_quiet {
-                _ if deferred.awaits_blocklist => WaitReason::Blocklist,
-                true => WaitReason::QuietHours,
-                false if deferred.message.is_some() => WaitReason::QuietHours,
-                false if playbook.best_hour.is_none() && has_run_rate => WaitReason::RunRate,
-                false => WaitReason::BestHour,
-            },
+            reason,
             attempts: 0,
             next_at: deferred.next_at,
             give_up_at: Some(deferred.give_up_at),
@@ -290,6 +221,10 @@ impl PendingDispatch {
             {
                 PendingDispatch { last_error: Some(RUN_ENDED_DETAIL.into()), ..self }
             }
+            // Its pause has ended, and the run's messages leave in their slots.
+            None if self.reason == WaitReason::Held && self.run.is_some() && holds.is_empty() => {
+                PendingDispatch { reason: WaitReason::RunRate, last_error: None, ..self }
+            }
             None => self,
         }
     }
@@ -322,7 +257,7 @@ impl PendingDispatch {
                 &order.channel,
                 ORDER,
                 order.created_at,
-                order.attempts(),
+                &order.attempts(),
             )
         };
 
@@ -339,7 +274,7 @@ impl PendingDispatch {
             BILLING,
             BILLING,
             since,
-            queued.attempts(),
+            &queued.attempts(),
         );
 
         if ix > 0 {
@@ -348,12 +283,7 @@ impl PendingDispatch {
         pending
     }
 
-    fn from_attempts(key: &str, channel: &str, purpose: &str, since: Timestamp, attempts: Attempts) -> Self {
-        let reason = match attempts.last_error.as_deref() {
-            Some(error) => DelayReason::parse(error).map_or(WaitReason::Retry, DelayReason::to_wait_reason),
-            None => WaitReason::InFlight,
-        };
-
+    fn from_attempts(key: &str, channel: &str, purpose: &str, since: Timestamp, attempts: &Attempts) -> Self {
         PendingDispatch {
             contact_id: Some(key.to_owned()),
             channel: channel.into(),
@@ -363,33 +293,11 @@ impl PendingDispatch {
             run: None,
             origin: None,
             since,
-            reason,
+            reason: attempts.status.wait.reason,
             attempts: attempts.count,
             next_at: attempts.next_at,
             give_up_at: attempts.give_up_at,
-            last_error: attempts.last_error,
+            last_error: attempts.description(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::DelayReason;
-
-    /// Stored customers contain these texts.
-    #[test]
-    fn stored_delay_texts_never_change() {
-        for (reason, stored) in [
-            (DelayReason::GatewayFailing, "the gateway has failed several times in a row"),
-            (DelayReason::QueueFull, "too many messages wait for their gateways"),
-            (DelayReason::ConcurrencyLimit, "it waited too long for capacity on its channel"),
-            (DelayReason::Blocklist, "a blocklist is older than its max_age, or could not be read"),
-            (DelayReason::InOrder, "an earlier message has not been sent yet"),
-            (DelayReason::QuestionGap, "another question was sent too recently"),
-        ] {
-            assert_eq!(reason.as_str(), stored);
-            assert_eq!(DelayReason::parse(stored), Some(reason));
-        }
-        assert_eq!(DelayReason::parse("connection refused"), None);
     }
 }

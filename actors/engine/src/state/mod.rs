@@ -57,6 +57,9 @@ pub mod measurement {
 /// The sections that [`crate::sending`] changes.
 pub mod sending {
     pub mod outbox;
+    pub(crate) mod attempts;
+    pub mod wait;
+    pub mod wait_text;
     pub mod parking;
     pub mod addresses;
     pub mod trace;
@@ -102,12 +105,14 @@ pub(crate) use profile::tags::TagWrite;
 pub(crate) use revision::Revision;
 pub(crate) use section::Section;
 pub(crate) use sending::addresses::UsedAddresses;
+pub(crate) use sending::attempts::{Attempts, Retried};
 pub(crate) use sending::outbox::drafts::MessageStepRef;
 pub(crate) use sending::outbox::{
     Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, OutboundContent, Outbox, UnsentMessage,
     WaitingMessage,
 };
 pub(crate) use sending::trace::TraceEvent;
+pub(crate) use sending::wait::{AttemptStatus, Wait, WaitReason};
 
 pub use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
 

@@ -5,13 +5,12 @@ use crate::state::orders::order::BillingWithOrders;
 use crate::state::section::Section;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use crate::state::sending::outbox::{Outbox, WaitingMessage};
-use crate::state::sending::parking::Place;
+use crate::state::sending::parking::Places;
 use crate::state::{ContactHistory, Customer, Order};
 use playbook::Playbook;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::lawful::is_service;
-use std::collections::BTreeSet;
 
 /// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.
 const BULK_LAG_MS_MAX: i64 = DAY_MS;
@@ -49,7 +48,7 @@ impl ScheduledWork {
         timer(&self.outbox, &self.journeys, &self.billing, playbook)
     }
 
-    pub fn places(&self) -> BTreeSet<Place> {
+    pub fn places(&self) -> Places {
         places(&self.outbox, &self.billing, &self.contacts)
     }
 
@@ -82,11 +81,7 @@ pub(crate) fn earliest(
         .min()
 }
 
-fn places(
-    outbox: &Outbox,
-    billing: &BillingWithOrders,
-    contacts: &Section<ContactHistory>,
-) -> BTreeSet<Place> {
+fn places(outbox: &Outbox, billing: &BillingWithOrders, contacts: &Section<ContactHistory>) -> Places {
     let messages = outbox.waiting().filter_map(|message| message.place(contacts));
     messages.chain(billing.orders.all().iter().filter_map(Order::place)).collect()
 }
@@ -146,7 +141,7 @@ impl Customer {
     }
 
     /// The places of its parked messages and orders.
-    pub fn places(&self) -> BTreeSet<Place> {
+    pub fn places(&self) -> Places {
         places(&self.outbox, &self.billing, &self.contacts)
     }
 

@@ -7,7 +7,7 @@ use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::alias::{ALIAS_VERSION, Alias, Merged};
 use crate::state::schedule::{Timer, TimerClass};
-use crate::state::sending::parking::Place;
+use crate::state::sending::parking::Places;
 use crate::state::snapshot::Snapshot;
 use crate::turn::outcome::Outcome;
 use crate::turn::timer::TimerChanges;
@@ -20,7 +20,6 @@ use playbook::base::identity::{
 };
 use playbook::base::unreadable::Unreadable;
 use serde_bytes::ByteBuf;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -72,7 +71,7 @@ impl StoredEntry {
                 let (places_before, places_after) = match &update {
                     EntryUpdate::Delete => {
                         outcome.timers = TimerChanges::between(scheduled.timer(playbook), None);
-                        (scheduled.places(), BTreeSet::new())
+                        (scheduled.places(), Places::new())
                     }
                     EntryUpdate::Save(_) if scheduled.may_have_changed(&customer) => {
                         outcome.timers =
@@ -92,7 +91,7 @@ impl StoredEntry {
             StoredEntry::Alias(alias) => {
                 let before = alias.next_due(id);
                 let (mut outcome, update) = alias.apply(id, command, turn.now);
-                let mut places = BTreeSet::new();
+                let mut places = Places::new();
                 let next_at = match &update {
                     EntryUpdate::Unchanged => before,
                     EntryUpdate::Save(snapshot) => {
@@ -105,7 +104,7 @@ impl StoredEntry {
                 };
                 let timer = |at| Timer { at, class: TimerClass::Service };
                 outcome.timers = TimerChanges::between(before.map(timer), next_at.map(timer));
-                outcome.timers.move_places(&BTreeSet::new(), &places, called);
+                outcome.timers.move_places(&Places::new(), &places, called);
                 if let Command::Timer(fired_at) = command {
                     outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }
@@ -115,10 +114,10 @@ impl StoredEntry {
     }
 
     /// The entry's places in backlogs. A customer who is being merged has none, and gets them back if the merge is aborted.
-    pub fn places(&self) -> BTreeSet<Place> {
+    pub fn places(&self) -> Places {
         match self {
             StoredEntry::Customer(customer) => customer.places(),
-            StoredEntry::Alias(_) => BTreeSet::new(),
+            StoredEntry::Alias(_) => Places::new(),
         }
     }
 

@@ -98,7 +98,7 @@ impl Customer {
             Command::Clearance(contact_id) => Reply::Clearance(self.on_clearance(contact_id, turn)?),
             Command::ClaimAttempt(claim) => {
                 effects.changed =
-                    self.as_sending().claim_message(claim) || self.as_orders().claim_order(claim);
+                    self.as_sending().claim_message(claim, turn) || self.as_orders().claim_order(claim, turn);
                 Reply::Dispatched { recorded: effects.changed }
             }
             Command::Dispatched(report) => {
@@ -134,8 +134,8 @@ impl Customer {
                 Reply::TimerFired { next_at: self.next_due() }
             }
             Command::Unpark(place) => {
-                self.as_sending().unpark_messages(place, turn.now, effects);
-                self.as_orders().unpark_orders(place, turn.now, effects);
+                self.as_sending().unpark_messages(place, turn, effects);
+                self.as_orders().unpark_orders(place, turn, effects);
                 Reply::TimerFired { next_at: None }
             }
             Command::Plans => Reply::Plans(Box::new(self.issued_plans())),

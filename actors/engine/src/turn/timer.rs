@@ -6,11 +6,10 @@
 use crate::effects::Effects;
 use crate::inputs::{Response, Turn};
 use crate::state::schedule::{Timer, TimerClass};
-use crate::state::sending::parking::Place;
+use crate::state::sending::parking::{Place, Places};
 use crate::state::{Customer, OpenResponseWindow};
 use playbook::Timestamp;
 use playbook::base::response::ResponseKind;
-use std::collections::BTreeSet;
 
 /// How a turn moves its customer's rows in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +19,7 @@ pub struct TimerChanges {
     /// The timers to remove after the save.
     pub to_remove: Vec<Timer>,
     /// The places in backlogs to insert before the save.
-    pub parked: Vec<Place>,
+    pub parked: Places,
     /// The places to remove after it.
     pub unparked: Vec<Place>,
 }
@@ -45,17 +44,12 @@ impl TimerChanges {
     }
 
     /// A place that was just `called` has left the node's memory, so it is inserted again if it is still taken.
-    pub(super) fn move_places(
-        &mut self,
-        before: &BTreeSet<Place>,
-        after: &BTreeSet<Place>,
-        called: Option<&Place>,
-    ) {
-        let is_new = |place: &&Place| !before.contains(*place) || called == Some(*place);
-        self.parked = after.iter().filter(is_new).cloned().collect();
+    pub(super) fn move_places(&mut self, before: &Places, after: &Places, called: Option<&Place>) {
+        self.parked.clone_from(after);
+        self.parked.retain(|place, _| !before.contains_key(place) || called == Some(place));
 
-        let stored = before.iter().chain(called.filter(|place| !before.contains(*place)));
-        self.unparked = stored.filter(|place| !after.contains(*place)).cloned().collect();
+        let stored = before.keys().chain(called.filter(|place| !before.contains_key(*place)));
+        self.unparked = stored.filter(|place| !after.contains_key(*place)).cloned().collect();
     }
 
     pub fn is_empty(&self) -> bool {

@@ -6,10 +6,9 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::offers::response_window::EXPIRED;
 use crate::sending::dispatch_report::DispatchResult;
-use crate::sending::waiting::DelayReason;
 use crate::state::policy::contact_history::MESSAGE;
 use crate::state::sending::trace::summarize_content;
-use crate::state::{Customer, TraceEvent};
+use crate::state::{Customer, TraceEvent, WaitReason};
 use crate::turn::outcome::{ContactTrace, Outcome};
 use crate::turn::{Command, Reply};
 use playbook::Timestamp;
@@ -54,8 +53,9 @@ impl Customer {
                     DispatchResult::Sent => (TraceEvent::Response(ResponseKind::Sent), None),
                     DispatchResult::NotSent { reason, .. } => {
                         // The gateway's own last error is more informative.
-                        let keeps_earlier_error = DelayReason::parse(reason).is_some()
-                            && self.feedback.trace.steps_for(id).next().is_some();
+                        let keeps_earlier_error =
+                            report.return_reason().and_then(WaitReason::congestion).is_some()
+                                && self.feedback.trace.steps_for(id).next().is_some();
                         (TraceEvent::NotSent, (!keeps_earlier_error).then(|| reason.clone()))
                     }
                     DispatchResult::Doubtful { reason } => (TraceEvent::MaybeSent, Some(reason.clone())),

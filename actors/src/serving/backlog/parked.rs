@@ -1,11 +1,13 @@
 //! The customers who have parked messages or orders, by channel and lane. Does no I/O.
 //!
-//! The due index is the source of truth. A shard's rows are read on takeover, and turns report new ones. A backlog that is too large
-//! for memory remembers the shards of the rows that it left out, and has them read again as it drains.
+//! The due index is the source of truth. A shard's rows are read on takeover and then hourly, and turns report new ones. A backlog that
+//! is too large for memory remembers the shards of the rows that it left out, and has them read again as it drains.
 
+use super::Room;
 use cluster::{Epoch, ShardId};
-use engine::state::sending::parking::{Lane, Place};
+use engine::state::sending::parking::{Lane, Place, ProbeGroup};
 use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::HOUR_MS;
 use playbook::{Name, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::{PARKED_OFFSET, TimerRow};
@@ -16,6 +18,8 @@ const ROWS_MAX: usize = 100_000;
 const RETRY_MS: i64 = 5_000;
 /// Further failed rows are left to a later read.
 const FAILED_MAX: usize = 1_024;
+/// A prime above [`ROWS_MAX`], whose multiples visit every row.
+const SCATTER: usize = 2_654_435_761;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ParkedRow {
@@ -56,6 +60,8 @@ pub struct ParkedQueue {
     epochs: Vec<Option<Epoch>>,
     /// The shards to read, each with the earliest time for that.
     unread: BTreeMap<u32, i64>,
+    /// When all shards were last due for a read, which finds the rows whose removal has failed.
+    all_read_at_ms: i64,
     channels: BTreeMap<Name, BTreeMap<Lane, LaneRows>>,
     /// By the time of their retry.
     failed: BTreeSet<(i64, ParkedRow)>,
@@ -66,9 +72,17 @@ pub struct ParkedQueue {
 
 #[derive(Debug, Default)]
 struct LaneRows {
-    rows: BTreeSet<ParkedRow>,
+    /// No group is empty.
+    groups: BTreeMap<ProbeGroup, BTreeSet<ParkedRow>>,
     /// The shards with rows that did not fit.
     overflowed: BTreeSet<u32>,
+}
+
+/// The rows of one group in one lane.
+struct Group<'a> {
+    name: &'a ProbeGroup,
+    first: &'a ParkedRow,
+    rows: &'a BTreeSet<ParkedRow>,
 }
 
 impl ParkedQueue {
@@ -87,21 +101,25 @@ impl ParkedQueue {
 
         if has_lost {
             for lane in self.channels.values_mut().flat_map(BTreeMap::values_mut) {
-                lane.rows.retain(|row| self.epochs[row.shard as usize].is_some());
+                lane.update_groups(|rows| rows.retain(|row| self.epochs[row.shard as usize].is_some()));
             }
         }
     }
 
     /// The next shard to read. Its rows go to [`ParkedQueue::add`].
     pub fn take_read(&mut self, now_ms: i64) -> Option<u32> {
+        if now_ms.abs_diff(self.all_read_at_ms) >= HOUR_MS.unsigned_abs() {
+            self.all_read_at_ms = now_ms;
+            let owned = (0..).zip(&self.epochs).filter(|(_, epoch)| epoch.is_some());
+            self.unread.extend(owned.map(|(shard, _)| (shard, i64::MIN)));
+        }
+
         loop {
             let unread =
                 self.unread.iter().find(|(_, at_ms)| is_due(**at_ms, now_ms)).map(|(shard, _)| *shard);
             let shard = unread.or_else(|| {
                 let lanes = self.channels.values_mut().flat_map(BTreeMap::values_mut);
-                lanes
-                    .filter(|lane| lane.rows.len() < ROWS_MAX / 2)
-                    .find_map(|lane| lane.overflowed.pop_first())
+                lanes.filter(|lane| lane.len() < ROWS_MAX / 2).find_map(|lane| lane.overflowed.pop_first())
             })?;
 
             self.unread.remove(&shard);
@@ -115,50 +133,80 @@ impl ParkedQueue {
         self.unread.entry(shard).or_insert(now_ms + RETRY_MS);
     }
 
-    pub fn add(&mut self, row: ParkedRow) {
+    /// A row that is in memory keeps its group, unless a turn has reported another.
+    pub fn add(&mut self, row: ParkedRow, group: ProbeGroup) {
         if self.epochs.get(row.shard as usize).is_none_or(Option::is_none) {
             return;
         }
+        if group != ProbeGroup::Unknown {
+            self.remove(&row);
+        }
 
         let lane = self.lane_mut(&row.place);
-        if lane.rows.len() < ROWS_MAX {
-            lane.rows.insert(row);
-        } else if !lane.rows.contains(&row) {
+        if lane.groups.values().any(|rows| rows.contains(&row)) {
+            return;
+        }
+        if lane.len() < ROWS_MAX {
+            lane.groups.entry(group).or_default().insert(row);
+        } else {
             lane.overflowed.insert(row.shard);
         }
     }
 
     pub fn remove(&mut self, row: &ParkedRow) {
-        self.lane_mut(&row.place).rows.remove(row);
+        self.lane_mut(&row.place).update_groups(|rows| _ = rows.remove(row));
     }
 
-    /// The most urgent lane in which something is parked.
+    /// The most urgent lane in which something is parked that has never failed.
     pub fn first_lane(&self, channel: &Name) -> Option<Lane> {
-        Some(first_row(self.channels.get(channel)?)?.place.lane)
+        let first = groups(self.channels.get(channel)?).find(|group| !group.name.has_failed())?;
+        Some(first.first.place.lane)
     }
 
     /// A channel's rows in memory, and the first of their expiries.
     pub fn count(&self, channel: &Name) -> (usize, Option<Timestamp>) {
-        let lanes = self.channels.get(channel).into_iter().flat_map(BTreeMap::values);
-        let first_expiry = lanes.clone().filter_map(|lane| Some(lane.rows.first()?.place.until)).min();
-        (lanes.map(|lane| lane.rows.len()).sum(), first_expiry)
+        let groups = || self.channels.get(channel).into_iter().flat_map(groups);
+        (groups().map(|group| group.rows.len()).sum(), groups().map(|group| group.first.place.until).min())
     }
 
-    /// The place that is next in each channel.
-    pub fn first_places(&self) -> impl Iterator<Item = &Place> {
-        self.channels.values().filter_map(first_row).map(|row| &row.place)
+    /// The first place of each group.
+    pub fn first_places(&self) -> impl Iterator<Item = (&Place, &ProbeGroup)> {
+        self.channels.values().flat_map(groups).map(|group| (&group.first.place, group.name))
     }
 
-    /// Takes the first row of a channel that has room for it. It is in flight until [`ParkedQueue::record_turn`].
-    pub fn take_next(&mut self, now_ms: i64, has_room: impl Fn(&Place) -> bool) -> Option<ParkedRow> {
+    /// Takes the next row of a channel that has room for it. It is in flight until [`ParkedQueue::record_turn`].
+    pub fn take_next(
+        &mut self,
+        now_ms: i64,
+        find_room: impl Fn(&Place, &ProbeGroup) -> Option<Room>,
+    ) -> Option<ParkedRow> {
         while self.failed.first().is_some_and(|(at_ms, _)| is_due(*at_ms, now_ms)) {
             let (_, row) = self.failed.pop_first()?;
-            self.add(row);
+            self.add(row, ProbeGroup::Unknown);
         }
 
-        let ready =
-            Vec::from_iter(self.channels.values().filter_map(first_row).filter(|row| has_room(&row.place)));
-        let row = ready[self.taken_count.checked_rem(ready.len())?].clone();
+        // Every other time, in a pattern that the rotation of the channels does not share.
+        let is_alternate = self.taken_count.count_ones() % 2 == 1;
+        let next_group = |lanes| {
+            let ready =
+                groups(lanes).filter_map(|group| Some((find_room(&group.first.place, group.name)?, group)));
+            // Retries are the oldest, but may be slow and in vain, so they get only half of a lane.
+            ready.min_by_key(|(room, group)| {
+                (*room, group.first.place.lane, is_alternate && group.name.has_failed(), group.first)
+            })
+        };
+        let ready = Vec::from_iter(self.channels.values().filter_map(next_group));
+        let (room, group) = &ready[self.taken_count.checked_rem(ready.len())?];
+
+        // The rows that are next may all have bad recipients, so a probe takes the newest, or any.
+        let row = match room {
+            Room::Free => group.first,
+            Room::Probe(_) if is_alternate => group.rows.last()?,
+            Room::Probe(_) => {
+                group.rows.iter().nth(self.taken_count.wrapping_mul(SCATTER) % group.rows.len())?
+            }
+        }
+        .clone();
         self.taken_count += 1;
         self.remove(&row);
         Some(row)
@@ -186,8 +234,21 @@ impl ParkedQueue {
     }
 }
 
-fn first_row(lanes: &BTreeMap<Lane, LaneRows>) -> Option<&ParkedRow> {
-    lanes.values().find_map(|lane| lane.rows.first())
+impl LaneRows {
+    fn len(&self) -> usize {
+        self.groups.values().map(BTreeSet::len).sum()
+    }
+
+    fn update_groups(&mut self, update: impl Fn(&mut BTreeSet<ParkedRow>)) {
+        self.groups.values_mut().for_each(update);
+        self.groups.retain(|_, rows| !rows.is_empty());
+    }
+}
+
+/// By lane.
+fn groups(lanes: &BTreeMap<Lane, LaneRows>) -> impl Iterator<Item = Group<'_>> {
+    let groups = lanes.values().flat_map(|lane| &lane.groups);
+    groups.filter_map(|(name, rows)| Some(Group { name, first: rows.first()?, rows }))
 }
 
 /// A retry that is further away than its delay was planned before the clock was set back.
@@ -207,6 +268,11 @@ mod tests {
         queue
     }
 
+    #[allow(clippy::unnecessary_wraps, reason = "it is passed as a callback")]
+    fn free(_: &Place, _: &ProbeGroup) -> Option<Room> {
+        Some(Room::Free)
+    }
+
     fn row(channel: &str, lane: Lane, number: u32) -> ParkedRow {
         let place = Place { channel: channel.into(), lane, until: Timestamp::from_ms(number.into()) };
         ParkedRow { place, shard: number % SHARDS, customer: CustomerId::new("ann").unwrap() }
@@ -217,16 +283,51 @@ mod tests {
         let rows = [(Lane::Regulatory, 9), (Lane::Service, 2), (Lane::Service, 3), (Lane::Marketing, 1)]
             .map(|(lane, number)| row("a/b", lane, number));
         let mut queue = owned_queue();
-        rows.iter().rev().for_each(|row| queue.add(ParkedRow::from_stored(&row.to_stored()).unwrap()));
+        for row in rows.iter().rev() {
+            queue.add(ParkedRow::from_stored(&row.to_stored()).unwrap(), ProbeGroup::Unknown);
+        }
 
         for row in &rows {
-            assert_eq!(queue.take_next(0, |_| true).as_ref(), Some(row));
+            assert_eq!(queue.take_next(0, free).as_ref(), Some(row));
             queue.record_turn(row, false, 0);
         }
-        assert_eq!(queue.take_next(RETRY_MS, |_| true).as_ref(), Some(&rows[0]));
+        assert_eq!(queue.take_next(RETRY_MS, free).as_ref(), Some(&rows[0]));
 
         queue.update_ownership(SHARDS, |_| None);
-        assert_eq!((queue.take_next(RETRY_MS, |_| true), queue.take_read(RETRY_MS)), (None, None));
+        assert_eq!((queue.take_next(RETRY_MS, free), queue.take_read(RETRY_MS)), (None, None));
+    }
+
+    #[test]
+    fn retries_share_their_lane_and_probes_reach_every_row() {
+        let filled = || {
+            let mut queue = owned_queue();
+            for number in 0..200 {
+                let group = if number < 100 { ProbeGroup::InDoubt } else { ProbeGroup::Orders };
+                queue.add(row("sms", Lane::Service, number), group);
+                queue.add(row("sms", Lane::Service, number), ProbeGroup::Unknown);
+            }
+            queue
+        };
+        let take = |mut queue: ParkedQueue, room: &dyn Fn(&Place, &ProbeGroup) -> Option<Room>| {
+            Vec::from_iter((0..32).map(|_| queue.take_next(0, room).unwrap().place.until.ms()))
+        };
+
+        assert_eq!(take(filled(), &free).iter().filter(|number| **number < 100).count(), 16);
+
+        let due_at = |group: &ProbeGroup| Timestamp::from_ms(group.has_failed().into());
+        let probes = take(filled(), &|_, group| Some(Room::Probe(due_at(group))));
+        assert!(probes.iter().all(|number| *number >= 100), "{probes:?}");
+        assert!(
+            probes[..2].contains(&199) && probes.iter().any(|number| (130..170).contains(number)),
+            "{probes:?}"
+        );
+    }
+
+    #[test]
+    fn shards_are_read_again_every_hour() {
+        let mut queue = owned_queue();
+        let mut count_reads = |now_ms| std::iter::from_fn(|| queue.take_read(now_ms)).count() as u32;
+        assert_eq!([0, HOUR_MS - 1, HOUR_MS, HOUR_MS + 1].map(&mut count_reads), [SHARDS, 0, SHARDS, 0]);
     }
 
     #[test]
@@ -238,15 +339,15 @@ mod tests {
             while let Some(shard) = queue.take_read(0) {
                 read_count += 1;
                 let numbers = stored.iter().filter(|number| *number % SHARDS == shard);
-                numbers.for_each(|number| queue.add(row("sms", Lane::Service, *number)));
+                numbers.for_each(|number| queue.add(row("sms", Lane::Service, *number), ProbeGroup::Unknown));
             }
         };
 
         read(&mut queue, &stored);
-        queue.add(row("push", Lane::Marketing, 1));
-        assert!(queue.take_next(0, |place| *place.channel == *"push").is_some());
+        queue.add(row("push", Lane::Marketing, 1), ProbeGroup::Orders);
+        assert!(queue.take_next(0, |place, _| (*place.channel == *"push").then_some(Room::Free)).is_some());
 
-        while let Some(row) = queue.take_next(0, |_| true) {
+        while let Some(row) = queue.take_next(0, free) {
             assert!(stored.remove(&(row.place.until.ms() as u32)));
             read(&mut queue, &stored);
         }

@@ -3,14 +3,14 @@
 //! The loop of the [timers](super::timers) drives this, within their rate.
 
 use crate::serving::backlog::parked::ParkedRow;
-use crate::serving::backlog::{BacklogEntry, Urgency};
+use crate::serving::backlog::{BacklogEntry, Room, Urgency};
 use crate::serving::call::CallPriority;
 use crate::serving::identity::{self, EntryRouter};
 use crate::serving::metrics;
 use crate::serving::region::Region;
 use crate::serving::region::timers::{READ_TIMEOUT, READS_IN_FLIGHT, READS_PER_ROUND};
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::state::sending::parking::{Congestion, Lane, Place};
+use engine::state::sending::parking::{Congestion, Lane, Place, ProbeGroup};
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use std::sync::Arc;
@@ -41,7 +41,9 @@ impl Region {
                 self.shared.store_for(CallPriority::Bulk).due(shard + PARKED_OFFSET, i64::MAX, usize::MAX);
             match timeout(READ_TIMEOUT, query).await {
                 Ok(Ok(rows)) => {
-                    rows.iter().filter_map(ParkedRow::from_stored).for_each(|row| parked.lock().add(row));
+                    for row in rows.iter().filter_map(ParkedRow::from_stored) {
+                        parked.lock().add(row, ProbeGroup::Unknown);
+                    }
                 }
                 _ => parked.lock().read_later(shard, now.ms()),
             }
@@ -54,7 +56,9 @@ impl Region {
     pub(super) fn has_moving_backlog(&self) -> bool {
         let parked = self.shared.backlog().parked.lock();
         parked.has_in_flight()
-            || parked.first_places().any(|place| self.congestion(place) != Some(Congestion::Down))
+            || parked
+                .first_places()
+                .any(|(place, group)| self.find_room(place, group) != Err(Congestion::Down))
     }
 
     pub(super) fn take_parked(&self, now_ms: i64) -> Option<Unparking> {
@@ -63,7 +67,7 @@ impl Region {
             .backlog()
             .parked
             .lock()
-            .take_next(now_ms, |place| self.congestion(place).is_none())?;
+            .take_next(now_ms, |place, group| self.find_room(place, group).ok())?;
         let room = self.shared.backlog().enter(&row.place.channel, row.place.lane);
         Some(Unparking { row, _room: room })
     }
@@ -87,8 +91,8 @@ impl Region {
         is_done
     }
 
-    fn congestion(&self, place: &Place) -> Option<Congestion> {
+    fn find_room(&self, place: &Place, group: &ProbeGroup) -> Result<Room, Congestion> {
         let backlog = self.shared.backlog();
-        backlog.congestion(&place.channel, place.lane, Urgency::Backlog, (self.shared.clock)())
+        backlog.find_room(&place.channel, place.lane, group, Urgency::Backlog, (self.shared.clock)())
     }
 }

@@ -1,10 +1,10 @@
 //! A turn's view of the channels' queues. A scan's turn that finds no room is discarded and repeated; any other parks its message.
 
-use crate::serving::backlog::Urgency;
+use crate::serving::backlog::{Room, Urgency};
 use crate::serving::shared::SharedState;
 use engine::forecast::run_hours;
 use engine::inputs::ChannelState;
-use engine::state::sending::parking::{Congestion, Lane};
+use engine::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::{Name, Playbook, Timestamp};
@@ -45,37 +45,44 @@ impl<'a> TurnChannels<'a> {
             command => !matches!(command, Command::EnterJourney(_)),
         }
     }
-}
 
-impl ChannelState for TurnChannels<'_> {
-    fn congestion(&self, channel: &Name, lane: Lane, earlier_attempts: u32) -> Option<Congestion> {
+    fn find_room(&self, channel: &Name, lane: Lane, group: &ProbeGroup) -> Result<Room, Congestion> {
+        let backlog = self.shared.backlog();
         let is_from_scan = self.is_from_scan();
         let urgency = match self.command {
-            // Its room has been kept.
-            Command::Unpark(place) if place.channel == *channel => return None,
-            Command::Timer(_) if earlier_attempts == 0 => Urgency::Backlog,
+            // Its room has been kept, but its group may have been unknown.
+            Command::Unpark(place) if place.channel == *channel => {
+                return match backlog.with_breaker(channel, |breaker| breaker.probe_at(group, self.now)) {
+                    Some(probe_at) if self.now < probe_at => Err(Congestion::Down),
+                    probe_at => Ok(probe_at.map_or(Room::Free, Room::Probe)),
+                };
+            }
+            Command::Timer(_) => Urgency::Backlog,
             _ if is_from_scan => Urgency::Backlog,
             _ => Urgency::Live,
         };
+        let room = backlog.find_room(channel, lane, group, urgency, self.now)?;
+
         let yields_to = |parked: Lane| {
             if is_from_scan { parked <= lane } else { lane == Lane::Marketing && parked < lane }
         };
-
-        let backlog = self.shared.backlog();
-        let congestion = backlog.congestion(channel, lane, urgency, self.now).or_else(|| {
-            self.shared
-                .backlog()
-                .parked
-                .lock()
-                .first_lane(channel)
-                .is_some_and(yields_to)
-                .then_some(Congestion::Busy)
-        })?;
-
-        if is_from_scan && (congestion == Congestion::Busy || self.waits_for_gateway(channel)) {
-            self.wait.set(Some(congestion));
+        let first_lane = backlog.parked.lock().first_lane(channel);
+        // Behind an open breaker, what is parked can't leave either.
+        if first_lane.is_some_and(yields_to) && !backlog.with_breaker(channel, |breaker| breaker.is_open()) {
+            return Err(Congestion::Busy);
         }
-        Some(congestion)
+        Ok(room)
+    }
+}
+
+impl ChannelState for TurnChannels<'_> {
+    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, Congestion> {
+        let room = self.find_room(channel, lane, &group).inspect_err(|congestion| {
+            if self.is_from_scan() && (*congestion == Congestion::Busy || self.waits_for_gateway(channel)) {
+                self.wait.set(Some(*congestion));
+            }
+        })?;
+        Ok(Admission { group, is_probe: room != Room::Free })
     }
 
     fn is_outstanding(&self, key: &str, attempt: u32) -> bool {

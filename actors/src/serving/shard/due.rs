@@ -28,7 +28,7 @@ const KEY: &str = "wake";
 pub fn due_rows(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Vec<TimerRow> {
     let timer = entry.next_due(id).map(|at| row(shard, id, Timer { at, class: TimerClass::Service }));
     let parked =
-        entry.places().into_iter().map(|place| ParkedRow { place, shard, customer: id.clone() }.to_stored());
+        entry.places().into_keys().map(|place| ParkedRow { place, shard, customer: id.clone() }.to_stored());
     timer.into_iter().chain(parked).collect()
 }
 
@@ -54,10 +54,10 @@ impl Shard {
             self.shared.timers.queue(timer.class).schedule(self.epoch, &queued);
         }
 
-        for place in &changes.parked {
+        for (place, group) in &changes.parked {
             let parked = self.parked_row(call, place);
             self.store_row(call, parked.to_stored()).await?;
-            self.shared.backlog().parked.lock().add(parked);
+            self.shared.backlog().parked.lock().add(parked, group.clone());
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use engine::inputs::addresses::AddressLookups;
 use engine::inputs::{Turn, UnitsLeft};
 use engine::policy::holds::active_for;
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::sending::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::outcome::Outcome;
@@ -151,10 +151,19 @@ impl Shard {
         let backlog = self.shared.backlog();
         match &*call.command {
             Command::Dispatched(report) => {
-                backlog.record_result(&report.contact_id, report.attempt..=report.attempt, &report.result);
+                backlog.record_result(report, report.attempt..=report.attempt, (self.shared.clock)());
             }
             Command::ReportOrder(report) => {
-                backlog.record_result(&report.order_id, 0..=u32::MAX, &DispatchResult::Sent);
+                let at = (self.shared.clock)();
+                let contact_id = report.order_id.clone();
+                let sent = DispatchReport {
+                    contact_id,
+                    attempt: 0,
+                    result: DispatchResult::Sent,
+                    at,
+                    returned: None,
+                };
+                backlog.record_result(&sent, 0..=u32::MAX, at);
             }
             _ => {}
         }

@@ -152,7 +152,13 @@ impl Tenant {
         for message in outcome.effects.dispatches.iter().filter(|_| has_receipts) {
             let contact_id = message.contact_id.clone();
             let attempt = message.attempt;
-            let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
+            let report = DispatchReport {
+                contact_id,
+                attempt,
+                result: DispatchResult::Sent,
+                at: self.now,
+                returned: None,
+            };
             released.extend(self.apply(person, &Command::Dispatched(report)).effects.dispatches);
         }
         outcome.effects.dispatches.extend(released);

@@ -9,13 +9,14 @@ use super::priority_queue::{MessageQueue, QueueSender, message_queue};
 use super::{GatewayContext, QueuedMessage};
 use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
-use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::recovery_hold;
 use crate::gateway::links::RewrittenLinks;
 use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::CodeRequest;
 use actix_web::rt;
+use actors::serving::backlog::breaker::Attempt;
+use actors::serving::backlog::results::slow_at;
 use actors::serving::error::TurnError;
 use actors::serving::span::{SpanKind, TraceSpan};
 use engine::effects::outbound::OutboundMessage;
@@ -25,8 +26,9 @@ use engine::rendering::links::{NO_LINKS_URL_DETAIL, has_unsigned_link, with_sign
 use engine::rendering::plain_text::with_plain_text;
 use engine::sending::at_most_once::AttemptClaim;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::waiting::DelayReason;
 use engine::state::orders::order::Order;
+use engine::state::sending::wait::WaitReason;
+use engine::state::sending::wait_text;
 use engine::turn::{Command, Reply};
 use node_api::order::OrderResult;
 use node_outbound::transport::Transport;
@@ -35,13 +37,14 @@ use node_runtime::jobs;
 use node_runtime::routing::Priority;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
+use playbook::base::version::ClusterVersion;
 use playbook::{Adapter, Destination, Name, vouchers};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// How many sent messages may release their slot while their results are still being saved: enough to benefit from group commit. After a
 /// crash they are resent under the same key, like those in flight.
@@ -50,8 +53,6 @@ const REPORTS_MAX: usize = 64;
 const REPORT_TRIES_MAX: u32 = 21;
 /// The delay between those attempts, multiplied by the attempt's number.
 const REPORT_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// For how many times `retry_first` the result of a relayed attempt is expected. The node that has it may have died.
-const RELAY_TIMEOUT_FACTOR: i64 = 3;
 /// How long a turn's consent check stays valid for a queued marketing message.
 const CONSENT_CHECK_TTL_MS: i64 = 1_000;
 /// How often idle connections are closed. They would count against `connections` after another node has taken over.
@@ -60,17 +61,15 @@ const CLOSE_IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// The producer's handle to a channel's queue.
 pub(super) struct ChannelQueue {
     queue_sender: QueueSender,
-    context: Arc<GatewayContext>,
 }
 
 impl ChannelQueue {
     /// Creates a queue, and the future that sends its messages until the queue is dropped.
-    pub fn new(channel: Name, context: Arc<GatewayContext>) -> (Self, impl Future<Output = ()>) {
+    pub fn new(channel: Name, context: &Arc<GatewayContext>) -> (Self, impl Future<Output = ()> + use<>) {
         let (queue_sender, messages) = message_queue();
         let worker = Rc::new(QueueWorker {
             channel,
-            context: Arc::clone(&context),
-            breaker: RefCell::default(),
+            context: Arc::clone(context),
             cached_kind: RefCell::default(),
             pacer: Pacer::new(),
             reports: Arc::new(Semaphore::new(REPORTS_MAX)),
@@ -82,17 +81,10 @@ impl ChannelQueue {
                 () = worker.close_idle_connections() => {}
             }
         };
-        (ChannelQueue { queue_sender, context }, work)
+        (ChannelQueue { queue_sender }, work)
     }
 
     pub fn push(&self, queued: QueuedMessage) {
-        let playbook = self.context.router.node().playbook();
-        if queued.test_send.is_none()
-            && let Some(adapter) =
-                playbook.as_ref().and_then(|active| active.playbook.adapter(&queued.message.channel))
-        {
-            self.context.health.record_dispatch(&queued.message, adapter);
-        }
         self.queue_sender.push(queued);
     }
 }
@@ -101,7 +93,6 @@ impl ChannelQueue {
 struct QueueWorker {
     channel: Name,
     context: Arc<GatewayContext>,
-    breaker: RefCell<Breaker>,
     /// The channel's kind, and the destination for which it was opened.
     cached_kind: RefCell<Option<(Destination, Rc<dyn ChannelKind>)>>,
     pacer: Pacer,
@@ -115,6 +106,24 @@ struct Route {
     /// `None` for a pool of vouchers.
     kind: Option<Rc<dyn ChannelKind>>,
     share: NodeShare,
+}
+
+/// An attempt that goes back to its customer without reaching the gateway.
+#[derive(Debug)]
+struct Returned {
+    reason: WaitReason,
+    detail: String,
+    not_before: Option<Timestamp>,
+}
+
+impl Returned {
+    fn new(reason: WaitReason) -> Self {
+        Returned::with_detail(reason, wait_text::sentence(reason).unwrap_or_default())
+    }
+
+    fn with_detail(reason: WaitReason, detail: impl Into<String>) -> Self {
+        Returned { reason, detail: detail.into(), not_before: None }
+    }
 }
 
 impl QueueWorker {
@@ -208,21 +217,29 @@ impl QueueWorker {
         let _in_flight_guard = hold_attributes
             .as_ref()
             .map(|hold_attributes| self.context.in_flight.track(contact_id, *attempt, hold_attributes));
-        if let Some(result) = self.find_obstacle(queued, &route, now).await {
-            tracing::debug!(channel = %self.channel, %contact_id, ?result, "did not attempt a message");
-            return self.report(queued, result, now).await;
+        if let Err(returned) = self.check_obstacles(queued, &route, now).await {
+            tracing::debug!(channel = %self.channel, %contact_id, ?returned, "did not attempt a message");
+            return self.report_return(queued, returned).await;
         }
 
         let readiness = route.kind.as_ref().map_or(Ok(()), |kind| kind.check_ready());
         if readiness.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {
             return;
         }
+        let slow_at = slow_at(&route.adapter);
         let SendOutcome { result, response: response_body, is_hard_bounce, is_opt_out, is_recipient_error } =
             match (readiness, vouchers::voucher_pool_name(&self.channel), &queued.message.order) {
                 (Err(reason), ..) => SendOutcome::not_sent(reason),
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
                 _ => self.send_to_gateway(queued, &route).await,
             };
+
+        let attempt = Attempt { is_slow: Instant::now() >= slow_at, ..Attempt::new(&queued.message, now) };
+        let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
+        let ended_at = (self.context.clock)();
+        self.context
+            .backlog
+            .with_breaker(&self.channel, |breaker| breaker.record(&attempt, gateway_result, ended_at));
 
         if queued.message.to.is_some()
             && matches!(result, DispatchResult::Sent | DispatchResult::Refused { .. })
@@ -236,14 +253,6 @@ impl QueueWorker {
             self.suppress(address, now).await;
         }
 
-        let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
-        self.context.health.record_attempt(&queued.message.channel, now, gateway_result);
-        self.with_breaker(&route, |breaker, now_ms| match gateway_result {
-            DispatchResult::Sent | DispatchResult::Refused { .. } => breaker.record_success(),
-            DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => {
-                breaker.record_failure(now_ms);
-            }
-        });
         metrics::count_message(failure_code(&result).unwrap_or("sent"));
 
         // A crash leaves an unreported at-most-once message in doubt, so `in_flight` bounds their number.
@@ -255,22 +264,18 @@ impl QueueWorker {
         let order_result =
             if is_order { OrderResult::parse_response(&response_body, contact_id) } else { None };
         match order_result {
-            Some(order_result) => {
-                self.context.health.record_result(&queued.message, &result);
-                self.deliver_result(queued, &Command::ReportOrder(order_result)).await;
-            }
-            None => self.report(queued, result, (self.context.clock)()).await,
+            Some(order_result) => self.deliver_result(queued, &Command::ReportOrder(order_result)).await,
+            None => self.report(queued, result, None).await,
         }
     }
 
-    /// The result to report instead of making an attempt, if something keeps the message back. The breaker comes last, so that
-    /// its single probe goes to a message that is sent.
-    async fn find_obstacle(
+    /// Checks whether something keeps the message back. The breaker comes last, so that its probe goes to a message that is sent.
+    async fn check_obstacles(
         &self,
         queued: &QueuedMessage,
         route: &Route,
         now: Timestamp,
-    ) -> Option<DispatchResult> {
+    ) -> Result<(), Returned> {
         let message = &queued.message;
         let holds = self.context.router.node().holds();
         let order_hold = || {
@@ -285,27 +290,32 @@ impl QueueWorker {
         if let Some(hold) = hold {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(&message.contact_id, now));
-            return Some(DispatchResult::NotSent { reason: hold.description(), not_before });
+            return Err(Returned { reason: WaitReason::Held, detail: hold.description(), not_before });
         }
 
         if now >= message.begin_by {
             // Queued too long: the customer must recheck whether it may be sent.
             metrics::count_message("too_late");
-            let reason = DelayReason::ConcurrencyLimit.as_str().to_owned();
-            return Some(DispatchResult::NotSent { reason, not_before: None });
+            return Err(Returned::with_detail(WaitReason::QueueFull, wait_text::TOO_LATE));
         }
         if let Err(reason) = self.recheck_consent(message, now).await {
             metrics::count_message("opted_out");
-            return Some(DispatchResult::NotSent { reason, not_before: None });
+            return Err(Returned::with_detail(WaitReason::Retry, reason));
         }
 
-        if let Err(open_ms) = self.with_breaker(route, |breaker, now_ms| breaker.admit(now_ms)) {
+        self.pass_breaker(message, route)
+    }
+
+    fn pass_breaker(&self, message: &OutboundMessage, route: &Route) -> Result<(), Returned> {
+        let now = (self.context.clock)();
+        let result = self
+            .context
+            .backlog
+            .with_breaker(&self.channel, |breaker| breaker.admit(message, &route.adapter, now));
+        result.map_err(|probe_at| {
             metrics::count_message("held_back");
-            let not_before = Some(now.plus_ms(i64::try_from(open_ms).unwrap_or(i64::MAX)));
-            let reason = DelayReason::GatewayFailing.as_str().to_owned();
-            return Some(DispatchResult::NotSent { reason, not_before });
-        }
-        None
+            Returned { not_before: Some(probe_at), ..Returned::new(WaitReason::GatewayDown) }
+        })
     }
 
     /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.
@@ -317,9 +327,13 @@ impl QueueWorker {
         let hash = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(hash % sessions.len() as u64) as usize]) else { return };
 
-        let timeout_ms = RELAY_TIMEOUT_FACTOR * route.adapter.retry_first_ms;
-        backlog.expect_result(message, Some(message.dispatched_at.plus_ms(timeout_ms)));
-        let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
+        if let Err(returned) = self.pass_breaker(message, route) {
+            return self.report_return(queued, returned).await;
+        }
+
+        backlog.expect_relayed(message, &route.adapter);
+        let admission = message.admission.clone().filter(|_| ClusterVersion::V5.is_active());
+        let relay = Command::Relay(Box::new(OutboundMessage { admission, ..message.clone() }), queued.epoch);
         let reply = router.call(&key, relay, call_priority(message)).await.map(|response| response.reply);
         if let Ok(Reply::Relayed { busy_ms }) = &reply {
             backlog.pause(&self.channel, message.lane(), Duration::from_millis(*busy_ms));
@@ -328,7 +342,6 @@ impl QueueWorker {
             // If the message did not arrive, the customer's timer dispatches it again.
             Ok(_) | Err(CallError::Turn(TurnError::MaybeApplied(_))) => {
                 metrics::count_message("relayed");
-                self.context.health.record_result(message, &DispatchResult::Sent);
                 queued.expected_by = None;
             }
             Err(CallError::Turn(TurnError::Overloaded { retry_after_ms, .. })) => {
@@ -337,10 +350,8 @@ impl QueueWorker {
             }
             Err(error) => {
                 metrics::count_message("not_sent");
-                let failed = SendOutcome::not_sent(format!(
-                    "the node with the gateway's session did not accept it: {error}"
-                ));
-                self.report(queued, failed.result, (self.context.clock)()).await;
+                let detail = format!("the node with the gateway's session did not accept it: {error}");
+                self.report_return(queued, Returned::with_detail(WaitReason::Retry, detail)).await;
             }
         }
     }
@@ -349,9 +360,7 @@ impl QueueWorker {
     async fn return_unsent(&self, queued: &QueuedMessage) {
         if queued.test_send.is_none() {
             metrics::count_message("dropped");
-            let reason = DelayReason::QueueFull.as_str().to_owned();
-            self.report(queued, DispatchResult::NotSent { reason, not_before: None }, (self.context.clock)())
-                .await;
+            self.report_return(queued, Returned::new(WaitReason::QueueFull)).await;
         }
     }
 
@@ -364,8 +373,8 @@ impl QueueWorker {
             Ok(_) => metrics::count_message("superseded"),
             Err(error) => {
                 metrics::count_message("not_sent");
-                let failed = SendOutcome::not_sent(format!("the attempt could not be recorded: {error}"));
-                self.report(queued, failed.result, (self.context.clock)()).await;
+                let detail = format!("the attempt could not be recorded: {error}");
+                self.report_return(queued, Returned::with_detail(WaitReason::Retry, detail)).await;
             }
         }
         false
@@ -475,24 +484,18 @@ impl QueueWorker {
         attempt
     }
 
-    fn with_breaker<T>(&self, route: &Route, action: impl FnOnce(&mut Breaker, u64) -> T) -> T {
-        let now_ms = u64::try_from((self.context.clock)().ms()).unwrap_or(0);
-        let mut breaker = self.breaker.borrow_mut();
-        breaker.limit_to(route.adapter.retry_max_ms.unsigned_abs(), now_ms);
-        let result = action(&mut breaker, now_ms);
-
-        let probe_at = breaker.open_until_ms().map(|at_ms| Timestamp::from_ms(at_ms as i64));
-        self.context.backlog.set_probe_at(&self.channel, probe_at);
-        result
+    async fn report_return(&self, queued: &QueuedMessage, returned: Returned) {
+        let result = DispatchResult::NotSent { reason: returned.detail, not_before: returned.not_before };
+        self.report(queued, result, ClusterVersion::V5.is_active().then_some(returned.reason)).await;
     }
 
     /// Reports the result to the customer. If the report is lost, the message is resent under the same key (at-least-once
     /// delivery).
-    async fn report(&self, queued: &QueuedMessage, result: DispatchResult, at: Timestamp) {
-        self.context.health.record_result(&queued.message, &result);
+    async fn report(&self, queued: &QueuedMessage, result: DispatchResult, returned: Option<WaitReason>) {
         let contact_id = queued.message.contact_id.clone();
         let attempt = queued.message.attempt;
-        let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at });
+        let at = (self.context.clock)();
+        let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned });
         self.deliver_result(queued, &command).await;
     }
 

@@ -79,6 +79,8 @@ mod tests {
             dispatched_at: at,
             begin_by: at,
             expires_at: at,
+            retry_at: None,
+            admission: None,
         };
         QueuedMessage {
             message,

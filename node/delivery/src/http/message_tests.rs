@@ -231,6 +231,8 @@ pub async fn send(
         dispatched_at: now,
         begin_by: now.plus_ms(i64::try_from(deadline_ms).unwrap_or(HOUR_MS)),
         expires_at: now.plus_ms(HOUR_MS),
+        retry_at: None,
+        admission: None,
     };
     let timeout = Duration::from_millis(deadline_ms.saturating_add(u64::try_from(adapter_ms).unwrap_or(0)));
     let personalised_for = renderer.customer.customer_id().clone();

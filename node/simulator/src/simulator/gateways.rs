@@ -2,18 +2,19 @@
 
 use super::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
+use actors::serving::backlog::breaker::{Attempt, Breaker};
 use engine::effects::outbound::OutboundMessage;
 use engine::orders::OrderReport;
 use engine::rendering::large_content::expand;
 use engine::rendering::plain_text::with_plain_text;
 use engine::sending::at_most_once::AttemptClaim;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::waiting::DelayReason;
+use engine::state::sending::wait::WaitReason;
+use engine::state::sending::wait_text;
 use engine::turn::{Command, Reply};
 use node_api::value::to_json;
-use node_delivery::gateway::breaker::Breaker;
-use playbook::Name;
 use playbook::vouchers::voucher_pool_name;
+use playbook::{Name, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 playbook::string_enum! {
@@ -56,8 +57,15 @@ impl Simulator {
         let at = self.now;
         let contact_id = || message.contact_id.clone();
         let attempt = message.attempt;
-        let report =
-            |result| Command::Dispatched(DispatchReport { contact_id: contact_id(), attempt, result, at });
+        let report = |result| {
+            Command::Dispatched(DispatchReport {
+                contact_id: contact_id(),
+                attempt,
+                result,
+                at,
+                returned: None,
+            })
+        };
         let is_voucher = voucher_pool_name(&message.channel).is_some();
         let behaviour = match self.gateways.behaviours.get(&message.channel) {
             _ if self.gateways.refuse_orders && message.order.is_some() => GatewayBehaviour::Refuse,
@@ -65,12 +73,9 @@ impl Simulator {
             None if is_voucher => GatewayBehaviour::Done,
             None => GatewayBehaviour::Accept,
         };
-        if let Err(open_ms) = self.pass_breaker(&message.channel, behaviour) {
-            let reason = DelayReason::GatewayFailing.as_str().to_owned();
-            return Some(report(DispatchResult::NotSent {
-                reason,
-                not_before: Some(at.plus_ms(open_ms as i64)),
-            }));
+        if let Err(probe_at) = self.pass_breaker(message, behaviour) {
+            let reason = wait_text::sentence(WaitReason::GatewayDown).unwrap_or_default().to_owned();
+            return Some(report(DispatchResult::NotSent { reason, not_before: Some(probe_at) }));
         }
         if message.is_at_most_once {
             let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id(), attempt });
@@ -108,18 +113,26 @@ impl Simulator {
         })
     }
 
-    /// Counts an attempt, or returns for how many milliseconds the channel's breaker stays open.
-    fn pass_breaker(&mut self, channel: &Name, behaviour: GatewayBehaviour) -> Result<(), u64> {
-        let now_ms = u64::try_from(self.now.ms()).unwrap_or(0);
-        let breaker = self.gateways.breakers.entry(Name::clone(channel)).or_default();
-        if let Some(adapter) = self.active.playbook.adapter(channel) {
-            breaker.limit_to(adapter.retry_max_ms.unsigned_abs(), now_ms);
+    /// Counts an attempt, or returns when its group may probe the channel.
+    fn pass_breaker(
+        &mut self,
+        message: &OutboundMessage,
+        behaviour: GatewayBehaviour,
+    ) -> Result<(), Timestamp> {
+        let breaker = self.gateways.breakers.entry(Name::clone(&message.channel)).or_default();
+        if let Some(adapter) = self.active.playbook.adapter(&message.channel) {
+            breaker.admit(message, adapter, self.now)?;
         }
-        breaker.admit(now_ms)?;
-        match behaviour {
-            GatewayBehaviour::Unavailable | GatewayBehaviour::Timeout => breaker.record_failure(now_ms),
-            _ => breaker.record_success(),
-        }
+
+        let result = match behaviour {
+            GatewayBehaviour::Unavailable => {
+                DispatchResult::NotSent { reason: String::new(), not_before: None }
+            }
+            GatewayBehaviour::Timeout => DispatchResult::Doubtful { reason: String::new() },
+            _ => DispatchResult::Sent,
+        };
+        let is_slow = behaviour == GatewayBehaviour::Timeout;
+        breaker.record(&Attempt { is_slow, ..Attempt::new(message, self.now) }, &result, self.now);
         Ok(())
     }
 

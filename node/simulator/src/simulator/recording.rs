@@ -3,10 +3,10 @@
 use super::Simulator;
 use crate::timeline::RecordKind;
 use engine::decision::reasons::main_reason::main_reason;
-use engine::sending::waiting::WaitReason;
 use engine::state::Customer;
 use engine::state::fact::{Fact, FactKind};
 use engine::state::orders::order::OrderState;
+use engine::state::sending::wait::WaitReason;
 use engine::turn::Reply;
 use engine::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;

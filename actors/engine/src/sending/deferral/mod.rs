@@ -10,9 +10,11 @@ pub(crate) mod spreading;
 use crate::inputs::Turn;
 use crate::policy::clearance::{Objection, quiet_hold};
 use crate::policy::quiet_hours::QuietHold;
+use crate::sending::SendingMut;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
-use crate::state::{Contact, Customer, Deferral};
+use crate::state::{Contact, Customer, Deferral, DeferredRequest, Retried, Wait, WaitReason};
 use playbook::Timestamp;
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 
 /// The code of a message that has waited, or would wait, for longer than it may.
@@ -31,6 +33,13 @@ impl Delay {
     /// A step outlasts a long pause, so that its journey keeps its order and spacing.
     pub fn for_paused_step(check_at: Timestamp) -> Self {
         Delay::Pause { check_at, wait_ms_max: SENDING_DELAY_MS_MAX }
+    }
+
+    pub fn reason(self) -> WaitReason {
+        match self {
+            Delay::Quiet(hold) => hold.reason,
+            Delay::Pause { .. } => WaitReason::Held,
+        }
     }
 
     /// Plans the wait of a message that was first due at `since`. `earlier_limit` is its expiry so far, if it has one.
@@ -66,6 +75,28 @@ impl Delay {
                 Ok(Deferral { since, next_at: check_at.min(give_up_at), give_up_at })
             }
         }
+    }
+}
+
+impl SendingMut<'_> {
+    pub(crate) fn delay_message(
+        &mut self,
+        contact_id: &str,
+        reason: WaitReason,
+        until: Timestamp,
+        turn: Turn<'_>,
+    ) {
+        if let Some(message) = self.outbox_mut().message_mut(contact_id) {
+            message.update_attempts(turn.version, |attempts| attempts.wait(reason, until));
+        }
+    }
+}
+
+impl DeferredRequest {
+    /// Records why it waits until its `next_at`.
+    pub(crate) fn with_reason(self, reason: WaitReason, turn: Turn<'_>) -> Self {
+        let wait = (turn.version >= ClusterVersion::V5).then(|| Wait::new(reason, self.next_at));
+        DeferredRequest { wait, awaits_blocklist: reason == WaitReason::Blocklist, ..self }
     }
 }
 

@@ -6,34 +6,32 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::sending::attempts::{Attempts, Retried};
-use crate::sending::dispatch_report::DispatchResult;
-use crate::sending::waiting::DelayReason;
-use crate::state::sending::parking::{Congestion, Lane, Place};
+use crate::state::sending::parking::{Admission, Congestion, Lane, Place, ProbeGroup};
+use crate::state::{Attempts, Retried};
 use playbook::{Name, Timestamp};
 
 /// The shortest time between two polls. Jitter may double it.
 const POLL_INTERVAL_MS: i64 = 10_000;
 
 impl Attempts {
-    /// Returns whether it was parked.
-    pub fn park_if_congested(&mut self, key: &str, channel: &Name, lane: Lane, turn: Turn<'_>) -> bool {
-        let congestion = turn.channels.and_then(|channels| channels.congestion(channel, lane, self.count));
-        congestion.inspect(|congestion| self.park(key, *congestion, turn)).is_some()
-    }
-
-    /// Parks it if the channel's queue has returned the attempt without making it.
-    pub fn park_if_returned(&mut self, key: &str, result: &DispatchResult, turn: Turn<'_>) {
-        if let Some(congestion) = result.congestion().filter(|_| turn.channels.is_some()) {
-            self.park(key, congestion, turn);
-        }
+    /// Parks it unless its channel admits an attempt. It belongs to `group` until it has failed.
+    pub fn admit(
+        &mut self,
+        key: &str,
+        channel: &Name,
+        lane: Lane,
+        group: ProbeGroup,
+        turn: Turn<'_>,
+    ) -> Option<Admission> {
+        let group = self.probe_group(group);
+        let Some(channels) = turn.channels else { return Some(Admission { group, is_probe: false }) };
+        channels.admit(channel, lane, group).inspect_err(|congestion| self.park(key, *congestion, turn)).ok()
     }
 
     /// Makes it due, if it is parked.
     pub fn unpark(&mut self, now: Timestamp) {
-        if let Some(congestion) = self.last_error.as_deref().and_then(Congestion::from_name) {
-            self.last_error = Some(DelayReason::from(congestion).as_str().into());
-            self.next_at = now;
+        if self.status.wait.is_parked() {
+            self.wait(self.status.wait.reason, now);
         }
     }
 
@@ -42,14 +40,14 @@ impl Attempts {
         let is_outstanding =
             self.count > 0 && turn.channels.is_some_and(|channels| channels.is_outstanding(key, self.count));
         if is_outstanding {
-            self.next_at = next_poll(key, turn.now);
+            self.await_gateway(next_poll(key, turn.now));
         }
         is_outstanding
     }
 
-    fn park(&mut self, key: &str, congestion: Congestion, turn: Turn<'_>) {
+    pub fn park(&mut self, key: &str, congestion: Congestion, turn: Turn<'_>) {
         self.time_out();
-        self.last_error = Some(congestion.as_str().into());
+        self.status.wait = congestion.into();
         self.next_at = self.give_up_at.unwrap_or_else(|| next_poll(key, turn.now));
     }
 }
@@ -59,50 +57,33 @@ fn next_poll(key: &str, now: Timestamp) -> Timestamp {
     now.plus_ms(POLL_INTERVAL_MS + jitter_ms as i64)
 }
 
-impl DispatchResult {
-    /// The congestion that kept the attempt from its gateway.
-    pub fn congestion(&self) -> Option<Congestion> {
-        let DispatchResult::NotSent { reason, .. } = self else { return None };
-        match DelayReason::parse(reason)? {
-            DelayReason::GatewayFailing => Some(Congestion::Down),
-            DelayReason::QueueFull | DelayReason::ConcurrencyLimit => Some(Congestion::Busy),
-            _ => None,
-        }
-    }
-}
-
-impl From<Congestion> for DelayReason {
-    fn from(congestion: Congestion) -> Self {
-        match congestion {
-            Congestion::Busy => DelayReason::QueueFull,
-            Congestion::Down => DelayReason::GatewayFailing,
-        }
-    }
-}
-
 impl SendingMut<'_> {
-    /// Returns whether the message was parked.
-    pub(crate) fn park_if_congested(&mut self, contact_id: &str, turn: Turn<'_>) -> bool {
-        let Some(contact) = self.contacts.get(contact_id) else { return false };
+    /// Parks the message unless its channel admits an attempt.
+    pub(crate) fn admit_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Option<Admission> {
+        let contact = self.contacts.get(contact_id)?;
         let channel = Name::clone(&contact.channel);
         let lane = Lane::of_purpose(&contact.purpose);
+        let group = ProbeGroup::of_contact(contact);
 
-        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return false };
-        message.update_attempts(|attempts| attempts.park_if_congested(contact_id, &channel, lane, turn))
+        let message = self.outbox_mut().message_mut(contact_id)?;
+        message
+            .update_attempts(turn.version, |attempts| attempts.admit(contact_id, &channel, lane, group, turn))
     }
 
-    pub(crate) fn unpark_messages(&mut self, place: &Place, now: Timestamp, effects: &mut Effects) {
-        let parked =
-            self.outbox.waiting().filter(|message| message.place(&self.contacts).as_ref() == Some(place));
+    pub(crate) fn unpark_messages(&mut self, place: &Place, turn: Turn<'_>, effects: &mut Effects) {
+        let parked = self
+            .outbox
+            .waiting()
+            .filter(|message| message.place(&self.contacts).is_some_and(|(own, _)| own == *place));
         for contact_id in Vec::from_iter(parked.map(|message| message.contact_id.clone())) {
-            self.unpark(&contact_id, now);
+            self.unpark(&contact_id, turn);
             effects.changed = true;
         }
     }
 
-    pub(crate) fn unpark(&mut self, contact_id: &str, now: Timestamp) {
+    pub(crate) fn unpark(&mut self, contact_id: &str, turn: Turn<'_>) {
         if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-            message.update_attempts(|attempts| attempts.unpark(now));
+            message.update_attempts(turn.version, |attempts| attempts.unpark(turn.now));
         }
     }
 }

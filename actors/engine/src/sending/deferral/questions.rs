@@ -4,36 +4,13 @@
 //! a reply answers, see `crate::conversation::text_reply`.
 
 use crate::inputs::Turn;
-use crate::sending::SendingMut;
-use crate::sending::waiting::DelayReason;
-use crate::state::{Contact, Customer, DeliveryState};
+use crate::state::{Contact, Customer, WaitReason};
 use playbook::base::decision_request::Direction;
 use playbook::base::origin::Origin;
 use playbook::journeys::{Action, MessageStep};
 use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Timestamp};
-
-impl SendingMut<'_> {
-    /// Postpones a queued message until its channel's gap has passed. Returns whether it has to wait.
-    pub(crate) fn await_question_gap(&mut self, contact_id: &str, turn: Turn<'_>) -> bool {
-        let gap_end = self.contacts.get(contact_id).and_then(|contact| self.question_gap_end(contact, turn));
-        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return false };
-        let reason = DelayReason::QuestionGap.as_str();
-
-        // A retry of a message that may have arrived asks nothing new.
-        if let Some(until) = gap_end
-            && !message.is_doubtful()
-        {
-            message.next_at = until.min(message.give_up_at);
-            message.last_error = Some(reason.into());
-            return true;
-        }
-
-        message.last_error.take_if(|error| **error == *reason);
-        false
-    }
-}
 
 impl Customer {
     /// The time from which the customer may have the message, or `None` if it is definitely unsent.
@@ -65,7 +42,7 @@ impl Customer {
     }
 
     /// When the contact may be sent, if it is a marketing question and another was sent too recently.
-    fn question_gap_end(&self, contact: &Contact, turn: Turn<'_>) -> Option<Timestamp> {
+    pub(crate) fn question_gap_end(&self, contact: &Contact, turn: Turn<'_>) -> Option<Timestamp> {
         let gap_ms = turn.active.playbook.channels.get(&contact.channel)?.question_gap_ms;
         if gap_ms == 0 || !self.is_marketing_question(contact, turn) {
             return None;
@@ -100,9 +77,10 @@ impl Customer {
         if contact.direction != Direction::Outbound || !contact.holds_slot() {
             return None;
         }
-        let is_in_flight = self.outbox.message(&contact.id).is_some_and(|message| {
-            message.state == DeliveryState::InFlight || message.attempts > 0 && message.last_error.is_none()
-        });
+        let is_in_flight = self
+            .outbox
+            .message(&contact.id)
+            .is_some_and(|message| message.attempts > 0 && message.wait_reason() == WaitReason::InFlight);
         if is_in_flight && contact.sent_at.is_none() {
             return Some(now);
         }

@@ -5,8 +5,9 @@
 //! is retried at the maximum backoff until the cause is fixed. If the playbook declares no billing, nothing is queued and billing
 //! polls instead. The node's gateway does the sending.
 
-use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
+use crate::state::sending::attempts::StoredAttempts;
+use crate::state::{AttemptStatus, Attempts, Customer, DeliveryState, Retried};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::{Name, Playbook};
@@ -38,6 +39,9 @@ pub struct PendingInstruction {
     /// When the next attempt is due.
     pub next_at: Timestamp,
     pub last_error: Option<Name>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<AttemptStatus>,
 }
 
 /// One customer's billing backlog.
@@ -55,6 +59,27 @@ impl Instruction {
     pub fn key(&self) -> String {
         let text = format!("{}\n{}", self.holder.as_str(), self.entry.id());
         format!("b-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()))
+    }
+}
+
+/// An instruction never expires. It is repeated until it is acknowledged, so doubt is not stored.
+impl Retried for PendingInstruction {
+    fn stored_attempts(&self) -> StoredAttempts {
+        Attempts {
+            count: self.attempts,
+            state: DeliveryState::NotSent,
+            next_at: self.next_at,
+            give_up_at: None,
+            last_error: self.last_error.clone(),
+            status: self.status,
+        }
+    }
+
+    fn store_attempts(&mut self, attempts: StoredAttempts) {
+        self.attempts = attempts.count;
+        self.next_at = attempts.next_at;
+        self.last_error = attempts.last_error;
+        self.status = attempts.status;
     }
 }
 
@@ -82,12 +107,18 @@ impl Billing {
         BillingState {
             waiting: self.waiting.len(),
             attempts: first.map_or(0, |pending| pending.attempts),
-            last_error: first.and_then(|pending| pending.last_error.clone()),
+            last_error: first.and_then(|pending| pending.attempts().description()),
         }
     }
 
     pub fn enqueue(&mut self, instruction: Instruction, now: Timestamp) {
-        self.waiting.push(PendingInstruction { instruction, attempts: 0, next_at: now, last_error: None });
+        self.waiting.push(PendingInstruction {
+            instruction,
+            attempts: 0,
+            next_at: now,
+            last_error: None,
+            status: None,
+        });
     }
 
     /// Appends a merged customer's queue. Nothing is dropped, so the limit may be exceeded.

@@ -9,6 +9,8 @@ use crate::state::journey::JourneyInstance;
 use crate::state::orders::billing::Billing;
 use crate::state::orders::sales::{OrderAccount, SalesLedger};
 use crate::state::section::{SectionBytes, SectionFormat};
+use crate::state::sending::attempts::StoredAttempts;
+use crate::state::{AttemptStatus, Attempts, DeliveryState, Retried};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -77,6 +79,9 @@ pub struct Order {
     /// `None` for an order of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<Box<OrderAccount>>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<AttemptStatus>,
 }
 
 playbook::string_enum! {
@@ -113,6 +118,11 @@ impl From<&JourneyInstance> for JourneyRef {
 }
 
 impl Order {
+    /// Its `reason` in the API: why it has failed, or has not been accepted yet.
+    pub fn description(&self) -> Option<Name> {
+        if self.status.is_some() { self.attempts().description() } else { self.reason.clone() }
+    }
+
     /// Whether its result is not known yet.
     pub fn is_open(&self) -> bool {
         matches!(self.state, OrderState::Waiting | OrderState::Taken)
@@ -158,7 +168,40 @@ impl Order {
         }
         (self.state, self.reason, self.changed_at) = (state, reason, at);
         self.next_at = None;
+        self.status = None;
         self.data.clear();
+    }
+}
+
+/// An order without an account does not store that an attempt is in flight.
+impl Retried for Order {
+    fn stored_attempts(&self) -> StoredAttempts {
+        let state = match &self.account {
+            _ if self.is_doubtful => DeliveryState::Doubtful,
+            Some(account) if account.is_in_flight => DeliveryState::InFlight,
+            _ => DeliveryState::NotSent,
+        };
+
+        Attempts {
+            count: self.attempts,
+            state,
+            next_at: self.next_at.unwrap_or(self.give_up_at),
+            give_up_at: Some(self.give_up_at),
+            last_error: self.reason.clone(),
+            status: self.status,
+        }
+    }
+
+    fn store_attempts(&mut self, attempts: StoredAttempts) {
+        self.attempts = attempts.count;
+        self.is_doubtful = attempts.state == DeliveryState::Doubtful;
+        // A settled order has no timer.
+        self.next_at = self.is_open().then_some(attempts.next_at);
+        self.reason = attempts.last_error;
+        self.status = attempts.status;
+        if let Some(account) = &mut self.account {
+            account.is_in_flight = attempts.state == DeliveryState::InFlight;
+        }
     }
 }
 
@@ -324,6 +367,7 @@ mod tests {
             reported_at: None,
             is_doubtful: false,
             account: None,
+            status: None,
         }
     }
 

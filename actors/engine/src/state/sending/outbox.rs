@@ -8,6 +8,7 @@ pub(crate) mod drafts;
 pub(crate) mod predictions;
 
 use crate::state::section::Section;
+use crate::state::{AttemptStatus, Wait};
 use drafts::{MessageStepRef, OutboxWithDrafts};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
@@ -36,7 +37,7 @@ pub struct OpenResponseWindow {
     pub until: Timestamp,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct WaitingMessage {
     /// Also the idempotency key.
     pub contact_id: String,
@@ -58,6 +59,35 @@ pub struct WaitingMessage {
     /// Fallback channels, in order.
     #[serde(rename = "others", default, skip_serializing_if = "Vec::is_empty")]
     pub fallback_channels: Vec<Name>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<AttemptStatus>,
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for WaitingMessage {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_status = self.status.is_some();
+        let has_others = has_status || !self.fallback_channels.is_empty();
+        let count = 9 + usize::from(has_others) + usize::from(has_status);
+        let mut fields = serializer.serialize_struct("WaitingMessage", count)?;
+        fields.serialize_field("contact_id", &self.contact_id)?;
+        fields.serialize_field("content", &self.content)?;
+        fields.serialize_field("script", &self.script)?;
+        fields.serialize_field("attempts", &self.attempts)?;
+        fields.serialize_field("next_at", &self.next_at)?;
+        fields.serialize_field("give_up_at", &self.give_up_at)?;
+        fields.serialize_field("standing", &self.state)?;
+        fields.serialize_field("last_error", &self.last_error)?;
+        fields.serialize_field("question", &self.request)?;
+        if has_others {
+            fields.serialize_field("others", &self.fallback_channels)?;
+        }
+        if has_status {
+            fields.serialize_field("status", &self.status)?;
+        }
+        fields.end()
+    }
 }
 
 /// The combined result of the attempts so far.
@@ -98,21 +128,33 @@ pub struct DeferredRequest {
     /// Sent in place of a decision; `request` then only supplies channel, purpose and origin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<Box<DeferredMessage>>,
+    /// After it, the request may still wait for its slot in a run. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Wait>,
 }
 
 impl DeferredRequest {
     pub(crate) fn new(request: DecisionRequest, deferral: Deferral) -> Self {
         let Deferral { since, next_at, give_up_at } = deferral;
-        DeferredRequest { request, since, next_at, give_up_at, awaits_blocklist: false, message: None }
+        DeferredRequest {
+            request,
+            since,
+            next_at,
+            give_up_at,
+            awaits_blocklist: false,
+            message: None,
+            wait: None,
+        }
     }
 }
 
 /// Rows are positional, so only trailing fields may be omitted.
 impl Serialize for DeferredRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_message = self.message.is_some();
+        let has_wait = self.wait.is_some();
+        let has_message = has_wait || self.message.is_some();
         let has_flag = has_message || self.awaits_blocklist;
-        let count = 4 + usize::from(has_flag) + usize::from(has_message);
+        let count = 4 + usize::from(has_flag) + usize::from(has_message) + usize::from(has_wait);
         let mut fields = serializer.serialize_struct("DeferredRequest", count)?;
         fields.serialize_field("question", &self.request)?;
         fields.serialize_field("since", &self.since)?;
@@ -123,6 +165,9 @@ impl Serialize for DeferredRequest {
         }
         if has_message {
             fields.serialize_field("message", &self.message)?;
+        }
+        if has_wait {
+            fields.serialize_field("wait", &self.wait)?;
         }
         fields.end()
     }

@@ -1,9 +1,11 @@
 //! The places of parked messages and orders in their channels' backlogs. See [`crate::sending::deferral::parking`].
 
-use crate::state::{ContactHistory, DeliveryState, Order, OrderState, Section, WaitingMessage};
+use crate::state::{Contact, ContactHistory, Order, OrderState, Retried, Section, WaitingMessage};
+use playbook::base::origin::Origin;
 use playbook::lawful::is_service;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 playbook::string_enum! {
     /// A channel's backlogs, the most urgent first. Since `ClusterVersion::V4`.
@@ -27,8 +29,8 @@ impl Lane {
 }
 
 playbook::string_enum! {
-    /// Why a channel takes no message now. As the last error, the text marks a message as parked, so it must never change.
-    /// Since `ClusterVersion::V4`; earlier releases take it for the error of an attempt.
+    /// Why a channel takes no message now. Peers and [earlier records](crate::state::sending::wait_text) have the text, so it must never
+    /// change. Since `ClusterVersion::V4`.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Congestion {
         Busy = "it waited for room in its channel's queue",
@@ -45,25 +47,70 @@ pub struct Place {
     pub until: Timestamp,
 }
 
+/// A customer's places, each with the group of what is parked there.
+pub type Places = BTreeMap<Place, ProbeGroup>;
+
+/// The groups that take turns at probing a gateway that is down, so that the bad recipients of one can't block the others.
+/// Since `ClusterVersion::V5`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ProbeGroup {
+    /// The messages of a campaign run, also through its journey.
+    Run(Name),
+    /// The messages of this journey, or else with this purpose.
+    Messages(Name),
+    /// Also billing instructions.
+    Orders,
+    /// Whatever has failed before, and was certainly not sent.
+    Failed,
+    /// Whatever may have been sent.
+    InDoubt,
+    /// The places that were read from the store.
+    Unknown,
+}
+
+impl ProbeGroup {
+    /// The group of a message that has never failed.
+    pub(crate) fn of_contact(contact: &Contact) -> Self {
+        let origin = contact.origin.as_ref();
+        if let Some(round) = origin.and_then(Origin::run) {
+            return ProbeGroup::Run(Name::clone(&round.run));
+        }
+        let journey = origin.and_then(Origin::step).map(|(journey, _)| journey);
+        ProbeGroup::Messages(Name::clone(journey.unwrap_or(&contact.purpose)))
+    }
+
+    pub fn has_failed(&self) -> bool {
+        matches!(self, ProbeGroup::Failed | ProbeGroup::InDoubt)
+    }
+}
+
+/// The terms on which a channel has admitted an attempt. Since `ClusterVersion::V5`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Admission {
+    pub group: ProbeGroup,
+    pub is_probe: bool,
+}
+
 impl WaitingMessage {
     pub fn is_parked(&self) -> bool {
-        self.state != DeliveryState::InFlight
-            && self.last_error.as_deref().and_then(Congestion::from_name).is_some()
+        self.attempts().status.wait.is_parked()
     }
 
     /// `None` unless it is parked.
-    pub(crate) fn place(&self, contacts: &Section<ContactHistory>) -> Option<Place> {
+    pub(crate) fn place(&self, contacts: &Section<ContactHistory>) -> Option<(Place, ProbeGroup)> {
         let contact = self.is_parked().then(|| contacts.get(&self.contact_id))??;
         let lane = Lane::of_purpose(&contact.purpose);
-        Some(Place { channel: Name::clone(&contact.channel), lane, until: self.next_at })
+        let place = Place { channel: Name::clone(&contact.channel), lane, until: self.next_at };
+        Some((place, self.attempts().probe_group(ProbeGroup::of_contact(contact))))
     }
 }
 
 impl Order {
     /// `None` unless it is parked.
-    pub(crate) fn place(&self) -> Option<Place> {
-        Congestion::from_name(self.reason.as_deref()?)?;
+    pub(crate) fn place(&self) -> Option<(Place, ProbeGroup)> {
         let until = self.next_at.filter(|_| self.state == OrderState::Waiting)?;
-        Some(Place { channel: Name::clone(&self.channel), lane: Lane::Service, until })
+        let attempts = Some(self.attempts()).filter(|attempts| attempts.status.wait.is_parked())?;
+        let place = Place { channel: Name::clone(&self.channel), lane: Lane::Service, until };
+        Some((place, attempts.probe_group(ProbeGroup::Orders)))
     }
 }

@@ -149,6 +149,7 @@ mod tests {
             last_error: None,
             request: None,
             fallback_channels: Vec::new(),
+            status: None,
         });
         let draft = |contact_id: &str| {
             let step = MessageStepRef {
