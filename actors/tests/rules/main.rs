@@ -88,6 +88,7 @@ mod delivery;
 mod chosen_offers;
 mod holds;
 mod waiting;
+mod merged_reminders;
 mod sending_order;
 mod best_hour;
 mod text_replies;

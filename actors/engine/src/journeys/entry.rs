@@ -293,7 +293,7 @@ impl Customer {
         }
     }
 
-    fn may_reenter(&self, journey: &Journey, last: Timestamp, turn: Turn<'_>) -> bool {
+    pub(super) fn may_reenter(&self, journey: &Journey, last: Timestamp, turn: Turn<'_>) -> bool {
         match journey.entry.reentry {
             Reentry::Never => journey.entry.restarts,
             _ if last.is_future_dated(turn.now) => true,

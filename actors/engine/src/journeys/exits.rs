@@ -1,4 +1,4 @@
-//! Ends instances from outside their steps: by `exit_on`, by a restart, or on request.
+//! Ends instances from outside their steps: by `exit_on`, by a restart, by a merge, or on request.
 //!
 //! Their queued messages are cancelled. Their orders continue, since the other system may already have them.
 
@@ -63,6 +63,31 @@ impl JourneysMut<'_> {
             ));
         }
         Ok((removed, cancelled))
+    }
+
+    /// Adopts the instances of a customer who is being merged. Returns those that end instead.
+    pub(crate) fn adopt_instances(&mut self, other: &Customer, turn: Turn<'_>) -> Vec<JourneyInstance> {
+        let is_repeat = |instance: &&JourneyInstance| {
+            let at_entry = Turn { now: instance.entered_at, ..turn };
+            let journey = turn.active.playbook.journeys.get(&instance.journey);
+            self.journeys.last_entry(&instance.journey, instance.key.as_ref()).is_some_and(|last| {
+                last >= at_entry.now
+                    || journey.is_none_or(|journey| !self.may_reenter(journey, last, at_entry))
+            })
+        };
+        let repeats = Vec::from_iter(other.journeys.running().filter(is_repeat));
+        self.journeys_mut().absorb(&other.journeys, &|instance| repeats.contains(&instance))
+    }
+
+    pub(crate) fn cancel_merged_messages(
+        &mut self,
+        instance: &JourneyInstance,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, instance);
+        let detail = "a merge of two customers ended its journey";
+        self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, effects);
     }
 
     /// Takes the exits that time or an import has made true, before a journey's offer is shown or accepted.

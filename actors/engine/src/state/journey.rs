@@ -431,29 +431,36 @@ impl Journeys {
         self.recent_exits.retain(|exit| exit.expires_at >= now);
     }
 
-    /// Adopts a merged customer's instances, except those that are active or past here too.
-    pub fn absorb(&mut self, other: &Journeys) {
+    /// Adopts a merged customer's instances, and returns those that it ends instead. `is_repeat` says whether a past entry here
+    /// excludes one.
+    pub fn absorb(
+        &mut self,
+        other: &Journeys,
+        is_repeat: &dyn Fn(&JourneyInstance) -> bool,
+    ) -> Vec<JourneyInstance> {
+        let mut ended = Vec::new();
         for exit in &other.recent_exits {
             self.record_exit(exit.clone());
         }
 
         for instance in &other.running {
             let is_duplicate = self.running.iter().any(|existing| existing.is_same_instance(instance))
-                || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
+                || is_repeat(instance);
             let is_full = !self.has_room_for(&instance.journey);
             let in_group = instance.group.is_some()
                 && self.running.iter().any(|existing| existing.group == instance.group);
             if is_duplicate || is_full || in_group {
                 self.end(instance.clone(), "merged".into(), instance.since);
+                ended.push(instance.clone());
             } else {
                 self.running.push(instance.clone());
             }
         }
 
-        // Last, or an instance would be taken for a duplicate of its own customer's earlier one.
         for past in &other.past {
             self.record_past(past.clone());
         }
+        ended
     }
 
     /// On unmerge, the survivor keeps the active instances. This customer records the history of both, so that no step is

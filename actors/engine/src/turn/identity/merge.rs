@@ -111,6 +111,15 @@ impl Customer {
             self.as_profile().convert_to_holdings();
             other.as_profile().convert_to_holdings();
         }
+        let mut effects = Effects { facts: Vec::from_iter(assignment_fact), ..Effects::changed() };
+
+        // Before the outboxes are joined, because the survivor's instance may look the same.
+        let queue = other.queue_state();
+        for ended in self.as_journeys().adopt_instances(&other, turn) {
+            other.as_journeys().cancel_merged_messages(&ended, turn, &mut effects);
+        }
+        other.count_waiting(&queue, turn.now, &mut effects);
+
         let undo = self.merge_from(&other, &turn.active.playbook, turn.now);
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();
@@ -118,7 +127,6 @@ impl Customer {
         if let Some(merge) = self.identity.merge_mut(link_number) {
             (merge.stage, merge.undo, merge.depth) = (MergeStage::Absorbed, undo, depth);
         }
-        let effects = Effects { facts: Vec::from_iter(assignment_fact), ..Effects::changed() };
         Outcome::new(Reply::Identity(IdentityReply::Done), effects)
     }
 

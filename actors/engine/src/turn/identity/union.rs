@@ -17,7 +17,7 @@ use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
 
 impl Customer {
-    /// Merges another customer into this one.
+    /// Merges another customer into this one, except for its journeys.
     pub(crate) fn merge_from(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
         self.absorb_protective_state(other);
         let grants = self.consents.absorb(other.consents.history().iter());
@@ -37,7 +37,6 @@ impl Customer {
         if !other.billing.ledger.is_empty() {
             self.billing.ledger.absorb(&other.billing.ledger);
         }
-        self.journeys.absorb(&other.journeys);
         if !other.addresses.is_empty() {
             self.addresses.absorb(&other.addresses);
         }
