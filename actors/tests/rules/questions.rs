@@ -317,3 +317,22 @@ fn an_answer_stores_its_reply_in_its_own_tag() {
     check("tag: reason", "tag: age", "can't store every reply");
     check("exit: cancelled", "set_tag: {reason: data.text}, then: end", "looks like a formula");
 }
+
+#[test]
+fn a_machine_that_answers_every_text_gets_twenty_and_the_journey_ends() {
+    // The time between two replies, and the texts that 60 replies get.
+    for (gap_ms, expected_count, expected_end) in [(MINUTE_MS, 20, "reply_loop"), (2 * HOUR_MS, 61, "")] {
+        let mut case = Case::new();
+        case.publish(&PLAYBOOK.replace(ANSWERS, "[{words: [cancel], then: cancelled}, {then: ask}]"));
+        case.event("trial");
+        for number in 0..60 {
+            case.reply(&format!("r{number}"), "beep");
+            case.run_for(gap_ms);
+        }
+
+        assert_eq!((case.sent_count, &*case.trial_end()), (expected_count, expected_end));
+        let codes =
+            Vec::from_iter(case.ann.customer().outbox.unsent().iter().map(|unsent| unsent.code.to_string()));
+        assert_eq!(codes.concat(), expected_end);
+    }
+}

@@ -123,6 +123,7 @@ pub fn not_sent(code: &str) -> String {
         "order_in_doubt" => "an earlier order has no result yet",
         "journey_gone" => "the journey was removed",
         "journey_exited" => "the customer left the journey first",
+        "reply_loop" => "replies kept repeating the step",
         "too_late" => "the date that it was to precede has passed",
         "timed_out" => "the step timed out before its first attempt",
         "id_retired" => "the number has a new owner",

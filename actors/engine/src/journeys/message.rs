@@ -14,16 +14,25 @@ use crate::sending::deferral::Delay;
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::journey::PausedMessage;
 use crate::state::{Customer, JourneyInstance, JourneyRef, MessageStepRef, UnsentMessage};
-use playbook::Name;
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
-use playbook::journeys::MessageStep;
+use playbook::journeys::{Action, MessageStep, WaitCondition};
+use playbook::replies::REPLY_EVENT;
+use playbook::{Journey, Name};
+
+/// The most texts in a day from a step to which replies keep returning. A machine may answer every one.
+const REPLY_LOOP_TEXTS_MAX: usize = 20;
+/// The code of the text beyond that, and the reason with which its journey ends.
+const REPLY_LOOP: &str = "reply_loop";
 
 impl JourneysMut<'_> {
     /// Queues the step's message, waits until it may, or records why it is withheld.
     pub(super) fn enter_message_step(
         &mut self,
         instance: &mut JourneyInstance,
+        journey: &Journey,
         step: &MessageStep,
         turn: Turn<'_>,
         effects: &mut Effects,
@@ -39,13 +48,25 @@ impl JourneysMut<'_> {
             instance.sending.blocked_until = Some(earlier.next_at);
             return NextStep::Stay;
         }
-        let (code, detail) = match self.queue_step_message(instance, step, turn, effects) {
+        let result = if self.is_in_reply_loop(instance, journey, turn.now) {
+            Err((
+                REPLY_LOOP,
+                format!("replies have made this step send {REPLY_LOOP_TEXTS_MAX} texts in a day"),
+            ))
+        } else {
+            self.queue_step_message(instance, step, turn, effects)
+        };
+        let (code, detail) = match result {
             Ok(next) => return next,
             Err(reason) => reason,
         };
         let channel = self.step_channel(step, turn);
         let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
         self.as_sending().record_not_sent(withheld, effects);
+        if code == REPLY_LOOP {
+            return NextStep::End(REPLY_LOOP.into());
+        }
+
         let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
             return NextStep::To(step.otherwise);
         };
@@ -132,6 +153,25 @@ fn after_queueing(
 }
 
 impl Customer {
+    fn is_in_reply_loop(&self, instance: &JourneyInstance, journey: &Journey, now: Timestamp) -> bool {
+        let visits = instance.trail.iter().filter(|(step, _)| *step == instance.step).count();
+        // So many timeouts are the author's own loop.
+        let timeouts: u32 = instance.ignored.iter().map(|(_, count)| count).sum();
+        if visits < 2
+            || timeouts as usize >= REPLY_LOOP_TEXTS_MAX
+            || !journey.steps.iter().any(|step| awaits_reply(&step.action))
+        {
+            return false;
+        }
+
+        let own_step = Some((&instance.journey, &instance.step));
+        let texts = self
+            .contacts
+            .filter_by_subject(|contact| contact.origin.as_ref().and_then(Origin::step) == own_step);
+        let recent = texts.filter(|text| (0..DAY_MS).contains(&now.since_ms(text.progress.reserved_at)));
+        recent.count() >= REPLY_LOOP_TEXTS_MAX
+    }
+
     /// The step's channel, or the customer's first choice.
     fn step_channel(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
@@ -146,6 +186,16 @@ impl Customer {
                 steps.find(|(_, count)| self.message_id(&message_key(instance, *count)) == *contact_id)?;
             Some((&instance.journey, step))
         })
+    }
+}
+
+fn awaits_reply(action: &Action) -> bool {
+    match action {
+        Action::Message(step) => step.question.is_some(),
+        Action::Wait(wait) => {
+            matches!(&wait.condition, WaitCondition::Event { kind, .. } if **kind == *REPLY_EVENT)
+        }
+        _ => false,
     }
 }
 

@@ -370,7 +370,7 @@ impl JourneysMut<'_> {
                 NextStep::To(choose_branch(branches, &inputs))
             }
             Action::Offer(step) => self.enter_offer_step(instance, step, turn, effects),
-            Action::Message(step) => self.enter_message_step(instance, step, turn, effects),
+            Action::Message(step) => self.enter_message_step(instance, journey, step, turn, effects),
             Action::Order(step) => self.enter_order_step(instance, journey, step, turn, effects),
             Action::SetTag { tags, then } => {
                 for (number, value) in tags {

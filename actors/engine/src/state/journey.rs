@@ -204,7 +204,7 @@ pub struct PastJourney {
     pub key: Option<Name>,
     pub entered_at: Timestamp,
     pub ended_at: Timestamp,
-    /// `end`, an exit step's reason, `exit_on`, `restarted`, `removed`, `ignored`, `offer_gone`, `definition_gone` or `migrated`.
+    /// `end`, an exit step's reason, `exit_on`, `restarted`, `removed`, `ignored`, `offer_gone`, `definition_gone`, `reply_loop`, `merged` or `migrated`.
     pub reason: Name,
     /// Goals reached.
     pub goals: Vec<Name>,
