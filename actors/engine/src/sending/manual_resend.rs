@@ -5,8 +5,8 @@ use crate::inputs::Turn;
 use crate::policy::clearance::check_audience;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
-use crate::sending::campaign::RUN_ENDED;
-use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
+use crate::sending::campaign::{RUN_ENDED, RUN_ENDED_DETAIL};
+use crate::sending::send_and_retry::PendingRequest;
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::{Customer, Deferral, DeferredRequest, OutboundContent, UnsentMessage};
 use playbook::Name;
@@ -47,58 +47,32 @@ impl SendingMut<'_> {
             let detail = format!("there is no unsent message {contact_id}, or it was already resent");
             return Err(CommandError::new("unknown_message", detail));
         };
-        if unsent.doubtful {
-            let detail = "it may have been sent, and counts as sent: it is not sent a second time";
-            return Err(CommandError::new("may_have_been_sent", detail));
-        }
-        let hold_attributes = HoldAttributes::for_channel(&unsent.channel);
-        if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
-            return Err(CommandError::new(CODE, hold.description()));
-        }
-        let payload = unsent.payload.map(|payload| *payload);
-        let sent = match payload {
-            None => {
-                return Err(CommandError::new(
-                    "unknown_message",
-                    "it was abandoned by a release that did not store message contents",
-                ));
-            }
-            Some(OutboundContent::Request(request)) => {
-                if check_audience(&request, self, &turn.active.playbook, turn.now).is_some() {
-                    return Ok(None);
-                }
-                let request = DecisionRequest {
-                    request_id: None,
-                    contact_key: None,
-                    run: request
-                        .is_notice()
-                        .then(|| Box::new(RunParams { is_notice: true, ..RunParams::default() })),
-                    explicit_origin: Some(Box::new(Origin::Resend)),
-                    ..request
-                };
-                if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
-                    return Err(refusal);
-                }
-                let before = self.encode();
-                self.decide_and_reserve(
-                    &PendingRequest { request: &request, since: turn.now, give_up_at: None },
-                    &before,
-                    turn,
-                )
-                .effects
-            }
-            Some(OutboundContent::Message { content, purpose, subject }) => {
-                let key = format!("again\n{contact_id}");
-                let channel = Some(Name::clone(&unsent.channel));
-                let message =
-                    MessageToSend { key, channel, purpose, subject, content, origin: Some(Origin::Resend) };
-                let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
-                match self.send_step_message(&message, step.as_ref(), turn) {
-                    Ok(sent) => sent,
-                    Err(objection) => return Err(CommandError::new(objection.code, objection.detail)),
-                }
-            }
+        check_resend(&unsent, None, turn)?;
+        let Some(DeferredRequest { request, message, .. }) = self.request_again(&unsent, turn) else {
+            let detail = "it was abandoned by a release that did not store message contents";
+            return Err(CommandError::new("unknown_message", detail));
         };
+
+        let is_outside_audience = check_audience(&request, self, &turn.active.playbook, turn.now).is_some();
+        let request = DecisionRequest {
+            contact_key: None,
+            run: request.is_notice().then(|| Box::new(RunParams { is_notice: true, ..RunParams::default() })),
+            explicit_origin: Some(Box::new(Origin::Resend)),
+            ..request
+        };
+        let sent = if let Some(message) = message {
+            self.send_step_message(&message.to_message(&request), message.step.as_ref(), turn)
+                .map_err(|objection| CommandError::new(objection.code, objection.detail))?
+        } else if is_outside_audience {
+            return Ok(None);
+        } else if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
+            return Err(refusal);
+        } else {
+            let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
+            let before = self.encode();
+            self.decide_and_reserve(&pending, &before, turn).effects
+        };
+
         self.outbox_mut().take_unsent(contact_id);
         let contact_id = sent.contacts.first().map(|contact| contact.id.clone());
         effects.absorb(sent);
@@ -114,23 +88,19 @@ impl Customer {
         unsent: &UnsentMessage,
         turn: Turn<'_>,
     ) -> Result<DeferredRequest, InternedStr> {
-        let holds = &turn.active.holds;
-        let run = unsent.origin.as_ref().and_then(Origin::run).map(|round| &round.run);
-        let hold_attributes =
-            HoldAttributes { run: run.cloned(), ..HoldAttributes::for_channel(&unsent.channel) };
-
         if !self.outbox.unsent().contains(unsent) {
             return Err("unknown_message");
-        } else if unsent.doubtful {
-            return Err("may_have_been_sent");
-        } else if run.and_then(|run| holds.deadline(run)).is_some_and(|deadline| deadline.at <= turn.now) {
-            return Err(RUN_ENDED);
-        } else if holds.find_blocking(&hold_attributes).is_some() {
-            return Err(CODE);
-        } else if self.outbox.is_full() {
+        }
+        let run = unsent.origin.as_ref().and_then(Origin::run).map(|round| &round.run);
+        check_resend(unsent, run, turn).map_err(|error| error.code)?;
+        if self.outbox.is_full() {
             return Err("outbox_full");
         }
+        self.request_again(unsent, turn).ok_or("no_content")
+    }
 
+    /// `None` if the message's content is not known.
+    fn request_again(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Option<DeferredRequest> {
         let deferral =
             Deferral { since: turn.now, next_at: turn.now, give_up_at: turn.now.plus_ms(CONTACT_TTL_MS) };
         match (unsent.payload.as_deref(), &unsent.contact_id) {
@@ -147,7 +117,7 @@ impl Customer {
                     step: self.outbox.draft(contact_id).and_then(|draft| draft.step.clone()),
                     fallback_channels: Vec::new(),
                 };
-                Ok(DeferredRequest {
+                Some(DeferredRequest {
                     message: Some(Box::new(message)),
                     ..DeferredRequest::new(request, deferral)
                 })
@@ -156,9 +126,24 @@ impl Customer {
             (Some(OutboundContent::Request(request)), _)
                 if unsent.contact_id.is_some() || request.run.is_some() =>
             {
-                Ok(DeferredRequest::new(DecisionRequest { request_id: None, ..request.clone() }, deferral))
+                Some(DeferredRequest::new(DecisionRequest { request_id: None, ..request.clone() }, deferral))
             }
-            _ => Err("no_content"),
+            _ => None,
         }
     }
+}
+
+/// `run` is set if the message stays one of that run.
+fn check_resend(unsent: &UnsentMessage, run: Option<&Name>, turn: Turn<'_>) -> Result<(), CommandError> {
+    if unsent.doubtful {
+        let detail = "it may have been sent, and counts as sent: it is not sent a second time";
+        return Err(CommandError::new("may_have_been_sent", detail));
+    }
+
+    let holds = &turn.active.holds;
+    if run.and_then(|run| holds.deadline(run)).is_some_and(|deadline| deadline.at <= turn.now) {
+        return Err(CommandError::new(RUN_ENDED, RUN_ENDED_DETAIL));
+    }
+    let attributes = HoldAttributes { run: run.cloned(), ..HoldAttributes::for_channel(&unsent.channel) };
+    holds.find_blocking(&attributes).map_or(Ok(()), |hold| Err(CommandError::new(CODE, hold.description())))
 }

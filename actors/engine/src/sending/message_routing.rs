@@ -73,14 +73,7 @@ impl SendingMut<'_> {
         effects: &mut Effects,
     ) {
         let request = pending.request;
-        let message = MessageToSend {
-            key: deferred.key.clone(),
-            channel: Some(Name::clone(&request.channel)),
-            purpose: request.purpose.clone().unwrap_or_default(),
-            subject: Name::clone(&deferred.journey),
-            content: deferred.content.clone(),
-            origin: request.explicit_origin.as_deref().cloned(),
-        };
+        let message = deferred.to_message(request);
         let channels = Vec::from_iter(message.channel.iter().chain(&deferred.fallback_channels).cloned());
         let route = self.route_or_switch(&message, &channels, turn);
 
@@ -307,6 +300,19 @@ impl Customer {
         contact.charge = Some(self.charge_for(&contact, &message.content, turn));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact
+    }
+}
+
+impl DeferredMessage {
+    pub(crate) fn to_message(&self, request: &DecisionRequest) -> MessageToSend {
+        MessageToSend {
+            key: self.key.clone(),
+            channel: Some(Name::clone(&request.channel)),
+            purpose: request.purpose.clone().unwrap_or_default(),
+            subject: Name::clone(&self.journey),
+            content: self.content.clone(),
+            origin: request.explicit_origin.as_deref().cloned(),
+        }
     }
 }
 
