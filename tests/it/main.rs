@@ -24,6 +24,7 @@ mod smpp;
 mod pilot;
 mod smtp;
 mod http_channel;
+mod bad_recipients;
 mod campaigns;
 mod call_lists;
 mod one_conversation;

@@ -3,6 +3,8 @@
 mod tenant;
 mod backpressure;
 mod backlogs;
+mod bad_recipients;
+mod delivery_simulation;
 mod bulk_retry;
 mod waits;
 mod dry_runs;

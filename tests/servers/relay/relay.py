@@ -17,6 +17,7 @@ from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword
 REFUSALS = {
     "gone": "550 No such user",
     "full": "552 5.2.2 Mailbox full",
+    "invalid": "501 Syntax error in parameters or arguments",
     "later": "451 4.3.0 Try again later",
     "typo": "550 5.1.1 <bounces@telco.example> User unknown",
     "denied": "550 5.7.1 Relay access denied",

@@ -3,7 +3,7 @@
 use super::{DAY, Duration, Json, Tenant, json};
 use futures_util::FutureExt;
 use storage::faulty::{Fault, Gate, Operation};
-use storage::{PARKED_OFFSET, TimerIndex};
+use storage::{PARKED_OFFSET, StoreError, TimerIndex};
 use tests::harness::wait_until;
 
 const JOURNEYS: &str = "orders: [{id: credit, to: sms, done_when: taken}]
@@ -31,6 +31,7 @@ journeys:
       - {id: tell, message: {channel: push, purpose: service, content: {text: Tip}}, then: end}";
 const EVENTS: &str =
     "events: [{type: overdue}, {type: paid}, {type: roams}, {type: dropped}, {type: joined}, ";
+const SLOW_RETRIES: &str = "retry_first: 30m, retry_most: 30m";
 /// More than an idle channel admits.
 const FEW: usize = 160;
 /// Ten times what any queue holds.
@@ -135,6 +136,32 @@ fn a_merge_keeps_a_parked_message_and_an_erasure_or_an_exit_drops_it() {
 }
 
 #[test]
+fn a_place_whose_removal_has_failed_is_gone_an_hour_later() {
+    let tenant = start(1, "");
+    tenant.set_gateway_status(Some(503));
+    send_events(&tenant, "overdue", 40);
+    tenant.pass(60);
+
+    let store = tenant.nodes.store_of(0);
+    store.set_fault_policy(|call| match call.operation {
+        Operation::RemoveTimers => Fault::FailBefore(StoreError::Unavailable("a test".into())),
+        _ => Fault::Pass,
+    });
+    let parked = waiting(&tenant).into_iter().find(|message| message["attempts"] == 0).unwrap();
+    tenant
+        .client()
+        .send("DELETE", &format!("/v1/customers/{}", parked["customer"].as_str().unwrap()), &[], b"")
+        .ok();
+    tenant.set_gateway_status(None);
+    (0..2).for_each(|_| tenant.pass(1_200));
+    assert!(count_parked_rows(&tenant) > 0);
+
+    store.set_fault_policy(|_| Fault::Pass);
+    tenant.pass(3_600);
+    assert_sent_once(tenant, 39);
+}
+
+#[test]
 fn refused_and_queued_messages_are_not_in_doubt_although_the_store_is_slow() {
     let tenant = start(1, "");
     let mut stalled = tenant.gateway.lock().unwrap();
@@ -186,9 +213,13 @@ fn the_console_says_when_it_has_not_counted_all_queued_messages() {
 
 /// `settings` are added to the channel `sms`.
 pub(super) fn start(node_count: usize, settings: &str) -> Tenant {
+    start_with_timing(node_count, &format!("{settings} timeout: 60s, {SLOW_RETRIES}"))
+}
+
+/// `settings` replace the retry times of the channel `sms`.
+pub(super) fn start_with_timing(node_count: usize, settings: &str) -> Tenant {
     let tenant = Tenant::start(node_count, DAY, "  push: {kind: file, path: push.ndjson}");
-    let channel = format!("kind: webhook, timeout: 60s, {settings}");
-    tenant.publish_with(&[("journeys:", JOURNEYS), ("events: [", EVENTS), ("kind: webhook,", &channel)]);
+    tenant.publish_with(&[("journeys:", JOURNEYS), ("events: [", EVENTS), (SLOW_RETRIES, settings)]);
     tenant
 }
 
@@ -200,7 +231,7 @@ pub(super) fn event(kind: &str, customer: &str) -> Json {
     json!({"specversion": "1.0", "id": kind, "source": "/test", "type": kind, "subject": customer})
 }
 
-fn waiting(tenant: &Tenant) -> Vec<Json> {
+pub(super) fn waiting(tenant: &Tenant) -> Vec<Json> {
     tenant.list("/v1/messages/waiting?", "waiting")
 }
 

@@ -113,6 +113,10 @@ impl Tenant {
         self.gateway.lock().unwrap().status = status;
     }
 
+    pub fn set_gateway_script(&self, script: impl FnMut(&Json) -> (u16, Duration) + Send + 'static) {
+        self.gateway.lock().unwrap().script = Some(Box::new(script));
+    }
+
     /// Moves the clock, and waits for what is then due.
     pub fn pass(&self, seconds: u64) {
         self.clock.advance(Duration::from_secs(seconds));

@@ -63,7 +63,12 @@ pub struct GatewayState {
     pub status: Option<u16>,
     /// The answers that were not 200.
     pub failures: usize,
+    /// Decides in place of `status`.
+    pub script: Option<GatewayScript>,
 }
+
+/// The status for a message, and how long the gateway takes to send it.
+pub type GatewayScript = Box<dyn FnMut(&Json) -> (u16, Duration) + Send>;
 
 pub struct OptOutFixture {
     pub client: RawClient,
@@ -301,15 +306,18 @@ fn handle_request(mut stream: &TcpStream, state: &Mutex<GatewayState>) {
         head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
     let mut body = vec![0; length.unwrap()];
     reader.read_exact(&mut body).unwrap();
+    let message = serde_json::from_slice(&body).unwrap();
+
     let mut state = state.lock().unwrap();
-    match state.status {
-        Some(_) => state.failures += 1,
-        None => state.taken.push(serde_json::from_slice(&body).unwrap()),
+    let fixed = (state.status.unwrap_or(200), Duration::ZERO);
+    let (status, delay) = state.script.as_mut().map_or(fixed, |script| script(&message));
+    match status {
+        200 => state.taken.push(message),
+        _ => state.failures += 1,
     }
-    write!(
-        stream,
-        "HTTP/1.1 {} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
-        state.status.unwrap_or(200)
-    )
-    .unwrap();
+    drop(state);
+
+    std::thread::sleep(delay);
+    // The node may have timed out.
+    let _ = write!(stream, "HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
 }

@@ -1,0 +1,70 @@
+//! Recipients who always fail stop nobody else. For other protocols, see `tests/it/bad_recipients.rs`.
+
+use super::backlogs::{event, start_with_timing};
+use super::{Duration, Json, Tenant, json};
+use playbook::Timestamp;
+use tests::harness::wait_until;
+
+/// The customers after the bad ones.
+const GOOD: usize = 60;
+
+#[test]
+fn a_later_campaign_and_orders_start_within_two_minutes_behind_a_run_of_bad_recipients() {
+    pass_bad_run(1, "", 150);
+}
+
+#[test]
+#[ignore = "long"]
+fn later_work_passes_1500_bad_recipients_in_a_row_also_on_nodes_that_relay() {
+    pass_bad_run(1, "", 1_500);
+    pass_bad_run(3, "connections: 8,", 1_500);
+}
+
+fn pass_bad_run(node_count: usize, settings: &str, bad_count: usize) {
+    let tenant = start_with_timing(node_count, &format!("{settings} timeout: 10s"));
+    tenant.import(bad_count + GOOD);
+    let low_score = |customer| json!({"customer": customer, "source": "crm", "set": {"score": 1}});
+    tenant.clock.advance(Duration::from_secs(1));
+    tenant.send_lines("/v1/imports/tags", bad_count, low_score);
+    tenant.set_gateway_script(move |message| {
+        (if number_of(message) < bad_count { 500 } else { 200 }, Duration::ZERO)
+    });
+
+    // Long enough for the probes to be a minute apart.
+    tenant.begin("bad", &json!({"segment": "t.score < 2"}));
+    (0..30).for_each(|_| pass_with_runs(&tenant, 60, &["bad"]));
+    assert_eq!(tenant.message_count(), 0);
+
+    tenant.begin("good", &json!({"segment": "t.score > 2"}));
+    for number in bad_count..bad_count + 20 {
+        tenant.post("/v1/events", &event("dropped", &format!("c{number}")));
+    }
+    (0..12).for_each(|_| pass_with_runs(&tenant, 10, &["bad", "good"]));
+
+    let taken = tenant.gateway.lock().unwrap().taken.clone();
+    let order_count = taken.iter().filter(|message| message["order_id"].is_string()).count();
+    assert_eq!((order_count, taken.len()), (20, 20 + GOOD));
+    tenant.stop();
+}
+
+/// The number in its customer's id.
+pub(super) fn number_of(message: &Json) -> usize {
+    message["customer"].as_str().unwrap()[1..].parse().unwrap()
+}
+
+/// Like [`Tenant::pass`], and waits until each run has ended, or has to wait for the clock.
+pub(super) fn pass_with_runs(tenant: &Tenant, seconds: u64, runs: &[&str]) {
+    tenant.pass(seconds);
+    let is_idle = |run: &&str| {
+        tenant.nodes.clients.iter().any(|client| {
+            let shown = client.get(&format!("/v1/campaigns/{run}")).ok();
+            let probe_at = shown["waits_for"]["until"].as_str().and_then(Timestamp::parse);
+            shown["state"] == "ended" || probe_at > Some(tenant.clock.clock()())
+        })
+    };
+    wait_until("the runs have ended or wait", || {
+        let was_idle = runs.iter().all(is_idle);
+        tenant.pass(0);
+        was_idle && runs.iter().all(is_idle)
+    });
+}
