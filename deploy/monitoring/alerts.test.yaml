@@ -16,6 +16,8 @@ tests:
       - {series: 'node_http_request_seconds_bucket{job="rapport",route="/v1/customers/{id}/decisions",le="+Inf"}', values: '0+100x200'}
       - {series: 'node_calls_refused_total{job="rapport"}', values: '0+5x200'}
       - {series: 'actors_regulatory_messages_not_sent_total{job="rapport"}', values: '3x200'}
+      - {series: 'actors_messages_failed_total{job="rapport"}', values: '0+5x200'}
+      - {series: 'node_messages_total{job="rapport",outcome="sent"}', values: '0+100x200'}
       - {series: 'storage_free_bytes{job="rapport"}', values: '2e9x200'}
       - {series: 'node_data_dir_free_bytes{job="rapport"}', values: '9e8x200'}
       - {series: 'node_cluster_members{job="rapport",instance="n1"}', values: '2x200'}
@@ -201,6 +203,8 @@ tests:
       - {series: 'node_http_request_seconds_bucket{job="rapport",route="/v1/customers/{id}/decisions",le="+Inf"}', values: '0+100x200'}
       - {series: 'node_calls_refused_total{job="rapport"}', values: '0+600x200'}
       - {series: 'actors_regulatory_messages_not_sent_total{job="rapport"}', values: '0x180 1x20'}
+      - {series: 'actors_messages_failed_total{job="rapport"}', values: '0x180 50x20'}
+      - {series: 'node_messages_total{job="rapport",outcome="sent"}', values: '0+1x200'}
       - {series: 'storage_free_bytes{job="rapport"}', values: '9e8x200'}
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '0x200'}
       - {series: 'node_gateway_up{job="rapport",channel="push"}', values: '1x200'}
@@ -227,6 +231,7 @@ tests:
           - {labels: '{alertname="RapportCallsFail",severity="page"}', value: 1}
           - {labels: '{alertname="RapportRouteFails",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportDecisionsSlow",severity="page"}', value: 1}
+          - {labels: '{alertname="RapportMessagesFailing",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportRegulatoryMessageNotSent",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCallsRefused",severity="page"}', value: 1}
           - {labels: '{alertname="RapportDiskNearlyFull",severity="page"}', value: 1}

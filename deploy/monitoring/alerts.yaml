@@ -236,6 +236,17 @@ groups:
             Customers lack a notice that you may have to give. Find the reason in its campaign or journey, fix it, and send it again.
           runbook_url: docs/how-to/messages-not-sent.md#regulatory-messages
 
+      - alert: RapportMessagesFailing
+        expr: |
+          sum by (namespace) (increase(actors_messages_failed_total{job="rapport"}[1h])) >= 10
+            > 0.1 * sum by (namespace) (increase(node_messages_total{job="rapport",outcome=~"sent|refused"}[1h]))
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize }} messages of campaigns and journeys failed in the last hour"
+          description: >-
+            Gateways refused them, or reported them as failed. `rapport report attention` names their runs and steps.
+          runbook_url: docs/how-to/messages-not-sent.md#a-gateway-refuses-messages
+
       - alert: RapportErasureOverdue
         expr: max by (namespace) (node_erasure_requests_overdue{job="rapport"}) > 0
         for: 10m
@@ -435,7 +446,7 @@ groups:
         annotations:
           summary: "Campaign run {{ $labels.run }} keeps failing"
           description: >-
-            `rapport campaign show` gives the error. The run continues automatically once the cause is fixed.
+            `rapport campaign show` gives the error. The run continues automatically once the cause is fixed, unless it has paused itself.
           runbook_url: docs/how-to/background-jobs.md#a-campaign-run-is-stuck
 
       - alert: RapportModelStale

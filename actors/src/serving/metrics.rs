@@ -24,6 +24,8 @@ storage::declare_metrics! {
         "decisions changed by an override, by action: pin or block";
     counter REGULATORY_NOT_SENT = "actors_regulatory_messages_not_sent_total",
         "regulatory messages that were withheld or given up, except by their own rules or a journey's exit";
+    counter MESSAGES_FAILED = "actors_messages_failed_total",
+        "messages of runs and journeys that a gateway refused, or reported as failed";
     counter ACCEPTANCES_REFUSED = "actors_acceptances_refused_total",
         "acceptances that were not applied, by reason: the code of the response, except repeated";
     counter PLANS = "actors_plans_total", "entries in the ledger of price plans: issued or cancelled";
@@ -58,6 +60,11 @@ storage::declare_metrics! {
 /// Call it with 0 at start-up: an alert sees no increase in the first sample of a series.
 pub fn record_regulatory_not_sent(count: usize) {
     metrics::counter!(REGULATORY_NOT_SENT).increment(count as u64);
+}
+
+/// Also called with 0 at start-up.
+pub fn record_failed_messages(count: usize) {
+    metrics::counter!(MESSAGES_FAILED).increment(count as u64);
 }
 
 /// Records how long a completed or cancelled handover paused a shard.

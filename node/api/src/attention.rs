@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// The reason for daily entries that still waited when the next round was due.
 pub const ROUND_OVER: &str = "round_over";
+/// The reason for messages that a gateway accepted, and then reported as failed.
+pub const UNDELIVERED: &str = "undelivered";
 
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -23,7 +25,8 @@ pub struct AttentionAnswer {
 
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
 /// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
-/// for lack of consent to profiling, or whose daily entries outlasted their round. Also any step or run with expired messages.
+/// for lack of consent to profiling, or whose daily entries outlasted their round. Also any step or run with expired, refused or
+/// doubtful messages, or of whose messages at least ten, and more than a fifth, were reported as failed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
     /// `journey`, `campaign`, `order` or `offer`.
@@ -36,7 +39,7 @@ pub struct AttentionItem {
     pub total: u64,
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
-    /// The most frequent reason code; `order_failed` or `doubtful` for an order, and `round_over` for daily entries.
+    /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, and `undelivered` for failure receipts.
     pub reason: String,
 }
 
@@ -69,6 +72,9 @@ impl AttentionItem {
             return format!(
                 "{missed} of {total} daily entries still waited at the next round; check the channel and its rate"
             );
+        }
+        if self.reason == UNDELIVERED {
+            return format!("{} of {total} messages were reported as failed", format_count(self.failed));
         }
         if self.kind == "journey" && self.step.is_none() {
             let missed = format_count(self.failed);

@@ -192,7 +192,7 @@ pub async fn change(
             "archive" | "unarchive" => run.is_archived = verb == "archive",
             _ if run.state == RunState::Ended => return Err(RunError::Ended(run.run.clone())),
             "pause" => run.state = RunState::Paused,
-            _ => run.state = RunState::Running,
+            _ => run.resume(),
         }
         Ok(())
     };
@@ -437,7 +437,8 @@ async fn to_response(
     let rounding = rounding_of(&run, mask);
     let now = (core.clock)();
     let scan = count_pass(core, &mut run).await?;
-    let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
+    let mut warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
+    warnings.extend(run.refusal_warning());
 
     let waits_for = run.current_wait(core, &active.playbook);
     let state = match (run.state, rounds::step(core, &run)) {

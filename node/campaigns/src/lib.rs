@@ -22,6 +22,7 @@ mod schedule;
 mod ranking;
 mod rounds;
 mod waits;
+mod refusals;
 pub mod daily;
 mod rounding;
 mod pass;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 storage::declare_metrics! {
     gauge PROGRESS = "node_campaign_progress_ratio", "share of customers that a run's current scan has read";
     gauge STALLED = "node_campaign_stalled_seconds" in Seconds, "time without progress while a run should be sending";
-    gauge FAILING = "node_campaign_failing", "1 while a run retries after an error";
+    gauge FAILING = "node_campaign_failing", "1 while a run retries after an error, or has paused itself";
 }
 
 /// How often the scan checkpoints of an active run are read. Each read covers up to 1,024 rows.
@@ -75,7 +75,7 @@ impl<'a> RunMonitor<'a> {
         match run.scan_id() {
             None => (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, false, 0.0, 0),
             Some(_) if matches!(step(core, run), RunStep::Wait(_)) => {
-                (self.progressed_at, self.is_failing) = (now, false);
+                (self.progressed_at, self.is_failing) = (now, run.refusal_warning().is_some());
             }
             Some(id) if now.since_ms(self.read_at).abs() >= READ_INTERVAL_MS => {
                 self.read_at = now;

@@ -5,6 +5,7 @@
 use super::audience::Member;
 use super::budget::{MoneyBudget, decode_unread_ranges};
 use super::ranking::{self, Cutoff};
+use super::refusals::RefusalPause;
 use super::registry::RunError;
 use super::schedule::{Anchor, Interval};
 use engine::decision::stages::place::{is_open, opens_at};
@@ -130,7 +131,7 @@ pub enum RunState {
     /// Evaluating customers, or waiting for its next sending time.
     #[default]
     Running,
-    /// Paused by a user.
+    /// Paused by a user, or by [refusals](crate::refusals).
     Paused,
     Ended,
 }
@@ -311,6 +312,9 @@ pub struct CampaignRun {
     /// A digest of the texts and audience rules that were approved for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_content: Option<String>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal_pause: Option<RefusalPause>,
 }
 
 /// A run's next action.
@@ -360,6 +364,7 @@ impl CampaignRun {
             unread: None,
             reopened_count: 0,
             approved_content: None,
+            refusal_pause: None,
         }
     }
 

@@ -69,6 +69,7 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
     describe();
     actors::serving::metrics::describe();
     actors::serving::metrics::record_regulatory_not_sent(0);
+    actors::serving::metrics::record_failed_messages(0);
     storage::metrics::describe();
     Ok(installed.insert(handle).clone())
 }

@@ -47,6 +47,8 @@ pub struct Effects {
 #[derive(Debug, Default)]
 pub struct TurnMetrics {
     pub missed_messages: Vec<MissedMessage>,
+    /// The messages of runs and journeys that a gateway has refused, or reported as failed.
+    pub failed_messages: usize,
     /// The reason for each missed journey entry.
     pub missed_entries: Vec<&'static str>,
     /// The code of each acceptance that was refused.
@@ -89,6 +91,7 @@ impl Effects {
         self.units.merge(other.units);
         self.plans.extend(other.plans);
         self.metrics.missed_messages.extend(other.metrics.missed_messages);
+        self.metrics.failed_messages += other.metrics.failed_messages;
         self.dispatches.extend(other.dispatches);
         self.recipients.extend(other.recipients);
         self.facts.extend(other.facts);

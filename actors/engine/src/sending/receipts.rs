@@ -9,6 +9,7 @@ use crate::sending::SendingMut;
 use crate::state::sending::feedback::AgentFeedback;
 use crate::state::{Contact, Outbox, ReceiptEffect, ResponseSubject, SuppressionInput};
 use learning::OutcomeChange;
+use playbook::base::origin::Origin;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
 use playbook::{Name, Timestamp};
@@ -128,6 +129,13 @@ impl SendingMut<'_> {
 
         if effect == ReceiptEffect::First {
             let contact = effects.contacts.first();
+            let origin = contact.and_then(|contact| contact.origin.as_ref());
+            if response.kind == ResponseKind::Failed
+                && matches!(origin, Some(Origin::Campaign(_) | Origin::Journey { .. }))
+            {
+                effects.metrics.failed_messages += 1;
+            }
+
             let mut fact = self.as_measurement().attribute_response(
                 response,
                 (offer, &channel),

@@ -179,6 +179,9 @@ impl Shard {
                 outcome.effects.metrics.count_missed_regulatory(&self.shared.playbook.current().playbook),
             );
         }
+        if outcome.effects.metrics.failed_messages > 0 {
+            metrics::record_failed_messages(outcome.effects.metrics.failed_messages);
+        }
         metrics::record_ledger_entries(&outcome.effects.plans);
         metrics::record_order_transitions(&outcome.effects.orders);
         metrics::record_refused_acceptances(&outcome.effects.metrics.refused_acceptances);

@@ -8,7 +8,7 @@ use engine::effects::regulatory::CANCELLATION_CODES;
 use engine::sending::at_most_once::DOUBTFUL;
 use engine::sending::deferral::EXPIRED;
 use futures_util::future::try_join_all;
-use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER};
+use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER, UNDELIVERED};
 use node_delivery::gateway::holds::run_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -19,6 +19,7 @@ use playbook::base::day::Day;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::journeys::Action;
 use playbook::{Name, Playbook};
+use std::collections::BTreeSet;
 
 /// Including today.
 const DAYS: i32 = 7;
@@ -31,6 +32,11 @@ const MISSED_ENTRIES_MIN: u64 = 10;
 /// Some acceptances always come too late.
 const REFUSED_MIN: u64 = 10;
 const REFUSED_PERCENT_MAX: u64 = 10;
+/// Some phones are always switched off.
+const UNDELIVERED_MIN: u64 = 10;
+const UNDELIVERED_PERCENT_MAX: u64 = 20;
+/// The code of a message that its gateway refused.
+const FAILED: &str = "failed";
 
 /// `GET /v1/attention`
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
@@ -62,10 +68,12 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
         let origin = Origin::Campaign(RunRound { run, round: 0 });
         items.extend(confirmed_silence(&core, &origin, &week, rounding).await?);
     }
-    for origin in week.unsent.keys() {
-        let Some(item) = expired_messages(&core, &mask, origin, &week).await? else { continue };
-        if !items.iter().any(|other| other.subject() == item.subject() && other.reason == EXPIRED) {
-            items.push(item);
+    let sending = week.breakdown.keys().filter_map(|key| key.strip_prefix("origin:"));
+    for origin in BTreeSet::from_iter(sending.chain(week.unsent.keys().map(String::as_str))) {
+        for item in lost_messages(&core, &mask, origin, &week).await? {
+            if !items.iter().any(|other| other.subject() == item.subject() && other.reason == item.reason) {
+                items.push(item);
+            }
         }
     }
 
@@ -125,30 +133,46 @@ fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<Atten
 }
 
 /// `origin` is the key of a run or a journey's step; any other is not listed.
-async fn expired_messages(
+async fn lost_messages(
     core: &Core,
     mask: &TagMask,
     origin: &str,
     week: &Activity,
-) -> Result<Option<AttentionItem>, Problem> {
-    let expired = week.unsent[origin].get(EXPIRED).and_then(|count| u64::try_from(*count).ok());
-    let Some((expired, (kind, name))) = expired.zip(origin.split_once(':')) else { return Ok(None) };
+) -> Result<Vec<AttentionItem>, Problem> {
+    let unsent =
+        |code| week.unsent.get(origin).and_then(|codes| u64::try_from(*codes.get(code)?).ok()).unwrap_or(0);
+    let counts = week.breakdown.get(&format!("origin:{origin}")).copied().unwrap_or_default();
+    let losses = [EXPIRED, FAILED, DOUBTFUL].map(|code| (code, unsent(code)));
+    let undelivered = counts.failed_messages.saturating_sub(unsent(FAILED));
+    if undelivered == 0 && losses.iter().all(|(_, count)| *count == 0) {
+        return Ok(Vec::new());
+    }
+
+    let Some((kind, name)) = origin.split_once(':') else { return Ok(Vec::new()) };
     let (id, step, rounding) = match (kind, name.split_once('/')) {
         ("campaign", _) => (name, None, mask.rounding_for_stored_run(&*core.store, &run_key(name)).await?),
-        ("journey", Some((journey, step))) => (journey, Some(step.into()), Rounding::default()),
-        _ => return Ok(None),
+        ("journey", Some((journey, step))) => (journey, Some(Name::from(step)), Rounding::default()),
+        _ => return Ok(Vec::new()),
     };
-
-    let failed = rounding.apply(expired);
-    let sent = week.breakdown.get(&format!("origin:{origin}")).map_or(0, |counts| counts.sent);
-    Ok((failed > 0).then(|| AttentionItem {
+    let item = |reason: &str, failed, total| AttentionItem {
         kind: kind.to_owned().into(),
         id: id.into(),
-        step,
-        total: failed + rounding.apply(sent),
+        step: step.clone(),
+        total,
         failed,
-        reason: EXPIRED.to_owned(),
-    }))
+        reason: reason.to_owned(),
+    };
+
+    let sent = rounding.apply(counts.sent);
+    let losses =
+        losses.map(|(code, count)| (code, rounding.apply(count))).into_iter().filter(|(_, count)| *count > 0);
+    let mut items = Vec::from_iter(losses.map(|(code, count)| item(code, count, count + sent)));
+
+    let undelivered = rounding.apply(undelivered);
+    if undelivered >= UNDELIVERED_MIN && undelivered * 100 > sent * UNDELIVERED_PERCENT_MAX {
+        items.push(item(UNDELIVERED, undelivered, sent.max(undelivered)));
+    }
+    Ok(items)
 }
 
 fn is_silent(total: u64, failed: u64) -> bool {

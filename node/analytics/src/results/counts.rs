@@ -12,6 +12,7 @@ use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;
+use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -202,6 +203,7 @@ impl CountedBody {
                     (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
                 (counts.clicked, counts.accepted, counts.rejected) =
                     (count_if("clicked"), count_if("accepted"), count_if("rejected"));
+                counts.failed_messages = if ClusterVersion::V5.is_active() { count_if("failed") } else { 0 };
                 (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
                 counts.cost = self.cost.unwrap_or(0.0);
             }
@@ -593,6 +595,9 @@ pub struct ActivityCounts {
     /// Opt-outs that are attributed to a message.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unsubscribed: u64,
+    /// Messages that a gateway refused, or reported as failed. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failed_messages: u64,
 }
 
 impl ActivityCounts {
@@ -607,6 +612,7 @@ impl ActivityCounts {
         self.rejected += other.rejected;
         self.opt_outs += other.opt_outs;
         self.unsubscribed += other.unsubscribed;
+        self.failed_messages += other.failed_messages;
         self.cost += other.cost;
         self.message_cost += other.message_cost;
         self.parts += other.parts;
@@ -633,6 +639,7 @@ impl ActivityCounts {
             rejected: self.rejected.saturating_sub(part.rejected),
             opt_outs: self.opt_outs.saturating_sub(part.opt_outs),
             unsubscribed: self.unsubscribed.saturating_sub(part.unsubscribed),
+            failed_messages: self.failed_messages.saturating_sub(part.failed_messages),
             cost: rest(self.cost, part.cost),
             message_cost: rest(self.message_cost, part.message_cost),
             parts: self.parts.saturating_sub(part.parts),

@@ -1,6 +1,7 @@
 //! Silent programmes are reported for seven days.
 
-use super::{DAY, with_customers};
+use super::bad_recipients::number_of;
+use super::{DAY, Duration, Tenant, with_customers};
 use crate::json;
 use crate::opt_outs::site::ok;
 use tests::harness::until;
@@ -73,7 +74,7 @@ fn a_journey_that_nobody_enters_without_consent_to_profiling_says_so_everywhere(
 #[test]
 fn refused_acceptances_are_counted_and_need_attention() {
     let orders = "orders: [{id: bundle, to: sms, cost: '2', budget: {amount: 1}}]";
-    let tenant = super::Tenant::start(1, DAY, orders);
+    let tenant = Tenant::start(1, DAY, orders);
     tenant.publish_with(&[("{id: sale, ", "{id: sale, order: bundle, ")]);
     tenant.populate([5.0; 10]);
     for number in 0..10 {
@@ -100,5 +101,71 @@ fn refused_acceptances_are_counted_and_need_attention() {
         String::from_utf8_lossy(&home.body)
             .contains("10 of 10 acceptances were refused; main reason: order budget")
     );
+    tenant.stop();
+}
+
+#[test]
+fn a_run_with_refused_or_undelivered_messages_needs_attention() {
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.import(60);
+    tenant.set_gateway_script(|message| (if number_of(message) < 40 { 400 } else { 200 }, Duration::ZERO));
+    tenant.begin("sale", &json!({}));
+    tenant.ended("sale");
+    tenant.pass(0);
+
+    let items = || {
+        tenant.catch_up();
+        tenant.client().get("/v1/attention").ok()["items"].take()
+    };
+    let item = |reason, failed, total| json!({"kind": "campaign", "id": "sale", "step": null, "total": total, "failed": failed, "reason": reason});
+    assert_eq!(items(), json!([item("failed", 40, 60)]));
+
+    for (customer, contacts) in tenant.received().into_iter().take(15) {
+        let receipt = json!({"contact_id": contacts.first(), "response": "failed"});
+        tenant.post(&format!("/v1/customers/{customer}/responses"), &receipt);
+    }
+    assert_eq!(items(), json!([item("failed", 40, 60), item("undelivered", 15, 20)]));
+    let metrics = String::from_utf8(tenant.client().get("/metrics").body).unwrap();
+    let failed = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("actors_messages_failed_total ")?.parse::<u64>().ok());
+    assert!(failed >= Some(55), "{failed:?}");
+    tenant.stop();
+}
+
+#[test]
+fn a_run_whose_messages_are_all_refused_pauses_itself_until_it_is_resumed() {
+    const COUNT: usize = 500;
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.import(COUNT);
+    tenant.set_gateway_status(Some(400));
+    tenant.begin("sale", &json!({}));
+
+    let paused = until("it pauses", || Some(tenant.show("sale")).filter(|run| run["state"] == "paused"));
+    let warning = &paused["warnings"][0];
+    assert_eq!(warning["code"], "messages_refused");
+    assert!(warning["text"].as_str().unwrap().contains("refused (the gateway answered 400)"), "{warning}");
+    tenant.pass(0);
+    let refused_count = || tenant.gateway.lock().unwrap().failures;
+    assert!((100..COUNT - 100).contains(&refused_count()), "{}", refused_count());
+
+    assert_eq!(tenant.change("sale", "resume").get("warnings"), None);
+    tenant.ended("sale");
+    tenant.pass(0);
+    assert_eq!(refused_count(), COUNT);
+    tenant.stop();
+}
+
+#[test]
+fn a_run_goes_on_if_some_of_its_messages_are_accepted() {
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.import(300);
+    let mut count = 0_u32;
+    tenant.set_gateway_script(move |_| {
+        count += 1;
+        (if count.is_multiple_of(20) { 200 } else { 400 }, Duration::ZERO)
+    });
+    tenant.begin("sale", &json!({}));
+    assert_eq!(tenant.ended("sale")["ended_by"], "done");
     tenant.stop();
 }

@@ -247,7 +247,9 @@ fn follow(
         if *progress != previous {
             segment_scan::write_progress(file, progress)?;
         }
-        let stall_reason = run.trouble.as_ref().map(|stall| stall.why.clone());
+        let refusals = run.warnings.iter().find(|warning| warning.code == "messages_refused");
+        let stall_reason =
+            refusals.map(|warning| &warning.text).or(run.trouble.as_ref().map(|stall| &stall.why)).cloned();
         if stall_reason != last_stall_reason {
             last_stall_reason = stall_reason;
             if let Some(reason) = &last_stall_reason {
