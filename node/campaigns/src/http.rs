@@ -438,7 +438,7 @@ async fn to_response(
     let now = (core.clock)();
     let scan = count_pass(core, &mut run).await?;
     let mut warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
-    warnings.extend(run.refusal_warning());
+    warnings.extend(run.refusal_warning().or_else(|| run.bottleneck_warning(core)));
 
     let waits_for = run.current_wait(core, &active.playbook);
     let state = match (run.state, rounds::step(core, &run)) {

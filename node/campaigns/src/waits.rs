@@ -6,7 +6,7 @@ use engine::forecast::run_hours;
 use engine::policy::windows::quiet_until;
 use engine::state::sending::parking::ProbeGroup;
 use engine::state::sending::wait::WaitReason;
-use node_api::campaign::CampaignWait;
+use node_api::campaign::{CampaignWait, CampaignWarning};
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_web::Core;
@@ -33,6 +33,13 @@ impl CampaignRun {
         let probe_at =
             backlog.with_breaker(&self.spec.channel, |breaker| breaker.probe_at(&group, (core.clock)()));
         probe_at.filter(|_| self.spec.journey.is_none())
+    }
+
+    /// Set while this node sends below the channel's rate for want of slots.
+    pub fn bottleneck_warning(&self, core: &Core) -> Option<CampaignWarning> {
+        let text = core.state::<Gateway>().bottlenecks.describe(&self.spec.channel)?;
+        let is_sending = self.state == RunState::Running && self.pass.is_some();
+        is_sending.then(|| CampaignWarning { code: "below_rate".into(), text })
     }
 
     pub fn current_wait(&self, core: &Core, playbook: &Playbook) -> Option<CampaignWait> {

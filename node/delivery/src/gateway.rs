@@ -13,6 +13,7 @@ mod priority_queue;
 mod channel_queue;
 mod node_share;
 pub(crate) mod pacer;
+mod bottleneck;
 pub mod bounce_surge;
 pub(crate) mod test_send;
 
@@ -21,6 +22,7 @@ use crate::vouchers::VoucherPools;
 use actors::serving::backlog::results::GatewayStatus;
 use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{Clock, MessageSink};
+use bottleneck::Bottlenecks;
 use channel_queue::ChannelQueue;
 use engine::effects::outbound::OutboundMessage;
 use futures_util::StreamExt;
@@ -70,6 +72,7 @@ impl Drop for QueuedMessage {
 
 /// The inbox between turns and channel queues.
 pub struct Gateway {
+    pub bottlenecks: Bottlenecks,
     pub links: Arc<MessageLinks>,
     /// Sends test messages.
     pub test_sender: TestSender,
@@ -114,7 +117,7 @@ impl Gateway {
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let inbox = Mutex::new(inbox);
-        Gateway { links, test_sender, sink, inbox, pending }
+        Gateway { bottlenecks: Bottlenecks::default(), links, test_sender, sink, inbox, pending }
     }
 
     /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.

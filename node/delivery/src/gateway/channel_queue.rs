@@ -2,11 +2,12 @@
 //!
 //! A message is dequeued only when a slot is free, so the one with the highest priority at that moment is sent.
 
+use super::bottleneck::SlotMeter;
 use super::bounce_surge::BounceCounts;
 use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, message_queue};
-use super::{GatewayContext, QueuedMessage};
+use super::{Gateway, GatewayContext, QueuedMessage};
 use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
 use crate::gateway::holds::recovery_hold;
@@ -129,11 +130,17 @@ impl Returned {
 impl QueueWorker {
     async fn send_all(self: Rc<Self>, mut messages: MessageQueue) {
         let mut slots = AttemptSlots::new(1);
+        let mut meter = SlotMeter::new();
         loop {
             slots = slots.resize(self.route().map_or(1, |route| route.share.slots));
+            let blocked_since = Instant::now();
             let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
+            meter.blocked += blocked_since.elapsed();
+
             self.pacer.wait().await;
+            let idle_since = Instant::now();
             let Some(mut queued) = messages.next().await else { return };
+            meter.idle += idle_since.elapsed();
             drop(queued.backlog_entry.take());
 
             // A message that is returned does not count against the rate limit.
@@ -145,6 +152,7 @@ impl QueueWorker {
                 if let Some(rate) = route.share.rate {
                     let cost = route.kind.as_ref().map_or(1, |kind| kind.cost(&queued.message));
                     self.pacer.take(rate / cost as f64);
+                    meter.count(cost, rate).inspect(|rate_share| self.record_bottleneck(route, *rate_share));
                 }
             }
 
@@ -155,6 +163,14 @@ impl QueueWorker {
                     None => worker.return_unsent(&queued).await,
                 }
             }));
+        }
+    }
+
+    /// A failing gateway is slow for another reason.
+    fn record_bottleneck(&self, route: &Route, rate_share: f64) {
+        if self.context.backlog.with_breaker(&self.channel, |breaker| breaker.last_error().is_empty()) {
+            let bottlenecks = &self.context.core.state::<Gateway>().bottlenecks;
+            bottlenecks.record(&self.channel, route.adapter.in_flight_max, rate_share);
         }
     }
 

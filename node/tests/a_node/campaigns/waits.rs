@@ -1,7 +1,7 @@
 //! A run waits where it would otherwise lose messages.
 
-use super::{DAY, Tenant, json, totals};
-use tests::harness::wait_until;
+use super::{DAY, Duration, Tenant, json, totals};
+use tests::harness::{until, wait_until};
 
 /// A minute before quiet hours, on the eve of the holiday.
 const EVENING: &str = "2031-03-10T19:59:00Z";
@@ -82,6 +82,23 @@ fn a_run_waits_while_its_gateway_is_down_and_probes_it() {
     tenant.set_gateway_status(None);
     tenant.pass(3_600);
     assert_reaches_all(tenant, COUNT);
+}
+
+#[test]
+fn a_run_says_when_in_flight_keeps_its_channel_below_its_rate() {
+    let tenant = Tenant::start(1, DAY, "");
+    tenant.publish_with(&[("kind: webhook,", "kind: webhook, rate: 100, in_flight: 2,")]);
+    tenant.import(400);
+    tenant.set_gateway_script(|_| (200, Duration::from_millis(200)));
+    tenant.begin("sale", &json!({}));
+
+    let warning = until("it warns", || tenant.show("sale")["warnings"].get(0).cloned());
+    assert_eq!(warning["code"], "below_rate");
+    assert!(
+        warning["text"].as_str().unwrap().starts_with("in_flight: 2 and the gateway's latency keep sms at")
+    );
+    assert_eq!(tenant.change("sale", "pause").get("warnings"), None);
+    tenant.stop();
 }
 
 fn start_before_holiday(node_count: usize, count: usize) -> Tenant {
