@@ -1,4 +1,4 @@
-//! The carrier: takes, throttles or refuses messages, and enters them in the books.
+//! The carrier: takes, throttles or refuses messages, never takes those of a few recipients, and enters them in the books.
 
 use super::books::{Books, Message};
 use super::site::{cents, number, text};
@@ -15,6 +15,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub const TAKEN: u16 = 200;
 pub const REFUSED: u16 = 422;
 const THROTTLED: u16 = 429;
+/// What a bad recipient gets every time. It could as well mean an outage.
+const UNAVAILABLE: u16 = 503;
 /// The message was taken, but the node can't know that.
 pub const RESPONSE_LOST: u16 = 502;
 
@@ -37,6 +39,7 @@ impl Carrier {
             let mut rng = rng_of(seed, body);
             let status = match rng.below(100) {
                 _ if rng.percent(percent.load(Ordering::Acquire)) => THROTTLED,
+                _ if is_bad_recipient(customer_number(body)) => UNAVAILABLE,
                 0..3 => REFUSED,
                 3..5 => RESPONSE_LOST,
                 _ => TAKEN,
@@ -65,12 +68,12 @@ pub fn collect(world: &mut World) {
     for (body, status) in Vec::from_iter(world.carrier.attempts.try_iter()) {
         let message = read(world, &body);
         track_breaker(world, &message.channel, status);
-        if status != THROTTLED {
+        if ![THROTTLED, UNAVAILABLE].contains(&status) {
             let is_triggered = world.predictions.record_attempt(&message, status != REFUSED);
             world.discrepancies.require(is_triggered, format_args!("sent without a trigger: {message:?}"));
         }
         match status {
-            THROTTLED => {}
+            THROTTLED | UNAVAILABLE => {}
             REFUSED => *world.books.refused.entry(message.origin).or_default() += 1,
             _ => {
                 check(world, &message);
@@ -101,16 +104,25 @@ fn track_breaker(world: &mut World, channel: &str, status: u16) {
     let half_open = &mut world.carrier.half_open;
     match status {
         THROTTLED => _ = half_open.insert(channel.to_owned()),
-        RESPONSE_LOST if half_open.contains(channel) => {
+        RESPONSE_LOST | UNAVAILABLE if half_open.contains(channel) => {
             world.predictions.waive_if(|message| message.channel == channel && message.hour <= world.hour);
         }
+        UNAVAILABLE => {}
         _ => _ = half_open.remove(channel),
     }
 }
 
 /// The customer of a message or an order.
 pub fn recipient(books: &Books, body: &Json) -> usize {
-    books.survivor(text(&body["customer"])[1..].parse().unwrap())
+    books.survivor(customer_number(body))
+}
+
+pub fn is_bad_recipient(person: usize) -> bool {
+    person % 50 == 17
+}
+
+fn customer_number(body: &Json) -> usize {
+    text(&body["customer"])[1..].parse().unwrap()
 }
 
 /// The fate of an attempt does not depend on the order in which attempts arrive.

@@ -6,7 +6,7 @@
 use super::books::{MONTHLY_SAMPLES, Message, Status, WEEKLY_CAP};
 use super::customers::path;
 use super::world::{DAY, World};
-use super::{campaigns, charging};
+use super::{campaigns, charging, gateway};
 use std::collections::BTreeMap;
 
 /// Quiet hours or an earlier message may delay the first attempt for this long.
@@ -145,6 +145,7 @@ fn predict(world: &World, trigger: &Trigger) -> Verdict {
         return Verdict::MustNotSend;
     }
     let is_uncertain = world.carrier.is_disrupted(world.hour)
+        || gateway::is_bad_recipient(due.person)
         || books.paused_channels.contains(due.channel.as_str())
         // The order may have timed out just after the round.
         || charging::is_in_doubt(books, due.person, &due.offer)
