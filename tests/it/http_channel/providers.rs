@@ -149,6 +149,19 @@ fn every_way_to_stop_promotions_in_whatsapp_opts_out() {
 }
 
 #[test]
+fn only_whatsapps_error_for_stopped_marketing_opts_out() {
+    for (code, expected) in [(131_026, false), (131_050, true)] {
+        let site = whatsapp();
+        site.send();
+        contact_state(&site.node, "ann", "sent");
+
+        let status = json!({"id": "m0", "status": "failed", "errors": [{"code": code}]});
+        site.call_back(&notification("statuses", &status));
+        assert_eq!(site.has_opted_out(), expected, "{code}");
+    }
+}
+
+#[test]
 fn a_whatsapp_button_answers_its_own_message_and_no_other() {
     let site = whatsapp();
     let contacts = [1, 2].map(|count| {
