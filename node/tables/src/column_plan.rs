@@ -497,9 +497,8 @@ impl PlannedColumn {
 
     pub fn time(&self, cell: &str) -> Option<ParsedTime> {
         let time = self.parse_time(cell)?;
-        // Avro's timestamps arrive as texts in UTC.
-        let is_local =
-            self.rule.is_local == Some(true) && (cell.ends_with('Z') || cell.parse::<f64>().is_ok());
+        // A text states its own offset, or has none.
+        let is_local = self.rule.is_local == Some(true) && cell.parse::<f64>().is_ok();
         Some(ParsedTime { has_offset: time.has_offset && !is_local, ..time })
     }
 

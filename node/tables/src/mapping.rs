@@ -82,7 +82,7 @@ pub struct ValueColumn {
     pub kind: CellType,
     /// The unit of a time that is a number.
     pub unit: Option<EpochUnit>,
-    /// `local`: whether a time is a wall clock in the mapping's zone that was counted as if it were UTC.
+    /// `local`: whether a number or an Avro timestamp is a wall clock in the mapping's zone that was counted as if it were UTC.
     pub is_local: Option<bool>,
     /// `with`: the column with the time of day of this column's date.
     pub clock: Option<String>,

@@ -35,8 +35,8 @@ impl AvroSchema {
         Schema::parse(json).map(AvroSchema).map_err(|error| error.to_string())
     }
 
-    /// Decodes one value, which must fill `bytes`.
-    pub fn decode(&self, mut bytes: &[u8]) -> Result<Value, String> {
+    /// Decodes one value, which must fill `bytes`. The timestamps at `local_paths` are wall clocks, and get no offset.
+    pub fn decode(&self, mut bytes: &[u8], local_paths: &[&str]) -> Result<Value, String> {
         let describe = |error: apache_avro::Error| match error.details() {
             Details::MemoryAllocation { .. } => "it has too many values".to_owned(),
             Details::DecodeRecursionLimit { .. } => "it is nested too deeply".to_owned(),
@@ -49,7 +49,7 @@ impl AvroSchema {
             return Err("it is longer than its schema says".to_owned());
         }
 
-        convert(datum, &self.0, resolved.get_names(), None)
+        convert(datum, &self.0, resolved.get_names(), None, local_paths)
             .ok_or_else(|| "it has an unsupported type".to_owned())
     }
 }
@@ -112,40 +112,62 @@ fn remove_unused_attributes(json: &mut Json) {
 }
 
 /// Follows the schema, because a decoded decimal lacks its scale.
-fn convert(datum: Datum, schema: &Schema, names: &NamesRef<'_>, namespace: Option<&str>) -> Option<Value> {
-    let child = |datum: Datum, schema: &Schema| convert(datum, schema, names, namespace);
+fn convert(
+    datum: Datum,
+    schema: &Schema,
+    names: &NamesRef<'_>,
+    namespace: Option<&str>,
+    local_paths: &[&str],
+) -> Option<Value> {
+    let child = |datum: Datum, schema: &Schema, key: &str| {
+        convert(datum, schema, names, namespace, &paths_below(local_paths, key))
+    };
     Some(match (datum, schema) {
         (datum, Schema::Ref { name }) => {
             let name = name.fully_qualified_name(namespace);
-            convert(datum, names.get(&*name)?, names, name.namespace())?
+            convert(datum, names.get(&*name)?, names, name.namespace(), local_paths)?
         }
         (Datum::Record(values), Schema::Record(record)) => {
             let name = record.name.fully_qualified_name(namespace);
             let mut entries = Vec::with_capacity(values.len());
             for ((key, datum), field) in values.into_iter().zip(&record.fields) {
-                entries.push((key, convert(datum, &field.schema, names, name.namespace())?));
+                let paths = paths_below(local_paths, &key);
+                entries.push((key, convert(datum, &field.schema, names, name.namespace(), &paths)?));
             }
             Value::Map(entries.into_iter().collect())
         }
         (Datum::Union(index, datum), Schema::Union(branches)) => {
-            child(*datum, branches.variants().get(usize::try_from(index).ok()?)?)?
+            let branch = branches.variants().get(usize::try_from(index).ok()?)?;
+            convert(*datum, branch, names, namespace, local_paths)?
         }
         (Datum::Array(items), Schema::Array(array)) => {
-            Value::List(items.into_iter().map(|item| child(item, &array.items)).collect::<Option<_>>()?)
+            let items = items
+                .into_iter()
+                .enumerate()
+                .map(|(index, item)| child(item, &array.items, &index.to_string()));
+            Value::List(items.collect::<Option<_>>()?)
         }
         (Datum::Map(entries), Schema::Map(map)) => {
-            let entries = entries.into_iter().map(|(key, datum)| Some((key, child(datum, &map.types)?)));
+            let entries = entries
+                .into_iter()
+                .map(|(key, datum)| child(datum, &map.types, &key).map(|value| (key, value)));
             Value::Map(entries.collect::<Option<_>>()?)
         }
         (Datum::Decimal(unscaled), Schema::Decimal(format)) => {
             let bytes = Vec::<u8>::try_from(unscaled).ok()?;
             decimal(&bytes, format.scale).unwrap_or_else(|| Value::Text(hex::encode(&bytes)))
         }
-        (datum, _) => convert_scalar(datum)?,
+        (datum, _) => convert_scalar(datum, if local_paths.contains(&"") { "Z" } else { "" })?,
     })
 }
 
-fn convert_scalar(datum: Datum) -> Option<Value> {
+/// What remains of the paths that lead through a field. That of the field itself is empty.
+fn paths_below<'a>(paths: &[&'a str], field: &str) -> Vec<&'a str> {
+    let rests = paths.iter().filter_map(|path| path.strip_prefix(field));
+    rests.filter_map(|rest| if rest.is_empty() { Some(rest) } else { rest.strip_prefix('.') }).collect()
+}
+
+fn convert_scalar(datum: Datum, omitted_offset: &str) -> Option<Value> {
     Some(match datum {
         Datum::Null => Value::Null,
         Datum::Boolean(flag) => Value::Bool(flag),
@@ -157,9 +179,9 @@ fn convert_scalar(datum: Datum) -> Option<Value> {
         Datum::String(text) | Datum::Enum(_, text) => Value::Text(text),
         Datum::Bytes(bytes) | Datum::Fixed(_, bytes) => Value::Text(hex::encode(bytes)),
         Datum::Date(days) => time_text(i64::from(days) * DAY_MS, "T00:00:00Z"),
-        Datum::TimestampMillis(ms) => time_text(ms, ""),
-        Datum::TimestampMicros(micros) => time_text(micros.div_euclid(1_000), ""),
-        Datum::TimestampNanos(nanos) => time_text(nanos.div_euclid(1_000_000), ""),
+        Datum::TimestampMillis(ms) => time_text(ms, omitted_offset),
+        Datum::TimestampMicros(micros) => time_text(micros.div_euclid(1_000), omitted_offset),
+        Datum::TimestampNanos(nanos) => time_text(nanos.div_euclid(1_000_000), omitted_offset),
         Datum::LocalTimestampMillis(ms) => time_text(ms, "Z"),
         Datum::LocalTimestampMicros(micros) => time_text(micros.div_euclid(1_000), "Z"),
         Datum::LocalTimestampNanos(nanos) => time_text(nanos.div_euclid(1_000_000), "Z"),
@@ -206,7 +228,7 @@ mod tests {
     }
 
     fn error(schema: &str, bytes: &[u8]) -> String {
-        let decode = || AvroSchema::parse(schema).unwrap().decode(bytes).unwrap_err();
+        let decode = || AvroSchema::parse(schema).unwrap().decode(bytes, &[]).unwrap_err();
         let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
         std::thread::scope(|scope| thread.spawn_scoped(scope, decode).unwrap().join().unwrap())
     }
@@ -219,15 +241,29 @@ mod tests {
             "tier": "GOLD", "list": [1, 2], "counts": {"a": 1}, "day": "2026-03-01", "at": "2026-03-01T09:00:00Z",
             "price": -19.99, "id": 70010, "before": {"next": {"next": null}}, "after": null,
         });
-        assert_eq!(json!(schema.decode(&bytes).unwrap()), expected);
+        assert_eq!(json!(schema.decode(&bytes, &[]).unwrap()), expected);
+    }
+
+    #[test]
+    fn only_the_timestamps_of_local_fields_lose_their_offset() {
+        let timestamp = json!({"type": "long", "logicalType": "timestamp-millis"});
+        let row = json!({"type": "record", "name": "Row", "fields": [
+            {"name": "at", "type": ["null", timestamp]},
+            {"name": "at_utc", "type": timestamp},
+        ]});
+        let schema = json!({"type": "record", "name": "Change", "fields": [{"name": "after", "type": row}]});
+
+        let value = AvroSchema::parse(&schema.to_string()).unwrap().decode(b"\x02\x00\x00", &["after.at"]);
+        let expected = json!({"at": "1970-01-01T00:00:00", "at_utc": "1970-01-01T00:00:00Z"});
+        assert_eq!(json!(value.unwrap())["after"], expected);
     }
 
     #[test]
     fn a_damaged_record_is_an_error() {
         let (schema, mut bytes) = sample();
-        assert!((0..bytes.len()).all(|length| schema.decode(&bytes[..length]).is_err()));
+        assert!((0..bytes.len()).all(|length| schema.decode(&bytes[..length], &[]).is_err()));
         bytes.push(0);
-        assert!(schema.decode(&bytes).is_err());
+        assert!(schema.decode(&bytes, &[]).is_err());
 
         assert_eq!(
             error(r#"{"type": "array", "items": "null"}"#, b"\xfe\xff\xff\xff\x7f"),
@@ -247,8 +283,8 @@ mod tests {
         for item in [json!("null"), empty, nothing] {
             let schema = json!({"type": "array", "items": {"type": "array", "items": item}});
             let schema = AvroSchema::parse(&schema.to_string()).unwrap();
-            assert!(schema.decode(b"\x02\xfe\x7f\x00\x00").is_ok());
-            assert_eq!(schema.decode(&bytes).unwrap_err(), "it has too many values");
+            assert!(schema.decode(b"\x02\xfe\x7f\x00\x00", &[]).is_ok());
+            assert_eq!(schema.decode(&bytes, &[]).unwrap_err(), "it has too many values");
         }
     }
 
@@ -271,7 +307,7 @@ mod tests {
         ]});
         let value = AvroSchema::parse(&schema.to_string())
             .unwrap()
-            .decode(b"\x02\x02A\x00\x00\x0f\x02\x02a\x02\xfb\x00");
+            .decode(b"\x02\x02A\x00\x00\x0f\x02\x02a\x02\xfb\x00", &[]);
         let expected = json!({
             "größe": 1, "id": "A", "tier": "5G", "seen": "1970-01-01T00:00:00", "first": 1.5, "others": {"a": -0.5},
         });

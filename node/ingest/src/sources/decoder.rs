@@ -122,7 +122,7 @@ impl<'a> RecordDecoder<'a> {
         let value = match &self.registry {
             Some(registry) => {
                 let bytes = record.value.as_deref().unwrap_or_default();
-                match registry.decode(bytes) {
+                match registry.decode(bytes, &plan.local_paths()) {
                     Err(reason) if registry.has_unusable_schema(bytes) => {
                         return Err(DecodeError::Blocked(reason));
                     }
@@ -162,7 +162,7 @@ impl<'a> RecordDecoder<'a> {
         match (&record.key, &self.registry) {
             (None, _) => Ok(Value::Null),
             (Some(key), Some(registry)) if split_prefix(key).is_some() => {
-                registry.decode(key).map_err(bad_event)
+                registry.decode(key, &[]).map_err(bad_event)
             }
             (Some(key), _) => decode_utf8("the key", key).map(Value::Text),
         }

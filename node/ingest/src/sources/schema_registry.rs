@@ -80,7 +80,7 @@ impl SchemaRegistry {
     }
 
     /// Decodes a key or a value whose schema is loaded.
-    pub fn decode(&self, bytes: &[u8]) -> Result<Value, String> {
+    pub fn decode(&self, bytes: &[u8], local_paths: &[&str]) -> Result<Value, String> {
         let (id, body) =
             split_prefix(bytes).ok_or("the record does not begin with the id of an Avro schema")?;
         let schema = self.schemas.get(&id).ok_or_else(|| format!("schema {id} is not loaded"))?;
@@ -88,7 +88,9 @@ impl SchemaRegistry {
             schema.as_ref().map_err(|(SchemaFault::Missing(reason) | SchemaFault::Unusable(reason))| {
                 format!("schema {id} is unusable: {reason}")
             })?;
-        schema.decode(body).map_err(|reason| format!("the record does not fit schema {id}: {reason}"))
+        schema
+            .decode(body, local_paths)
+            .map_err(|reason| format!("the record does not fit schema {id}: {reason}"))
     }
 
     /// Whether the registry has the value's Avro schema, but in a form that can't be used.

@@ -137,6 +137,12 @@ impl RecordPlan {
         self.paths.iter().flatten().any(|path| path.starts_with(KEY_PATH))
     }
 
+    /// The paths of the fields with `local: true`.
+    pub fn local_paths(&self) -> Vec<&str> {
+        let local = self.plan.columns.iter().filter(|column| column.rule.is_local == Some(true));
+        local.filter_map(|column| self.paths[column.index].as_deref()).collect()
+    }
+
     fn add_column(&mut self, path: &str, rule: ValueColumn, schema: &TableSchema) -> Result<(), String> {
         self.plan.columns.push(PlannedColumn::new(self.paths.len(), path, rule, schema)?);
         self.paths.push(Some(path.to_owned()));

@@ -161,6 +161,20 @@ fn debeziums_consents_have_their_true_times_and_null_grants_nothing() {
 }
 
 #[test]
+fn a_local_column_shifts_no_time_that_has_its_own_zone() {
+    let keys = "rows: consents, mapping: {zone: Europe/Berlin, columns: {state: {field: state}, at: {field: at, local: true}}}";
+    for (at, expected) in [
+        (json!("2026-07-01T09:30:00Z"), "2026-07-01T09:30:00Z"),
+        (json!("2026-07-01T09:30:00.000000Z"), "2026-07-01T09:30:00Z"),
+        (json!("2026-07-01T09:30:00+01:00"), "2026-07-01T08:30:00Z"),
+        (json!("2026-07-01T09:30:00"), "2026-07-01T07:30:00Z"),
+        (json!(1_782_898_200_000_i64), "2026-07-01T07:30:00Z"),
+    ] {
+        assert_eq!(read(keys, "ann", json!({"state": "withdrawn", "at": at}))["at"], expected, "{at}");
+    }
+}
+
+#[test]
 fn debeziums_decimals_and_old_dates_are_read_or_name_their_fix() {
     let check = |changes: &str, column: &str, expected: &str| {
         let row = read_changes(changes, &format!("rows: tags, mapping: {{columns: {{after.{column}}}}}"))[0]
