@@ -271,6 +271,9 @@ pub struct EventsAnswer {
     /// The detected format of the body, if it was a table or not in UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<String>,
+    /// The import's parameters and mapping keys that have no meaning for this body. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
 }
 
 /// An event that was not applied.

@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// Options for reading a body that is a table, or not in UTF-8.
+/// Options for reading a body. They apply to tables, workbooks and JSON lines alike.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportQuery {
     /// A mapping, as `rapport import --mapping` reads it from a file.
     pub mapping: Option<String>,
-    /// The source, for table rows that have none.
+    /// The source, for rows that have none.
     pub source: Option<String>,
-    /// The observation time, for table rows that have none; default: the time of arrival. Without it, such opt-outs end every grant.
+    /// The observation time, for rows that have none; default: the time of arrival. Without it, such opt-outs end every grant.
     pub as_of: Option<Time>,
 }
 
@@ -185,6 +185,9 @@ pub struct ImportAnswer {
     /// Applied grants that have overridden an opt-out. Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub opt_outs_undone: u64,
+    /// The import's parameters and mapping keys that have no meaning for this body. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
 }
 
 pub(crate) fn is_zero(count: &u64) -> bool {

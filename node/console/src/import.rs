@@ -68,7 +68,7 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
     require(&context)?;
     let mut form = context.read_form(payload).await?;
     context.require(KINDS[usize::from(is_consents(&form))].2)?;
-    let Some(upload) = Upload::read(&form, subject(&context, &form, &[])).await else {
+    let Some(upload) = Upload::read(&context.core, &form, subject(&context, &form, &[])).await else {
         return Ok(page(&context, &form, &file_card(&context, &form)));
     };
     if form.file("file").is_some() {

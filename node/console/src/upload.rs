@@ -2,7 +2,7 @@
 
 use crate::form::Form;
 use crate::formatting::capitalize;
-use crate::ui;
+use crate::ui::{self, Tone};
 use actix_web::web;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
@@ -11,11 +11,13 @@ use flate2::read::{ZlibDecoder, ZlibEncoder};
 use maud::{Markup, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::export::{Export, opener};
+use node_tables::export::Export;
 use node_tables::fields::RowKind;
+use node_tables::input::{Input, Resources, opener};
 use node_tables::mapping::Mapping;
 use node_tables::products;
-use node_tables::text_format::{check_decompressed_size, truncate_for_display};
+use node_tables::text_format::truncate_for_display;
+use node_web::Core;
 use std::io::{self, Read};
 
 /// Columns that are shown, and can be mapped.
@@ -41,21 +43,37 @@ pub struct Upload {
 
 impl Upload {
     /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
-    pub async fn read(form: &Form, subject: TableSchema) -> Option<Upload> {
-        Upload::read_field(form, FILE_FIELD, subject).await
+    pub async fn read(core: &Core, form: &Form, subject: TableSchema) -> Option<Upload> {
+        Upload::read_field(core, form, FILE_FIELD, subject).await
     }
 
     /// Like [`Upload::read`], for one of several files.
-    pub async fn read_field(form: &Form, field: &'static str, subject: TableSchema) -> Option<Upload> {
+    pub async fn read_field(
+        core: &Core,
+        form: &Form,
+        field: &'static str,
+        subject: TableSchema,
+    ) -> Option<Upload> {
         let name = form.text(field).to_owned();
         let packed = form.text(&contents_field(field)).to_owned();
         let uploaded = form.file(field).map(|(_, bytes)| Bytes::copy_from_slice(bytes));
-        let upload = run_blocking(form, field, move || match uploaded {
-            Some(bytes) => Upload::open(name, pack(&bytes)?, bytes, &subject),
-            None if packed.is_empty() => Err(TableError::Format("choose a file".to_owned())),
-            None => Upload::open(name, packed.clone(), unpack(&packed)?, &subject),
+        let mapping =
+            Mapping { sheet: form.has("sheet").then(|| form.text("sheet").to_owned()), ..Mapping::default() };
+        let resources =
+            Resources { bytes_max: Some(UNPACKED_BYTES_MAX), ..Resources::on_node(&core.options.data_dir) };
+
+        // The pool bounds how many workbooks are in memory.
+        let upload = core.blocking_pool.run(move || {
+            let (packed, bytes) = match uploaded {
+                Some(bytes) => (pack(&bytes)?, bytes),
+                None if packed.is_empty() => return Err(TableError::Format("choose a file".to_owned())),
+                None => (packed.clone(), unpack(&packed)?),
+            };
+            let input = Input::detect(opener(bytes.clone()), &mapping, &resources)?;
+            Ok(Upload { name, packed, field, ..Upload::open(&input, bytes, &subject)? })
         });
-        Some(Upload { field, ..upload.await? })
+        let result = upload.await.unwrap_or_else(|error| Err(TableError::Format(error.to_string())));
+        report_failure(form, field, result)
     }
 
     pub fn columns(&self) -> &[String] {
@@ -67,6 +85,8 @@ impl Upload {
         let rows = html! {
             input type="hidden" name=(self.field) value=(self.name);
             input type="hidden" name=(contents_field(self.field)) value=(self.packed);
+            @if let Some(sheet) = &self.export.text.sheet { p { "Sheet " bdi { (sheet) } "." } }
+            @for warning in &self.export.text.warnings { (ui::notice(Tone::Warn, format!("{}.", capitalize(warning)))) }
             div.scroll tabindex="0" role="region" aria-label={ "First rows of " (self.name) } {
                 table {
                     thead { tr { @for name in self.columns().iter().take(COLUMNS_MAX) {
@@ -79,12 +99,15 @@ impl Upload {
         ui::card(&format!("First rows of {}", self.name), rows)
     }
 
-    fn open(name: String, packed: String, bytes: Bytes, subject: &TableSchema) -> Result<Upload, TableError> {
-        let open = opener(bytes.clone());
-        check_decompressed_size(&*open, UNPACKED_BYTES_MAX)?;
+    fn open(input: &Input, bytes: Bytes, subject: &TableSchema) -> Result<Upload, TableError> {
         let export = match subject.kind {
-            RowKind::Products => products::open(open, &Mapping::default())?,
-            _ => Export::open(open, &Mapping::default(), subject)?,
+            RowKind::Products => products::open(input, &Mapping::default())?,
+            _ if input.is_json() => {
+                return Err(TableError::Format(
+                    "the file has lines of JSON. Load it with `rapport import`".to_owned(),
+                ));
+            }
+            _ => Export::open(input, &Mapping::default(), subject)?,
         };
 
         let rows = export.cells().take(PREVIEW_ROWS);
@@ -94,7 +117,14 @@ impl Upload {
         if first_rows.is_empty() {
             return Err(TableError::Format("the file has no readable row below its header".to_owned()));
         }
-        Ok(Upload { name, bytes, first_rows, export, field: FILE_FIELD, packed })
+        Ok(Upload {
+            name: String::new(),
+            bytes,
+            first_rows,
+            export,
+            field: FILE_FIELD,
+            packed: String::new(),
+        })
     }
 }
 
@@ -105,6 +135,10 @@ pub async fn run_blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, TableError> + Send + 'static,
 ) -> Option<T> {
     let result = web::block(read).await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
+    report_failure(form, field, result)
+}
+
+fn report_failure<T>(form: &Form, field: &str, result: Result<T, TableError>) -> Option<T> {
     result.map_err(|error| form.fail(field, format!("{}.", capitalize(&error.to_string())))).ok()
 }
 
@@ -137,7 +171,9 @@ fn unpack(packed: &str) -> Result<Bytes, TableError> {
 #[cfg(test)]
 impl Upload {
     pub fn from_text(text: &'static str, subject: &TableSchema) -> Result<Upload, TableError> {
-        Upload::open(String::new(), String::new(), text.into(), subject)
+        let input =
+            Input::detect(opener(text), &Mapping::default(), &Resources::on_node(&std::env::temp_dir()))?;
+        Upload::open(&input, text.into(), subject)
     }
 }
 

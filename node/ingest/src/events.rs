@@ -549,8 +549,9 @@ impl RowTally for EventTally {
         self.add_rejected(rejected_event(reject.line - 1, None, &reject.code, reject.detail));
     }
 
-    fn set_detected_format(&mut self, detected_format: Option<String>) {
-        self.response.found = detected_format;
+    fn set_detected_format(&mut self, description: Option<String>, ignored: Vec<String>) {
+        self.response.found = description;
+        self.response.ignored = ignored;
     }
 
     fn format(&self) -> ImportFormat {

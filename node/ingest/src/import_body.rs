@@ -7,22 +7,22 @@ use actix_web::http::StatusCode;
 use actix_web::web;
 use bytes::{Buf, Bytes, BytesMut};
 use node_runtime::call_error::CallError;
+use node_tables::input::{NODE_BYTES_MAX, Opener, file_opener, opener};
+use node_tables::text_format::GZIP_MAGIC;
+use node_tables::workbook::ZIP_MAGIC;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::request::BodyReader;
 use node_web::slow_clients::BufferReservation;
 use ring::digest::{Context, Digest, SHA256, digest};
 use std::fs::File;
-use std::io::{self, Cursor, Read, Write};
-use std::os::unix::fs::FileExt;
+use std::io::{self, Read, Write};
 use std::pin::Pin;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 /// Bodies up to this size are buffered in memory. Larger than the parts in which `rapport import` sends a file.
 const MEMORY_BYTES: usize = 512 << 10;
-/// The largest body that is buffered on disk, also after decompression: about ten million customers with a few columns.
-pub const DISK_BYTES_MAX: u64 = 1 << 30;
 /// Maximum leading whitespace before the byte that identifies the format.
 const BLANK_BYTES_MAX: usize = 4 << 10;
 /// Limits concurrent disk-buffered and streamed tables: each takes disk space from the store, or a thread.
@@ -47,7 +47,8 @@ pub struct SniffedBody {
     reservation: BufferReservation,
     /// Whether the body is JSON Lines in UTF-8.
     pub is_ndjson: bool,
-    pub is_gzip: bool,
+    /// Whether it is compressed, or a workbook.
+    pub is_packed: bool,
 }
 
 impl SniffedBody {
@@ -65,15 +66,13 @@ impl SniffedBody {
         if prefix.starts_with(b"\xef\xbb\xbf") {
             prefix.advance(3);
         }
-        let is_text = !matches!(
-            prefix[..],
-            [0x1f, 0x8b, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]
-        );
+        let is_packed = prefix.starts_with(GZIP_MAGIC) || prefix.starts_with(ZIP_MAGIC);
+        let is_text =
+            !is_packed && !matches!(prefix[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]);
         let first_byte = prefix.trim_ascii_start().first();
         let is_ndjson = is_text && (has_ndjson_type || matches!(first_byte, None | Some(b'{')));
-        let is_gzip = prefix.starts_with(&[0x1f, 0x8b]);
         let reservation = BufferReservation::empty(&core.buffer_budget);
-        Ok(SniffedBody { body, prefix: prefix.freeze(), is_eof, reservation, is_ndjson, is_gzip })
+        Ok(SniffedBody { body, prefix: prefix.freeze(), is_eof, reservation, is_ndjson, is_packed })
     }
 
     /// Streams the body's lines.
@@ -88,8 +87,11 @@ impl SniffedBody {
     pub async fn buffer(mut self, core: &Core) -> Result<BufferedBody, Problem> {
         let mut block = self.next_block().await?;
         if self.is_eof {
+            // A workbook is unpacked to disk.
+            let permit = block.starts_with(ZIP_MAGIC).then(|| acquire_permit(core)).transpose()?;
             let content_hash = short_hash(&digest(&SHA256, &block));
-            return Ok(BufferedBody { storage: BodyStorage::Memory(block, self.reservation), content_hash });
+            let open = guarded(opener(block), (self.reservation, permit));
+            return Ok(BufferedBody { open, content_hash, is_large: false });
         }
         let permit = acquire_permit(core)?;
         let folder = core.options.data_dir.clone();
@@ -104,7 +106,7 @@ impl SniffedBody {
         while !block.is_empty() {
             hash.update(&block);
             length += block.len() as u64;
-            if length > DISK_BYTES_MAX {
+            if length > NODE_BYTES_MAX {
                 return Err(too_large());
             }
             let write = move || file.write_all(&block).map(|()| file);
@@ -112,7 +114,8 @@ impl SniffedBody {
             block = self.next_block().await?;
         }
         Ok(BufferedBody {
-            storage: BodyStorage::Disk(file, permit),
+            open: guarded(file_opener(file, length), permit),
+            is_large: true,
             content_hash: short_hash(&hash.finish()),
         })
     }
@@ -162,6 +165,7 @@ fn reveals_format(prefix: &[u8]) -> bool {
     match prefix.trim_ascii_start() {
         [] => prefix.len() > BLANK_BYTES_MAX,
         [0xef, ..] => prefix.len() > 2,
+        [b'P', ..] => prefix.len() >= ZIP_MAGIC.len(),
         _ => prefix.len() > 1,
     }
 }
@@ -173,7 +177,7 @@ pub(crate) fn acquire_permit(core: &Core) -> Result<OwnedSemaphorePermit, Proble
 
 fn too_large() -> Problem {
     let detail = format!(
-        "detecting a table's format requires buffering it, and this one has more than {DISK_BYTES_MAX} \
+        "detecting a table's format requires buffering it, and this one has more than {NODE_BYTES_MAX} \
          bytes; send it in parts, or specify its format in the mapping: encoding, separator, decimal and \
          dates"
     );
@@ -187,55 +191,27 @@ fn short_hash(hash: &Digest) -> String {
 
 /// A complete body that can be read repeatedly.
 pub struct BufferedBody {
-    storage: BodyStorage,
+    /// Keeps the body's share of memory, or its permit.
+    pub open: Opener,
     pub content_hash: String,
-}
-
-enum BodyStorage {
-    Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] BufferReservation),
-    /// An unnamed temporary file, which can't outlive the process.
-    Disk(File, #[allow(dead_code, reason = "holds the permit until it is dropped")] OwnedSemaphorePermit),
-    /// A file in a source folder, with the length to read: another process may still append to it.
-    SourceFile(File, u64),
+    /// Whether it has spilled to disk, so that importing it takes a while.
+    pub is_large: bool,
 }
 
 impl BufferedBody {
-    /// Wraps and hashes the first `length` bytes of a file. Blocks.
+    /// Wraps and hashes the first `length` bytes of a file: another process may still append to it. Blocks.
     pub fn from_file(file: File, length: u64) -> io::Result<BufferedBody> {
-        let mut body =
-            BufferedBody { storage: BodyStorage::SourceFile(file, length), content_hash: String::new() };
-        body.content_hash = hash_of(&mut body.open()?)?;
-        Ok(body)
-    }
-
-    /// Whether the body was large enough to spill to disk, so that importing it takes a while.
-    pub fn is_large(&self) -> bool {
-        matches!(self.storage, BodyStorage::Disk(..))
-    }
-
-    /// Opens a reader at the start of the body.
-    pub fn open(&self) -> io::Result<Box<dyn Read + Send>> {
-        let reader = |file: &File| file.try_clone().map(|file| FileReader { file, offset: 0 });
-        match &self.storage {
-            BodyStorage::Memory(bytes, _) => Ok(Box::new(Cursor::new(bytes.clone()))),
-            BodyStorage::Disk(file, _) => Ok(Box::new(reader(file)?)),
-            BodyStorage::SourceFile(file, length) => Ok(Box::new(reader(file)?.take(*length))),
-        }
+        let open = file_opener(file, length);
+        Ok(BufferedBody { content_hash: hash_of(&mut open()?)?, open, is_large: true })
     }
 }
 
-/// Reads a file with a private offset, because cloned handles share one.
-struct FileReader {
-    file: File,
-    offset: u64,
-}
-
-impl Read for FileReader {
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        let count = self.file.read_at(bytes, self.offset)?;
-        self.offset += count as u64;
-        Ok(count)
-    }
+/// Keeps `guard` for as long as the body can be opened.
+fn guarded(open: Opener, guard: impl Send + Sync + 'static) -> Opener {
+    Arc::new(move || {
+        let _guard = &guard;
+        open()
+    })
 }
 
 /// The hash that identifies a source file in the store. Blocks.

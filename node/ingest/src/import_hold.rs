@@ -2,7 +2,7 @@
 //!
 //! The hold first covers all customers, so that nothing slips through. All nodes then narrow it to the customers in the import.
 
-use crate::import_rows::ImportRows;
+use crate::import_rows::{BATCH_BYTES, ImportRows};
 use engine::policy::holds::id_keys;
 use node_delivery::gateway::holds::{CustomerListChunk, HOLDS_POLL_INTERVAL, HoldRegistry};
 use node_tables::cell_values::bare_id;
@@ -57,11 +57,11 @@ pub async fn narrow_hold(core: &Core, hold: &str, mut rows: ImportRows) -> Resul
     let mut after = 0;
     loop {
         let batch;
-        (batch, rows) = rows.next_batch().await?;
+        (batch, rows) = rows.next_batch(BATCH_BYTES).await?;
         let playbook = Arc::clone(&playbook);
         let task = core.blocking_pool.run(move || {
-            let lines = batch.lines.iter().filter_map(|line| line.text.as_ref().ok());
-            let ids = lines.filter_map(|text| serde_json::from_slice::<CustomerField>(text).ok());
+            let lines = batch.rows.iter().flatten();
+            let ids = lines.filter_map(|line| serde_json::from_slice::<CustomerField>(&line.json).ok());
             let ids: Vec<Name> = ids.map(|row| row.customer).collect();
             let keys = ids.iter().flat_map(|id| id_keys(bare_id(id), &playbook)).collect();
             CustomerListChunk { offset: after, id_count: ids.len() as u64, keys, is_last: batch.is_last }

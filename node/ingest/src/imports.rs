@@ -2,6 +2,7 @@
 //!
 //! For the sending hold during a consent import, see [`super::import_hold`].
 
+mod body;
 mod aliases;
 mod responses;
 mod purchases;
@@ -13,20 +14,16 @@ pub(crate) mod source_lines;
 use crate::batches;
 use crate::batches::CommandQueue;
 use crate::events::{EventTally, REJECTED_LISTED_MAX};
-use crate::import_body::SniffedBody;
 use crate::import_history;
-use crate::import_hold::{hold_marketing, narrow_hold};
-use crate::import_relay::{ImportFormat, PartialResult, distribute};
-use crate::import_rows::{ImportRows, RowBatch, unclear_table};
+use crate::import_relay::{ImportFormat, PartialResult};
 use crate::lines;
 use crate::lines::{Line, LineFormat};
-use actix_web::http::header::CONTENT_TYPE;
 use actix_web::{HttpRequest, web};
 use aliases::AliasLines;
+use body::{apply_body, parse_mapping};
 use engine::offers::response_window::REPEATED;
 use engine::profile::undated;
 use engine::turn::{Command, Reply};
-use futures_util::future::join;
 use learning::active::PlaybookState;
 use node_api::consent::ConsentWord;
 use node_api::event::EventsAnswer;
@@ -39,12 +36,10 @@ use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::{Applied, CallError};
 use node_runtime::random;
 use node_tables::cell_values::{bare_id, is_corrupt_customer_id};
-use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{is_opt_out, normalize};
-use node_tables::fields::{FieldKind, FieldList, RowKind};
+use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, lost_digits_message};
-use node_tables::table::NO_STATE;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
@@ -54,7 +49,6 @@ use playbook::{Timestamp, Vocabulary};
 use purchases::PurchaseLines;
 use responses::ResponseLines;
 use serde::de::DeserializeOwned;
-use std::sync::Arc;
 use tag_lines::TagLines;
 
 /// `POST /v1/imports/tags`
@@ -168,8 +162,8 @@ pub(super) trait RowTally {
     fn set_earlier_attempt(&mut self, applied: Applied);
     /// Counts a row that can't be read.
     fn reject(&mut self, core: &Core, reject: Reject);
-    /// Stores the description of the body's detected format.
-    fn set_detected_format(&mut self, description: Option<String>);
+    /// Stores the description of the body's detected format, and the options that do not apply to it.
+    fn set_detected_format(&mut self, description: Option<String>, ignored: Vec<String>);
     /// The outcomes so far.
     fn counts(&self) -> ImportCounts;
     /// The format with which another node parses relayed lines.
@@ -216,114 +210,6 @@ async fn import_rows(
     let result = apply_body(request, core, payload, query, kind, tally).await;
     import_history::record_request(core, request, query, started_at, tally.counts(), result.is_ok());
     result
-}
-
-/// Detects the body's format and applies its rows. Returns the id of the sending hold, if one was placed.
-async fn apply_body(
-    request: &HttpRequest,
-    core: &Core,
-    payload: web::Payload,
-    query: &ImportQuery,
-    kind: RowKind,
-    tally: &mut impl RowTally,
-) -> Result<Option<String>, Problem> {
-    let content_type =
-        request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let body = SniffedBody::read(payload, core, content_type.contains("json")).await?;
-    let may_filter = query.mapping.as_ref().is_some_and(|mapping| mapping.contains("when"));
-    if body.is_ndjson && kind != RowKind::Consents && !may_filter {
-        let mut lines = body.lines(core);
-        while let Some(batch) = lines.next_batch().await? {
-            distribute(core, batch, tally).await?;
-        }
-        return Ok(None);
-    }
-    let mapping = parse_mapping(query.mapping.as_deref())?;
-    let schema = table_schema(kind, core, query, &mapping);
-    let is_plain_table = !body.is_ndjson && !body.is_gzip;
-    if is_plain_table && kind != RowKind::Consents && mapping.fully_specifies_format() {
-        let body = body.into_stream(core).await?;
-        let prefix = body.prefix;
-        let rest = body.rest;
-        let rows = ImportRows::from_stream(&prefix, rest, &mapping, &schema).map_err(unclear_table)?;
-        let (result, ()) = join(apply_all(core, rows, tally), body.pump).await;
-        return result.map(|()| None);
-    }
-    let is_ndjson = body.is_ndjson;
-    let body = Arc::new(body.buffer(core).await?);
-    let needs_hold = kind == RowKind::Consents && body.is_large();
-    let open_rows = {
-        let body = Arc::clone(&body);
-        move || ImportRows::from_buffered(body, is_ndjson, &mapping, &schema).map_err(unclear_table)
-    };
-    let mut rows = core.blocking_pool.run(open_rows.clone()).await??;
-    if rows.lacks_consent_state
-        && core.node.playbook().is_some_and(|active| active.playbook.tenant.requires_consent_state)
-    {
-        return Err(Problem::bad_request("unclear_table", NO_STATE.to_owned()));
-    }
-    let mut hold = None;
-    if needs_hold {
-        let hold_id = hold_marketing(core, &body.content_hash).await?;
-        narrow_hold(core, &hold_id, rows).await?;
-        rows = core.blocking_pool.run(open_rows).await??;
-        hold = Some(hold_id);
-    }
-    apply_all(core, rows, tally).await?;
-    Ok(hold)
-}
-
-fn parse_mapping(text: Option<&str>) -> Result<Mapping, Problem> {
-    let mapping = text.map_or_else(|| Ok(Mapping::default()), Mapping::parse);
-    mapping.map_err(|error| Problem::bad_request("bad_query", format!("mapping: {error}")))
-}
-
-/// Applies all rows of a table or buffered body.
-async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally) -> Result<(), Problem> {
-    tally.set_detected_format(rows.detected_format.take());
-    loop {
-        let batch: RowBatch;
-        (batch, rows) = rows.next_batch().await?;
-        batch
-            .rejected
-            .into_iter()
-            .filter(|reject| reject.code != Reject::FILTERED)
-            .for_each(|reject| tally.reject(core, reject));
-        if batch.lines.is_empty() && batch.is_last {
-            return Ok(());
-        }
-        distribute(core, batch.lines, tally).await?;
-    }
-}
-
-/// The fields that a table's rows may have, and the defaults for missing ones.
-fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSchema {
-    let active = core.node.playbook();
-    let declared_fields = match (kind, &active) {
-        (RowKind::Tags, Some(active)) => {
-            let tags = active.playbook.tags.values();
-            tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind))).collect()
-        }
-        (RowKind::Events, Some(active)) => {
-            let data = active.playbook.events.values().flat_map(|event| &event.data);
-            FieldList::from_event_fields(
-                data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
-            )
-        }
-        _ => FieldList::default(),
-    };
-    let source = query.source.clone().or_else(|| mapping.source.clone());
-    let at = query.as_of.as_ref().map_or_else(|| (core.clock)(), |at| at.0).to_string();
-    let source_or_default = || source.clone().unwrap_or_else(|| "import".to_owned());
-    let defaults = match kind {
-        RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
-        RowKind::Consents => TableSchema::opt_out(source_or_default(), query.as_of.is_some().then_some(at)),
-        RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
-        RowKind::Aliases | RowKind::Responses | RowKind::Purchases => Vec::new(),
-        _ => source.into_iter().map(|source| ("source", source)).collect(),
-    };
-    let zone = active.and_then(|active| active.playbook.tenant.import_zone.clone());
-    TableSchema { kind, declared_fields, defaults, zone }
 }
 
 /// Each customer's lines, with their indexes in the body.
@@ -593,8 +479,9 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.add_rejected(rejected_line(reject.line - 1, reject.customer, &reject.code, reject.detail));
     }
 
-    fn set_detected_format(&mut self, description: Option<String>) {
+    fn set_detected_format(&mut self, description: Option<String>, ignored: Vec<String>) {
         self.response.found = description;
+        self.response.ignored = ignored;
     }
 
     fn format(&self) -> ImportFormat {

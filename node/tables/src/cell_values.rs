@@ -152,13 +152,18 @@ pub struct BooleanSpellings {
 }
 
 impl BooleanSpellings {
+    /// Whether the mapping has `yes` or `no`.
+    pub fn is_stated(&self) -> bool {
+        !self.yes.is_empty() || !self.no.is_empty()
+    }
+
     /// Whether the cell is a yes or a no that the mapping has not turned round.
     pub fn has_plain_meaning(&self, cell: &str) -> bool {
         self.parse(cell).is_some_and(|flag| BooleanSpellings::default().parse(cell) != Some(!flag))
     }
 
     pub fn parse(&self, cell: &str) -> Option<bool> {
-        if self.yes.is_empty() && self.no.is_empty() {
+        if !self.is_stated() {
             // Fast path: the normalising comparison below is much slower.
             let is_one_of =
                 |spellings: &[&str]| spellings.iter().any(|spelling| spelling.eq_ignore_ascii_case(cell));

@@ -1,6 +1,7 @@
 //! Maps a table's columns to API fields, and converts each record to a line of JSON.
 
 mod by_position;
+pub(crate) mod json_fields;
 pub mod records;
 
 use crate::cell_values::{
@@ -20,6 +21,7 @@ use crate::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
 use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
+use playbook::Playbook;
 use playbook::channels::is_csv_column;
 use playbook::phone::without_decimal_zeros;
 use serde_json::Value;
@@ -42,6 +44,25 @@ impl TableSchema {
     /// Rows that have only the fields of their kind.
     pub fn plain(kind: RowKind) -> TableSchema {
         TableSchema { kind, declared_fields: FieldList::default(), defaults: Vec::new(), zone: None }
+    }
+
+    /// The fields that a playbook declares for these rows, without defaults.
+    pub fn from_playbook(kind: RowKind, playbook: &Playbook) -> TableSchema {
+        let declared_fields = match kind {
+            RowKind::Tags => playbook
+                .tags
+                .values()
+                .map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind)))
+                .collect(),
+            RowKind::Events => {
+                let data = playbook.events.values().flat_map(|event| &event.data);
+                FieldList::from_event_fields(
+                    data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
+                )
+            }
+            _ => FieldList::default(),
+        };
+        TableSchema { kind, declared_fields, defaults: Vec::new(), zone: playbook.tenant.import_zone.clone() }
     }
 
     /// The field that a column of this name stands for.
@@ -131,6 +152,23 @@ enum CellValue<'a> {
     Time(ParsedTime),
 }
 
+impl CellValue<'_> {
+    /// `None` if the cell has no value.
+    fn into_json(self, kind: FieldKind, zone: Option<&TimeZone>) -> Option<Value> {
+        match self {
+            CellValue::Empty | CellValue::Unset => None,
+            CellValue::Text(text) => Some(text.into()),
+            CellValue::Literal(text) => {
+                let mut json = Vec::new();
+                write_literal(&mut json, &text);
+                serde_json::from_slice(&json).ok()
+            }
+            CellValue::Json(value) => Some(value.clone()),
+            CellValue::Time(time) => Some(time_text(time, kind, zone).into()),
+        }
+    }
+}
+
 /// The reason that a cell can't be used.
 struct CellError {
     code: &'static str,
@@ -141,6 +179,10 @@ struct CellError {
 impl CellError {
     fn new(code: &'static str, detail: String) -> CellError {
         CellError { code, detail, tag: None }
+    }
+
+    fn into_reject(self, line: u64) -> Reject {
+        Reject { tag: self.tag, ..Reject::new(line, self.code, self.detail) }
     }
 }
 
@@ -257,9 +299,7 @@ impl ColumnPlan {
         };
         let row = match json {
             Ok(json) => validated_row(line, Some(customer), json),
-            Err(CellError { code, detail, tag }) => {
-                Row::Rejected(Reject { tag, ..Reject::new(line, code, detail) })
-            }
+            Err(error) => Row::Rejected(error.into_reject(line)),
         };
         match row {
             Row::Ready(row) => Row::Ready(ReadyRow { raw: Some(raw_record), ..row }),
@@ -463,16 +503,10 @@ impl PlannedColumn {
     ) -> Result<Self, String> {
         let mut column = PlannedColumn::new(0, field, ValueColumn::new(field), subject)?;
         column.dates = mapping.dates.unwrap_or_default();
-        let value = match column.read(literal, &mapping.booleans).map_err(|error| error.detail)? {
-            CellValue::Text(text) => Value::from(text),
-            CellValue::Literal(text) => {
-                let mut json = Vec::new();
-                write_literal(&mut json, &text);
-                serde_json::from_slice(&json).map_err(|error| format!("{field}: {error}"))?
-            }
-            CellValue::Time(time) => time_text(time, column.kind, mapping.zone.as_ref()).into(),
-            _ => return Err(format!("{field} has no value")),
-        };
+        let value = column.read(literal, &mapping.booleans).map_err(|error| error.detail)?;
+        let value = value
+            .into_json(column.kind, mapping.zone.as_ref())
+            .ok_or_else(|| format!("{field} has no value"))?;
         Ok(PlannedColumn { constant: Some(value), ..column })
     }
 

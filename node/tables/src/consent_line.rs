@@ -11,6 +11,11 @@ use serde_json::{Map, Value};
 /// The field that marks an `at` which had no offset and was read as UTC.
 pub const UTC_ASSUMED: &str = "utc_assumed";
 
+/// Whether a line has that mark.
+pub fn assumes_utc(line: &[u8]) -> bool {
+    line.windows(UTC_ASSUMED.len()).any(|part| part == UTC_ASSUMED.as_bytes())
+}
+
 /// Whether a consent state, as the API names it, is an opt-out.
 pub fn is_opt_out(state: &str) -> bool {
     matches!(state, "withdrawn" | "denied")

@@ -1,16 +1,21 @@
-//! Reads user-supplied tables for the CLI and the HTTP API, detecting the format before the first row is used.
+//! Reads user-supplied files for the CLI, the HTTP API, sources and the console, detecting the format before the first row is used.
 //!
 //! Spreadsheets and databases export the same table in many formats. Any unambiguous one is accepted. An ambiguous file is
 //! rejected with both interpretations, and the mapping then selects one.
 //!
-//! Reading order: bytes to lines ([`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
+//! Every way in detects a file's format with [`input`], and reads its rows with [`row_file`].
+//!
+//! Reading order: bytes to lines ([`workbook`], [`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
 //! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
-//! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
+//! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), a [`table`] and [`json_lines`].
 //! For another system's [`export`] there is a [`proposal`] of its mapping, on which the reader of [`products`] builds.
 //!
 //! A source only fetches records; the import's mapping reads them: `source.rs`,
 //! `node/ingest/src/imports/source_lines.rs`.
 
+pub mod input;
+pub mod row_file;
+pub mod workbook;
 pub mod text_format;
 pub mod file_lines;
 pub mod cells;
@@ -29,6 +34,7 @@ pub mod consent_column;
 pub mod row;
 mod parallel;
 pub mod table;
+pub mod json_lines;
 pub mod sample;
 pub mod source;
 pub mod list;

@@ -238,6 +238,20 @@ impl Mapping {
         self.columns.iter().flat_map(|columns| columns.rules.keys())
     }
 
+    /// Whether it says anything about the names or the values of fields.
+    pub fn reads_fields(&self) -> bool {
+        let has_format = self.decimal.is_some()
+            || self.dates.is_some()
+            || self.zone.is_some()
+            || self.booleans.is_stated();
+        has_format || self.customer.is_some() || self.columns.is_some() || !self.constants.is_empty()
+    }
+
+    /// Whether it names an encoding other than UTF-8.
+    pub fn needs_transcoding(&self) -> bool {
+        self.encoding.is_some_and(|encoding| encoding != encoding_rs::UTF_8)
+    }
+
     /// Whether the format needs no detection, so that rows can be streamed.
     pub fn fully_specifies_format(&self) -> bool {
         self.encoding.is_some() && self.separator.is_some() && self.decimal.is_some() && self.dates.is_some()

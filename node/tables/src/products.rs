@@ -10,8 +10,9 @@ use crate::column_names::{letters, synonyms};
 use crate::column_plan::TableSchema;
 use crate::currency::{currency_of_cell, currency_of_column, denotes};
 use crate::dates::EpochUnit;
-use crate::export::{Export, Opener};
+use crate::export::Export;
 use crate::fields::{FieldKind, RowKind};
+use crate::input::{FileFormat, Input};
 use crate::mapping::{Column, Mapping, ValueColumn};
 use crate::proposal::{ProposedMapping, sample};
 use crate::row::{ReadyRow, Reject, Row};
@@ -58,17 +59,11 @@ pub struct Product {
 }
 
 /// Opens a table, a JSON array or lines of JSON.
-pub fn open(open: Opener, mapping: &Mapping) -> Result<Export, TableError> {
-    check_decompressed_size(&*open, FILE_BYTES_MAX)?;
-    let schema = TableSchema::plain(RowKind::Products);
-    let export = match json::convert(&open, mapping)? {
-        Some(table) => Export::open(
-            table,
-            &Mapping { separator: Some(','), encoding: None, ..mapping.clone() },
-            &schema,
-        )?,
-        None => Export::open(open, mapping, &schema)?,
-    };
+pub fn open(input: &Input, mapping: &Mapping) -> Result<Export, TableError> {
+    check_decompressed_size(&*input.texts[0].open, FILE_BYTES_MAX)?;
+    let converted = json::convert(&input.texts[0])?.map(|table| Input::new(FileFormat::Converted, table, 1));
+    let export =
+        Export::open(converted.as_ref().unwrap_or(input), mapping, &TableSchema::plain(RowKind::Products))?;
 
     if export.cells().nth(ROWS_MAX).is_some() {
         return Err(too_many_rows());

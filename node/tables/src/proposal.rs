@@ -59,7 +59,7 @@ impl ProposedMapping {
             id: id_candidates(&header, kind).first().copied(),
             rules: vec![Json::Null; header.len()],
             conditions: Vec::new(),
-            settings: Vec::from_iter(export.sheet.as_ref().map(|sheet| ("sheet", json!(sheet)))),
+            settings: Vec::from_iter(export.text.sheet.as_ref().map(|sheet| ("sheet", json!(sheet)))),
             notes: Vec::new(),
             header,
             kind,

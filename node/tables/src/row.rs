@@ -4,6 +4,7 @@ use crate::cell_values::is_corrupt_customer_id;
 use crate::column_plan::records::from_json;
 use playbook::base::customer_id::CustomerId;
 use playbook::sources::RecordFilter;
+use serde_json::{Map, Value};
 
 /// The result of parsing one row.
 #[derive(Debug)]
@@ -22,6 +23,23 @@ pub struct ReadyRow {
     pub json: Vec<u8>,
     /// The original text, or `None` if it equals `json`.
     pub raw: Option<String>,
+}
+
+/// Like a [`ReadyRow`], for a node that finds the id itself.
+#[derive(Debug)]
+pub struct ImportLine {
+    pub line: u64,
+    pub json: Vec<u8>,
+    pub raw: Option<String>,
+}
+
+impl Row {
+    pub(crate) fn into_line(self) -> Result<ImportLine, Reject> {
+        match self {
+            Row::Ready(ReadyRow { line, json, raw, .. }) => Ok(ImportLine { line, json, raw }),
+            Row::Rejected(reject) => Err(reject),
+        }
+    }
 }
 
 /// A row that is not applied.
@@ -56,11 +74,13 @@ impl Reject {
         }
     }
 
-    /// The same for a line of JSON. A line that is not JSON passes, and is rejected when it is parsed.
-    pub fn from_json_filter(line: u64, text: &[u8], filter: &RecordFilter) -> Option<Reject> {
-        let reject =
-            Reject::from_filter(line, filter.passes_record(&from_json(serde_json::from_slice(text).ok()?)))?;
-        Some(Reject { raw: String::from_utf8_lossy(text).into_owned(), ..reject })
+    /// The same for a line of JSON.
+    pub(crate) fn from_json_filter(
+        line: u64,
+        fields: &Map<String, Value>,
+        filter: &RecordFilter,
+    ) -> Option<Reject> {
+        Reject::from_filter(line, filter.passes_record(&from_json(fields.clone().into())))
     }
 
     /// Creates a rejection without a customer, original text or tag.

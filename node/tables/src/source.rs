@@ -155,25 +155,23 @@ fn schema(
     playbook: &Playbook,
 ) -> Result<TableSchema, String> {
     let source = ("source", mapping.source.clone().unwrap_or_else(|| default_name.to_owned()));
-    let (kind, declared_fields, defaults) = match rows {
-        SourceRows::Events => {
-            let fields = event_fields(mapping, playbook)?;
-            (RowKind::Events, fields, vec![("specversion", "1.0".to_owned()), source])
-        }
-        SourceRows::Tags => {
-            let tags = playbook.tags.values();
-            let fields = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind))).collect();
-            (RowKind::Tags, fields, vec![source])
-        }
+    let declared = |kind, defaults| TableSchema { defaults, ..TableSchema::from_playbook(kind, playbook) };
+    Ok(match rows {
+        SourceRows::Events => TableSchema {
+            declared_fields: event_fields(mapping, playbook)?,
+            ..declared(RowKind::Events, vec![("specversion", "1.0".to_owned()), source])
+        },
+        SourceRows::Tags => declared(RowKind::Tags, vec![source]),
         SourceRows::Consents => {
             check_consents(mapping)?;
-            let defaults = vec![("purpose", "marketing".to_owned()), ("channel", "any".to_owned()), source];
-            (RowKind::Consents, FieldList::default(), defaults)
+            declared(
+                RowKind::Consents,
+                vec![("purpose", "marketing".to_owned()), ("channel", "any".to_owned()), source],
+            )
         }
-        SourceRows::Aliases => (RowKind::Aliases, FieldList::default(), Vec::new()),
-        SourceRows::Purchases => (RowKind::Purchases, FieldList::default(), Vec::new()),
-    };
-    Ok(TableSchema { kind, declared_fields, defaults, zone: playbook.tenant.import_zone.clone() })
+        SourceRows::Aliases => declared(RowKind::Aliases, Vec::new()),
+        SourceRows::Purchases => declared(RowKind::Purchases, Vec::new()),
+    })
 }
 
 fn event_fields(mapping: &Mapping, playbook: &Playbook) -> Result<FieldList, String> {

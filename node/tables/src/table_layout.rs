@@ -39,7 +39,7 @@ pub struct TableLayout {
     pub columns: Vec<String>,
     /// The number of leading columns that describe an earlier rejection.
     reject_column_count: usize,
-    has_header: bool,
+    pub(crate) has_header: bool,
 }
 
 impl TableLayout {

@@ -14,6 +14,7 @@ use std::io::{self, BufReader, Read};
 /// Opens a new reader at the start of the file on each call.
 pub type Reopen<'a> = dyn Fn() -> io::Result<Box<dyn Read + Send>> + 'a;
 
+pub const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 /// The size of the read buffer.
 const READ_BYTES: usize = 256 << 10;
 /// The prefix used to detect line endings and UTF-16.
@@ -152,7 +153,7 @@ impl fmt::Display for TextFormat {
 
 /// Rejects a compressed file that expands to more than `bytes_max`, to guard against decompression bombs.
 pub fn check_decompressed_size(reopen: &Reopen<'_>, bytes_max: u64) -> Result<(), TableError> {
-    if !detect_gzip(&read_head(reopen()?)?)? {
+    if !read_head(reopen()?)?.starts_with(GZIP_MAGIC) {
         return Ok(());
     }
     let length = io::copy(&mut decompress(reopen()?, true).take(bytes_max + 1), &mut io::sink())?;
@@ -165,7 +166,7 @@ pub fn check_decompressed_size(reopen: &Reopen<'_>, bytes_max: u64) -> Result<()
 
 /// The bytes of a file, decompressed if it is compressed.
 pub fn open_decompressed(reopen: &Reopen<'_>) -> Result<Box<dyn Read + Send>, TableError> {
-    let is_compressed = detect_gzip(&read_head(reopen()?)?)?;
+    let is_compressed = read_head(reopen()?)?.starts_with(GZIP_MAGIC);
     Ok(decompress(reopen()?, is_compressed))
 }
 
@@ -188,7 +189,6 @@ fn read_head(bytes: impl Read) -> io::Result<Vec<u8>> {
 fn detect_gzip(head: &[u8]) -> Result<bool, TableError> {
     let refuse = |message: &str| Err(TableError::Format(message.to_owned()));
     match head {
-        [0x1f, 0x8b, ..] => Ok(true),
         [b'P', b'K', 3, 4, ..] => refuse(
             "it is a workbook or a zip archive, whatever its name says; save the table as CSV in UTF-8",
         ),
@@ -201,7 +201,7 @@ fn detect_gzip(head: &[u8]) -> Result<bool, TableError> {
             refuse("it is compressed with bzip2, xz or zstd; decompress it, or use gzip")
         }
         [b'P', b'A', b'R', b'1', ..] => refuse("it is in Parquet; export the table as CSV"),
-        _ => Ok(false),
+        _ => Ok(head.starts_with(GZIP_MAGIC)),
     }
 }
 

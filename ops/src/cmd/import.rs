@@ -17,12 +17,10 @@ mod offers;
 pub mod catalogue;
 pub mod opened_file;
 pub mod input_file;
-mod workbook;
 pub mod list;
 mod list_upload;
 #[cfg(feature = "parquet")]
 mod parquet_table;
-mod json_row;
 mod declared_types;
 mod preview;
 mod drift;

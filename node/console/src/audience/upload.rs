@@ -66,7 +66,7 @@ pub(super) async fn submit(
     context.require(Right::LoadAudiences)?;
     let mut form = context.read_form(payload).await?;
     let subject = TableSchema::plain(RowKind::Customers);
-    let Some(upload) = Upload::read(&form, subject.clone()).await else {
+    let Some(upload) = Upload::read(&context.core, &form, subject.clone()).await else {
         return page(&context, &id, &form, &html! {}).await;
     };
     let file = upload.clone();

@@ -56,8 +56,9 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
     context.require(Right::Draft)?;
     let form = context.read_form(payload).await?;
     let catalogue = form.required("catalogue");
-    let Some(upload) =
-        Upload::read(&form, TableSchema::plain(RowKind::Products)).await.filter(|_| form.is_valid())
+    let Some(upload) = Upload::read(&context.core, &form, TableSchema::plain(RowKind::Products))
+        .await
+        .filter(|_| form.is_valid())
     else {
         return list_page(&context, &form);
     };

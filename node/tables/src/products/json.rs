@@ -3,9 +3,8 @@
 use super::{FILE_BYTES_MAX, too_many_rows};
 use crate::TableError;
 use crate::cells::quoted;
-use crate::export::{Opener, opener};
-use crate::mapping::Mapping;
-use crate::text_format::{TextFormat, open_decompressed};
+use crate::input::{Text, opener};
+use crate::text_format::open_decompressed;
 use compiler::table::ROWS_MAX;
 use playbook::base::typed_text::decode;
 use serde_json::value::RawValue;
@@ -17,15 +16,13 @@ use std::sync::Arc;
 const FIELDS_MAX: usize = 500;
 
 /// `None` if the file is not JSON. A nested field becomes a column such as `valid.to`.
-pub(super) fn convert(open: &Opener, mapping: &Mapping) -> Result<Option<Opener>, TableError> {
-    let mut lines = TextFormat::detect(&**open, mapping.encoding)?.lines(open()?);
-    let first = std::iter::from_fn(|| lines.next_line().ok()?).find(|line| !line.is_blank());
-    if !first.is_some_and(|line| matches!(line.bytes.trim_ascii_start(), [b'{' | b'[', ..])) {
+pub(super) fn convert(file: &Text) -> Result<Option<Text>, TableError> {
+    if !file.first_line()?.starts_with(['{', '[']) {
         return Ok(None);
     }
 
     let mut bytes = Vec::new();
-    open_decompressed(&**open)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    open_decompressed(&*file.open)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
     let text = decode(bytes).map_err(TableError::Format)?;
     let text = text.trim_start_matches('\u{feff}');
     let malformed = |error| TableError::Format(format!("expected a JSON object for each product: {error}"));
@@ -51,7 +48,7 @@ pub(super) fn convert(open: &Opener, mapping: &Mapping) -> Result<Option<Opener>
     for (row, width) in rows {
         table.extend(["\n", &row, &",".repeat(columns.len().saturating_sub(width))]);
     }
-    Ok(Some(opener(Arc::<[u8]>::from(table.into_bytes()))))
+    Ok(Some(Text::plain(opener(Arc::<[u8]>::from(table.into_bytes())))))
 }
 
 /// Columns and cells are quoted.

@@ -1,6 +1,5 @@
 //! `rapport import aliases`: imports additional customer ids from a table or NDJSON.
 
-use super::json_row::read_with_defaults;
 use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
@@ -26,8 +25,7 @@ pub struct AliasesArgs {
 }
 
 pub fn run(args: &AliasesArgs) -> Result<(), Failure> {
-    let subject = || Ok(TableSchema::plain(RowKind::Aliases));
-    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
-    let file = OpenedFile::open(&args.file, &args.transfer.read_mapping()?, subject, read_line)?;
+    let file =
+        OpenedFile::open(&args.file, &args.transfer.read_mapping()?, TableSchema::plain(RowKind::Aliases))?;
     send(file, ImportRoute::import("/v1/imports/aliases"), &args.transfer)
 }

@@ -114,6 +114,7 @@ fn read(catalogue: &str, args: &OffersArgs, conventions: &Conventions) -> Result
     let file = ProductFile::read(&export, &mapping, conventions)
         .map_err(|error| table_failure(&args.file, error))?;
     for line in export
+        .text
         .sheet
         .map(|sheet| format!("the sheet {sheet}"))
         .as_deref()

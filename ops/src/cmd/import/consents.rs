@@ -6,7 +6,6 @@
 
 use super::declared_types::built_in_schema;
 use super::import_record::{ImportRecord, ResendPolicy};
-use super::json_row::read_adjusted;
 use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
@@ -21,7 +20,7 @@ use compiler::edition::Edition;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
 use node_tables::column_plan::TableSchema;
-use node_tables::consent_line::{UTC_ASSUMED, normalize};
+use node_tables::consent_line::assumes_utc;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
@@ -30,7 +29,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Once;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -85,13 +83,13 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
         if has_several {
             args.transfer.rejects = args.transfer.rejects.map(|path| numbered(&path, number));
         }
-        import(&args, mapping)?;
+        import(&args, &mapping)?;
     }
     Ok(())
 }
 
 /// Imports the file while messages that need consent are held.
-fn import(args: &ConsentsArgs, mut mapping: Mapping) -> Result<(), Failure> {
+fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
     let server = &args.transfer.call.server;
     let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
     let record = is_regular_file
@@ -104,22 +102,9 @@ fn import(args: &ConsentsArgs, mut mapping: Mapping) -> Result<(), Failure> {
     };
     let source =
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
-    let json_defaults = [("source", source.clone()), ("at", at.to_string())];
     let defaults = TableSchema::opt_out(source, Some(at.to_string()));
     let (schema, edition) = built_in_schema(&args.transfer, RowKind::Consents)?;
-    mapping.zone = mapping.zone.or(schema.zone);
-    let subject = || Ok(TableSchema { defaults, ..TableSchema::plain(RowKind::Consents) });
-    let time_mapping = mapping.clone();
-    let utc_warning = Once::new();
-    let read_line = Box::new(move |line, text: &str| {
-        read_adjusted(line, text, &json_defaults, &|fields| {
-            normalize(fields, &time_mapping);
-            if fields.contains_key(UTC_ASSUMED) {
-                utc_warning.call_once(|| print_status(&UTC_NOTE));
-            }
-        })
-    });
-    let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    let mut file = OpenedFile::open(&args.file, mapping, TableSchema { defaults, ..schema })?;
     if edition >= Edition::SECOND && file.table().is_some_and(Table::lacks_consent_state) {
         return Err(Failure::Usage(format!("{}: {NO_STATE}", args.file.display())));
     }
@@ -132,7 +117,15 @@ fn import(args: &ConsentsArgs, mut mapping: Mapping) -> Result<(), Failure> {
         if has_opt_outs(&mut file)? { Some(place_hold(&client, &mut file, record.as_ref())?) } else { None };
     record.iter().for_each(|record| record.save(&args.file));
     let route = ImportRoute::import("/v1/imports/consents");
-    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| rows);
+    // For a table, the summary of its format has said so.
+    let mut may_note_utc = file.table().is_none();
+    let note_utc = |row: &io::Result<Row>| {
+        if may_note_utc && matches!(row, Ok(Row::Ready(row)) if assumes_utc(&row.json)) {
+            may_note_utc = false;
+            print_status(&UTC_NOTE);
+        }
+    };
+    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| rows.inspect(note_utc));
     let Some(hold) = hold else { return result.and_then(|()| args.transfer.check_rejected(&counts)) };
     result.map_err(|failure| {
         Failure::Failed(format!(

@@ -1,7 +1,6 @@
 //! `rapport import contacts`: imports contacts made by another tool, from a table or NDJSON.
 
 use super::declared_types::built_in_schema;
-use super::json_row::read_with_defaults;
 use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
@@ -29,9 +28,9 @@ pub struct ContactsArgs {
 pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
-    let json_defaults = defaults.clone();
-    let subject = || Ok(TableSchema { defaults, ..built_in_schema(&args.transfer, RowKind::Contacts)?.0 });
-    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
-    let file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    let schema = TableSchema { defaults, ..TableSchema::plain(RowKind::Contacts) };
+    let file = OpenedFile::open_declared(&args.file, &mapping, schema, &|schema| {
+        Ok(built_in_schema(&args.transfer, schema.kind)?.0)
+    })?;
     send(file, ImportRoute::import("/v1/imports/contacts"), &args.transfer)
 }

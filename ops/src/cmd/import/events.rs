@@ -1,9 +1,6 @@
 //! `rapport import events`: imports CloudEvents from NDJSON or a table.
 
-use super::declared_types;
 use super::import_record::{BusiestCustomer, ImportRecord, ResendPolicy};
-use super::json_row::read_event;
-use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::clock;
@@ -40,12 +37,9 @@ pub struct EventsArgs {
 pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
-    let subject = || {
-        let schema = declared_types::schema(&args.transfer.call.client_and_format().0, RowKind::Events)?;
-        let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
-        Ok(TableSchema { defaults, ..schema })
-    };
-    let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
+    let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
+    let schema = TableSchema { defaults, ..TableSchema::plain(RowKind::Events) };
+    let mut file = args.transfer.open_declared(&args.file, &mapping, schema)?;
     print_status(&file);
     if args.transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));

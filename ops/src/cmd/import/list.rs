@@ -1,23 +1,19 @@
 //! Reads lists and small tables, in any format that imports accept.
 
-use super::input_file::Input;
-use super::opened_file::{OpenedFile, table_failure};
+use super::input_file::{PipedLines, open_input};
+use super::opened_file::OpenedFile;
 use crate::error::{Failure, file_failure};
 use crate::output::print_status;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
-use node_tables::row::{Reject, Row};
-use node_tables::text_format::TextFormat;
+use node_tables::row::Row;
 use std::path::Path;
 
 /// Opens a one-column list, and prints its detected format.
 pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<OpenedFile, Failure> {
-    let subject = || Ok(TableSchema::plain(kind));
-    let read_line =
-        |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value per line, not JSON"));
-    let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
+    let file = OpenedFile::open(path, mapping, TableSchema::plain(kind))?;
     print_status(&file);
     Ok(file)
 }
@@ -55,14 +51,12 @@ pub fn read_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<Vec<St
 
 /// The first lines of a table, as text for a node to read.
 pub fn read_table_text(path: &Path, lines_max: usize) -> Result<String, Failure> {
-    let file = match Input::open(path, &Mapping::default())? {
-        Input::File(file) => file,
-        Input::Sheets(mut sheets) if sheets.len() == 1 => sheets.remove(0),
-        _ => return Err(Failure::Usage(format!("{}: expected one table; save it as CSV", path.display()))),
+    let (input, _) = open_input(path, &Mapping::default(), PipedLines::Copy)?;
+    let [table] = &input.texts[..] else {
+        return Err(Failure::Usage(format!("{}: expected one table; save it as CSV", path.display())));
     };
     let read_failure = |error| file_failure("read", path, &error);
-    let format = TextFormat::detect(&|| file.read(), None).map_err(|error| table_failure(path, error))?;
-    let mut lines = format.lines(file.read().map_err(read_failure)?);
+    let mut lines = table.lines().map_err(read_failure)?;
     let mut text = String::new();
     for _ in 0..lines_max {
         let Some(line) = lines.next_line().map_err(read_failure)? else { break };

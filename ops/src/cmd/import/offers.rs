@@ -15,7 +15,7 @@ use node_tables::currency::without_currency;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::products::Conventions;
-use node_tables::row::{Reject, Row, validated_row};
+use node_tables::row::{ReadyRow, Reject, Row, validated_row};
 use playbook::rules::parse::parse;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -75,9 +75,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let files = read_directory(&args.out).map(|directory| directory.files).unwrap_or_default();
     let Conventions { kpi, currency, .. } = conventions(&files);
     let mapping = Mapping { currency: Some(currency.clone()), ..args.table.read_mapping()? };
-    let subject = || Ok(TableSchema::plain(RowKind::Offers));
-    let read_line = Box::new(move |line, text: &str| read_json_offer(line, text, &currency));
-    let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    let mut file = OpenedFile::open(&args.file, &mapping, TableSchema::plain(RowKind::Offers))?;
     print_status(&file);
     print_status(&format_args!("the values are written for the KPI {kpi}"));
     let (rows, bar) = file.rows()?;
@@ -85,7 +83,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let mut seen = BTreeSet::new();
     let mut rejected = Vec::new();
     for row in rows {
-        match row.map_err(|error| file_failure("read", &args.file, &error))? {
+        match read_amounts(row.map_err(|error| file_failure("read", &args.file, &error))?, &currency) {
             Row::Ready(row) => {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
@@ -108,9 +106,10 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Amounts may be written as texts.
-fn read_json_offer(line: u64, text: &str, currency: &str) -> Row {
-    let mut offer: Value = serde_json::from_str(text).unwrap_or_default();
+/// In JSON, amounts may be written as texts.
+fn read_amounts(row: Row, currency: &str) -> Row {
+    let Row::Ready(ReadyRow { line, json, .. }) = row else { return row };
+    let mut offer: Value = serde_json::from_slice(&json).unwrap_or_default();
     for key in ["price", "value"] {
         let Some(cell) = offer[key].as_str().filter(|cell| !cell.trim().is_empty()) else { continue };
         let Some(amount) = without_currency(cell, currency).and_then(|number| number.parse::<f64>().ok())

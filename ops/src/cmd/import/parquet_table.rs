@@ -2,11 +2,11 @@
 //!
 //! As with workbooks, typed values are written in a form that parses unambiguously.
 
-use super::workbook::{number_text, plain_decimal};
 use node_tables::cell_values::without_zero_fraction;
 use node_tables::cells::quoted;
 use node_tables::fields::name_key;
 use node_tables::mapping::{Column, Mapping};
+use node_tables::workbook::{number_text, plain_decimal};
 use parquet::basic::{LogicalType, TimeUnit};
 use parquet::errors::ParquetError;
 use parquet::file::reader::{FileReader, SerializedFileReader};

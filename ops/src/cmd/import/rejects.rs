@@ -144,7 +144,7 @@ impl Rejects {
         let reasons =
             REJECT_COLUMNS.iter().filter(|reason| **reason != "customer" || !self.format.has_customer());
         let header = match &self.format {
-            RejectsFormat::Lines => super::opened_file::ROW_COLUMN,
+            RejectsFormat::Lines => node_tables::input::ROW_COLUMN,
             RejectsFormat::Table { header, .. } => header,
         };
         let names: Vec<&str> = reasons.copied().chain([header]).collect();

@@ -1,8 +1,7 @@
 //! Sends an import file to the node and prints the row totals.
 
-use super::declared_types::built_in_schema;
+use super::declared_types::{self, built_in_schema};
 use super::history;
-use super::json_row::read_with_defaults;
 use super::opened_file::{OpenedFile, Rows};
 use super::preview::preview_rows;
 use super::rejects::Rejects;
@@ -16,6 +15,7 @@ use node_api::event::EventsAnswer;
 use node_api::import::ImportAnswer;
 use node_api::import_history::{ImportCounts, ImportSummary};
 use node_api::normalisation::UnderstoodWord;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
@@ -84,6 +84,19 @@ impl TransferArgs {
         self.table.read_mapping()
     }
 
+    /// Opens a file whose rows have fields that the playbook declares.
+    pub fn open_declared(
+        &self,
+        path: &Path,
+        mapping: &Mapping,
+        schema: TableSchema,
+    ) -> Result<OpenedFile, Failure> {
+        let client = self.call.client_and_format().0;
+        OpenedFile::open_declared(path, mapping, schema, &|schema| {
+            Ok(declared_types::schema(&client, schema.kind)?)
+        })
+    }
+
     /// Applies `--max-rejected` to a completed import.
     pub fn check_rejected(&self, counts: &RowCounts) -> Result<(), Failure> {
         if self.max_rejected.is_some_and(|share| share < counts.rejected as f64 / counts.rows.max(1) as f64) {
@@ -133,9 +146,9 @@ pub fn send_built_in(
 
 pub fn open_built_in(path: &Path, kind: RowKind, args: &TransferArgs) -> Result<OpenedFile, Failure> {
     let mapping = args.read_mapping()?;
-    let schema = || Ok(built_in_schema(args, kind)?.0);
-    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
-    OpenedFile::open(path, &mapping, schema, read_line)
+    OpenedFile::open_declared(path, &mapping, TableSchema::plain(kind), &|_| {
+        Ok(built_in_schema(args, kind)?.0)
+    })
 }
 
 /// Prints the detected format and sends all rows, or previews the first rows in a dry run.

@@ -1,10 +1,7 @@
 //! `rapport import tags`: imports tag values from a table or NDJSON.
 
-use super::declared_types;
 use super::drift;
 use super::input_file::open_failure;
-use super::json_row::read_with_defaults;
-use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use super::transfer::RowCounts;
@@ -109,13 +106,11 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
     let source = args.source.clone().or_else(|| mapping.source.clone());
     let defaults =
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
-    let json_defaults = defaults.clone();
-    let subject = || {
-        let schema = declared_types::schema(&transfer.call.client_and_format().0, RowKind::Tags)?;
-        Ok(TableSchema { defaults, ..schema })
-    };
-    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
-    let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
+    let mut file = transfer.open_declared(
+        path,
+        &mapping,
+        TableSchema { defaults, ..TableSchema::plain(RowKind::Tags) },
+    )?;
     print_status(&file);
     if args.stop_on_drift {
         drift::check(&mut file, &transfer.call.client_and_format().0)?;

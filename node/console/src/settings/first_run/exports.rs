@@ -82,7 +82,7 @@ async fn read(context: &PageContext, form: &Form) -> Option<([Upload; 3], Setup)
 
     let mut uploads = Vec::new();
     for (field, kind, _) in FILES {
-        uploads.extend(Upload::read_field(form, field, TableSchema::plain(kind)).await);
+        uploads.extend(Upload::read_field(&context.core, form, field, TableSchema::plain(kind)).await);
     }
     let uploads = <[Upload; 3]>::try_from(uploads).ok().filter(|_| form.is_valid())?;
 
@@ -177,7 +177,7 @@ fn choice_page(context: &PageContext, form: &Form) -> HttpResponse {
     let body = html! {
         form.card.narrow method="post" enctype="multipart/form-data" {
             (context.form_fields())
-            p { "Upload three CSV files as your systems export them, up to 8 MB together. For larger ones, use " code { "rapport init" } "." }
+            p { "Upload three CSV files or workbooks as your systems export them, up to 8 MB together. For larger ones, use " code { "rapport init" } "." }
             @for (field, _, hint) in FILES { (form.field(field, &capitalize(field)).hint(hint).required().input("file")) }
             div.fields {
                 (form.field("zone", "Time zone").placeholder("Europe/Berlin").required().text())

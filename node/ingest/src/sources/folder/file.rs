@@ -7,18 +7,19 @@
 use super::history::{IncomingFile, Progress, stem};
 use super::{FileStamp, matches};
 use crate::events::read_line;
-use crate::import_body::{BufferedBody, DISK_BYTES_MAX};
-use crate::import_rows::ImportRows;
+use crate::import_body::BufferedBody;
+use crate::import_rows::{BATCH_BYTES, ImportRows};
 use crate::lines::Line;
 use crate::metrics;
 use crate::sources::{EventStatus, SourceRow, subjects};
 use node_runtime::blocking::spawn_blocking;
-use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
+use node_tables::input::{Input, Resources, Text};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
+use node_tables::row_file::RowFile;
 use node_tables::source::{NO_ID, folder_mapping};
-use node_tables::text_format::{TextFormat, check_decompressed_size, truncate_for_display};
+use node_tables::text_format::truncate_for_display;
 use node_web::Core;
 use playbook::Timestamp;
 use playbook::sources::{FolderSource, SourceRows};
@@ -31,7 +32,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
-use tracing::info;
+use tracing::{info, warn};
 
 /// The subfolder for rejected rows.
 pub const REJECTS: &str = "rejects";
@@ -88,18 +89,19 @@ pub async fn apply(
         schema.defaults.push(("as_of", Timestamp::from_ms(modified_ms).min((core.clock)()).to_string()));
     }
 
+    let resources = Resources::on_node(&core.options.data_dir);
     let open_rows = async || -> Result<ImportRows, Failure> {
         let body = Arc::clone(&file.body);
         let source = source.clone();
         let mapping = mapping.clone();
         let schema = schema.clone();
-        spawn_blocking(move || open_checked_rows(&body, &source, &mapping, &schema))
-            .await
-            .map_err(transient)?
+        let resources = resources.clone();
+        let open = move || open_checked_rows(&body, &source, &mapping, &schema, &resources);
+        core.blocking_pool.run(open).await.map_err(transient)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
-        let (row_batch, _) = open_rows().await?.next_batch().await.map_err(refused)?;
-        let first = row_batch.lines.into_iter().find_map(|line| read_line(line).ok());
+        let (batch, _) = open_rows().await?.next_batch(BATCH_BYTES).await.map_err(refused)?;
+        let first = batch.rows.into_iter().flatten().find_map(|line| read_line(line.into()).ok());
         Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
     };
     let (id, mut progress) = Box::pin(file.identify(has_undated_rows)).await?;
@@ -120,11 +122,8 @@ pub async fn apply(
 
     while !progress.is_done {
         let row_batch;
-        (row_batch, rows) = rows.next_batch().await.map_err(refused)?;
-        // Sort rows into file order, so that a row count is a checkpoint regardless of batch boundaries.
-        let mut batch: Vec<_> =
-            row_batch.lines.into_iter().map(Ok).chain(row_batch.rejected.into_iter().map(Err)).collect();
-        batch.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
+        (row_batch, rows) = rows.next_batch(BATCH_BYTES).await.map_err(refused)?;
+        let batch = Vec::from_iter(row_batch.rows.into_iter().map(|row| row.map(Line::from)));
 
         // Rows that an earlier run has applied are still hashed, because the ids of later rows depend on them.
         let settled = progress.rows.saturating_sub(rows_read);
@@ -190,17 +189,23 @@ fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(Buffered
 
 /// Opens the rows between the skipped lines and the trailer, after checking the trailer's row count. Blocks.
 fn open_checked_rows(
-    body: &Arc<BufferedBody>,
+    body: &BufferedBody,
     source: &FolderSource,
     mapping: &Mapping,
     schema: &TableSchema,
+    resources: &Resources,
 ) -> Result<ImportRows, Failure> {
-    let rows = |end: u64| {
-        let rows = ImportRows::from_buffered(Arc::clone(body), false, mapping, schema).map_err(refused)?;
-        Ok(rows.within(source.skip_lines + 1..end))
-    };
+    let input = Input::detect(Arc::clone(&body.open), mapping, resources).map_err(refused)?;
+    let mut file = RowFile::open(&input, mapping, schema).map_err(refused)?;
+    if !file.ignored_keys.is_empty() || !file.text.warnings.is_empty() {
+        warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
+    }
+
+    let text = file.text.clone();
+    let mut rows =
+        |end: u64| Ok(ImportRows::open(&mut file).map_err(refused)?.within(source.skip_lines + 1..end));
     let Some((prefix, suffix)) = &source.trailer else { return rows(u64::MAX) };
-    let (number, line) = last_line(body, mapping).map_err(refused)?;
+    let (number, line) = last_line(&text).map_err(refused)?;
     let Some(expected) = parse_trailer_count(&line, prefix, suffix) else {
         let line = truncate_for_display(&line);
         return Err(refused(format!(
@@ -214,10 +219,8 @@ fn open_checked_rows(
 }
 
 /// The last line that is not blank, and its number.
-fn last_line(body: &BufferedBody, mapping: &Mapping) -> Result<(u64, String), TableError> {
-    let reopen = || body.open();
-    check_decompressed_size(&reopen, DISK_BYTES_MAX)?;
-    let mut lines = TextFormat::detect(&reopen, mapping.encoding)?.lines(reopen()?);
+fn last_line(text: &Text) -> io::Result<(u64, String)> {
+    let mut lines = text.lines()?;
     let mut last = (0, Vec::new());
     while let Some(line) = lines.next_line()? {
         if !line.is_blank() {

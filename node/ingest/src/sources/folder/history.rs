@@ -5,10 +5,11 @@
 //! wrong guess either loses events or applies them twice.
 
 use super::file::{Failure, refused, transient};
-use crate::import_body::{BufferedBody, DISK_BYTES_MAX, hash_of};
+use crate::import_body::{BufferedBody, hash_of};
 use node_runtime::blocking::spawn_blocking;
 use node_runtime::store::kv::Document;
 use node_tables::TableError;
+use node_tables::input::NODE_BYTES_MAX;
 use node_tables::text_format::{check_decompressed_size, open_decompressed};
 use node_web::Core;
 use playbook::base::timestamp::HOUR_MS;
@@ -178,8 +179,8 @@ impl IncomingFile<'_> {
     ) -> Result<T, Failure> {
         let body = Arc::clone(&self.body);
         let read = move || -> Result<T, TableError> {
-            check_decompressed_size(&|| body.open(), DISK_BYTES_MAX)?;
-            let content = open_decompressed(&|| body.open())?;
+            check_decompressed_size(&*body.open, NODE_BYTES_MAX)?;
+            let content = open_decompressed(&*body.open)?;
             Ok(read(content)?)
         };
         spawn_blocking(read).await.map_err(transient)?.map_err(refused)

@@ -2,7 +2,7 @@ use super::refresh::Refresh;
 use super::*;
 use crate::files::edits::{apply_all, end_offers, find_item, item_changes};
 use node_api::playbook_edit::ItemEdit;
-use node_tables::export::opener;
+use node_tables::input::{Input, Resources, opener};
 use node_tables::mapping::Mapping;
 use node_tables::products::{self, spreadsheet};
 use playbook::Timestamp;
@@ -19,7 +19,10 @@ fn playbook(table: &str) -> PlaybookFiles {
 
 fn refresh(files: &PlaybookFiles, export: impl AsRef<[u8]>) -> Refresh {
     let mapping = Mapping::default();
-    let export = products::open(opener(export.as_ref().to_vec()), &mapping).unwrap();
+    let input =
+        Input::detect(opener(export.as_ref().to_vec()), &mapping, &Resources::on_node(&std::env::temp_dir()))
+            .unwrap();
+    let export = products::open(&input, &mapping).unwrap();
     let file = ProductFile::read(&export, &mapping, &conventions(files)).unwrap();
     Refresh::new(files, "shop", file, Timestamp::parse(NOW).unwrap()).unwrap()
 }

@@ -104,7 +104,7 @@ impl Attributes {
                 .to_owned(),
             format!("customer: {}", json!(table.id().0)),
         ];
-        lines.extend(table.export.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
+        lines.extend(table.export.text.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
         lines.push("columns:".to_owned());
         for Attribute { id, column, .. } in &self.0 {
             lines

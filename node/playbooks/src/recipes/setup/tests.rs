@@ -1,6 +1,6 @@
 use super::*;
 use crate::files::edits::find_item;
-use node_tables::export::opener;
+use node_tables::input::{FileFormat, Input, Text, opener};
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use serde_json::Value as Json;
@@ -20,7 +20,8 @@ const PURCHASES: &str = "Order no,Line,Ref,Ordered on,Financial status
 ";
 
 fn open(text: &'static str, kind: RowKind) -> Export {
-    Export::open(opener(text), &Mapping::default(), &TableSchema::plain(kind)).unwrap()
+    let input = Input::new(FileFormat::Delimited, Text::plain(opener(text)), 1);
+    Export::open(&input, &Mapping::default(), &TableSchema::plain(kind)).unwrap()
 }
 
 fn set_up() -> Setup {

@@ -3,11 +3,11 @@
 //! The sizes that the archive declares are not trusted.
 
 use super::WorkbookError;
+use crate::input::Resources;
 use calamine::XlsxError;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
-use std::path::Path;
 use zip::ZipArchive;
 
 /// The total of all parts: enough for a million rows of about twenty columns.
@@ -20,10 +20,17 @@ const INDEX_BYTES_MAX: u64 = 32 << 20;
 const CELL_BYTES_MAX: u64 = 1 << 20;
 /// Shared strings and merged ranges, which take memory however short they are.
 const ENTRIES_MAX: u64 = 4_000_000;
+/// A cell format takes the memory of this many entries.
+const ENTRIES_PER_FORMAT: u64 = 4;
+/// A number format or a font's name, which each cell format may copy. Excel allows 255 characters.
+const FORMAT_BYTES_MAX: u64 = 1 << 10;
+/// On a node, a workbook gets one part in so many of each limit on memory.
+const NODE_DIVISOR: u64 = 8;
 
 /// Rejects a workbook that exceeds a limit. Returns warnings about content other than visible cells.
-pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
-    let mut archive = ZipArchive::new(BufReader::new(File::open(path)?)).map_err(XlsxError::Zip)?;
+pub fn inspect(file: &File, resources: &Resources) -> Result<BTreeSet<&'static str>, WorkbookError> {
+    let mut archive = ZipArchive::new(BufReader::new(file)).map_err(XlsxError::Zip)?;
+    let divisor = if resources.bytes_max.is_some() { NODE_DIVISOR } else { 1 };
     let mut warnings = BTreeSet::new();
     let mut remaining_bytes = UNPACKED_BYTES_MAX;
     for number in 0..archive.len() {
@@ -34,17 +41,18 @@ pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
         }
         let is_index =
             ["styles.xml", "workbook.xml", ".rels", "theme"].iter().any(|pattern| name.contains(pattern));
-        let limit = if name.ends_with("sharedstrings.xml") {
-            SHARED_STRINGS_BYTES_MAX
+        // The cells of a sheet with another extension are not inspected.
+        let limit = if name.ends_with("sharedstrings.xml") || !is_index && !name.ends_with(".xml") {
+            SHARED_STRINGS_BYTES_MAX / divisor
         } else if is_index {
-            INDEX_BYTES_MAX
+            INDEX_BYTES_MAX / divisor
         } else {
             UNPACKED_BYTES_MAX
         };
         let allowed = limit.min(remaining_bytes);
         let mut bytes = BufReader::new(part.take(allowed + 1));
         if name.ends_with(".xml") {
-            inspect_markup(&mut bytes, &mut warnings)?;
+            inspect_markup(&mut bytes, ENTRIES_MAX / divisor, &mut warnings)?;
         }
         io::copy(&mut bytes, &mut io::sink())?;
         if bytes.get_ref().limit() == 0 {
@@ -60,7 +68,11 @@ pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
 }
 
 /// Reads XML tag by tag, each with the text that follows it.
-fn inspect_markup(xml: &mut dyn BufRead, warnings: &mut BTreeSet<&'static str>) -> Result<(), WorkbookError> {
+fn inspect_markup(
+    xml: &mut dyn BufRead,
+    entries_max: u64,
+    warnings: &mut BTreeSet<&'static str>,
+) -> Result<(), WorkbookError> {
     let mut tag = Vec::new();
     let mut entries = 0;
     // The size of the current cell so far; `None` outside cells.
@@ -84,6 +96,12 @@ fn inspect_markup(xml: &mut dyn BufRead, warnings: &mut BTreeSet<&'static str>) 
         let has = |text: &[u8]| tag.windows(text.len()).any(|window| window == text);
         match name {
             b"c" | b"si" => cell_bytes = (opens && !has(b"/>")).then_some(length),
+            b"numFmt" | b"name" if length > FORMAT_BYTES_MAX => {
+                return Err(WorkbookError::TooLarge(format!(
+                    "a cell format has more than {FORMAT_BYTES_MAX} bytes"
+                )));
+            }
+            b"xf" | b"font" | b"fill" | b"border" if opens => entries += ENTRIES_PER_FORMAT,
             b"row" | b"col" if has(b"hidden=\"1\"") || has(b"hidden=\"true\"") => {
                 warnings.insert(
                     "the workbook has hidden or filtered rows or columns; they are read like the others",
@@ -92,9 +110,9 @@ fn inspect_markup(xml: &mut dyn BufRead, warnings: &mut BTreeSet<&'static str>) 
             _ => {}
         }
         entries += u64::from(opens && matches!(name, b"si" | b"mergeCell"));
-        if entries > ENTRIES_MAX {
+        if entries > entries_max {
             return Err(WorkbookError::TooLarge(format!(
-                "it has more than {ENTRIES_MAX} different texts or merged ranges"
+                "it has more than {entries_max} different texts, formats or merged ranges"
             )));
         }
     }

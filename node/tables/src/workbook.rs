@@ -5,24 +5,26 @@
 mod archive;
 mod cell_text;
 
-#[cfg(feature = "parquet")]
 pub use cell_text::{number_text, plain_decimal};
 
-use calamine::{DataRef, Dimensions, Reader, SheetType, SheetVisible, Xlsx, XlsxError, open_workbook};
-use node_tables::cells::quoted;
+use crate::cells::quoted;
+use crate::input::{Resources, Text};
+use calamine::{DataRef, Dimensions, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Write};
-use std::path::Path;
-use tempfile::NamedTempFile;
+use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use tempfile::tempfile_in;
 
+pub const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 /// The size of a sheet in Excel.
 const ROWS_MAX: u32 = 1 << 20;
 const COLUMNS_MAX: u32 = 1 << 14;
 /// Maximum cells in the bounding box of a sheet's values. Even empty cells take space in the CSV.
 const CELLS_MAX: u64 = 100_000_000;
 /// Maximum CSV size of all sheets together. One shared string can fill any number of cells.
-const TABLE_BYTES_MAX: usize = 1 << 30;
+const TABLE_BYTES_MAX: u64 = 1 << 30;
+/// A row is kept in memory. An import rejects far shorter ones.
+const ROW_BYTES_MAX: usize = 16 << 20;
 /// Maximum visible sheets to read without `--sheet`.
 const SHEETS_MAX: usize = 256;
 
@@ -30,7 +32,7 @@ type Workbook = Xlsx<BufReader<File>>;
 
 /// An error while converting a workbook.
 #[derive(Debug, thiserror::Error)]
-pub enum WorkbookError {
+pub(crate) enum WorkbookError {
     /// The file is not a workbook, or is corrupt.
     #[error("it is not a readable workbook ({0}); save the table as CSV")]
     Unreadable(#[from] XlsxError),
@@ -45,19 +47,19 @@ pub enum WorkbookError {
     Io(#[from] io::Error),
 }
 
-/// A sheet that has values.
-pub struct Sheet {
-    pub name: String,
-    /// The cells as CSV. Line numbers match the sheet's row numbers.
-    pub table: NamedTempFile,
-    /// Differences between the CSV and what a user sees.
-    pub warnings: Vec<String>,
-}
+/// Converts the `wanted` sheet, or else all visible sheets that have values. Fails if there is none. Line numbers match a sheet's rows.
+pub(crate) fn read_sheets(
+    mut bytes: impl Read,
+    wanted: Option<&str>,
+    resources: &Resources,
+) -> Result<Vec<Text>, WorkbookError> {
+    // An archive is read from its end.
+    let mut file = tempfile_in(&resources.scratch_dir)?;
+    io::copy(&mut bytes, &mut file)?;
+    let workbook_warnings = archive::inspect(&file, resources)?;
+    file.rewind()?;
 
-/// Converts the `wanted` sheet, or else all visible sheets that have values. Fails if there is none.
-pub fn read_sheets(path: &Path, wanted: Option<&str>) -> Result<Vec<Sheet>, WorkbookError> {
-    let workbook_warnings = archive::inspect(path)?;
-    let mut workbook: Workbook = open_workbook(path)?;
+    let mut workbook = Workbook::new(BufReader::new(file))?;
     let worksheets = workbook.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
     let (chosen, others): (Vec<_>, Vec<_>) = worksheets.cloned().partition(|sheet| match wanted {
         Some(name) => sheet.name.trim().to_lowercase() == name.trim().to_lowercase(),
@@ -65,14 +67,15 @@ pub fn read_sheets(path: &Path, wanted: Option<&str>) -> Result<Vec<Sheet>, Work
     });
     if chosen.len() > SHEETS_MAX {
         return Err(WorkbookError::Unusable(format!(
-            "it has more than {SHEETS_MAX} sheets; name one with --sheet"
+            "it has more than {SHEETS_MAX} sheets; name one with --sheet, or `sheet` in the mapping"
         )));
     }
     let others = others.iter().map(|sheet| &*sheet.name).collect::<Vec<_>>().join(", ");
     let mut sheets = Vec::new();
-    let mut remaining_bytes = TABLE_BYTES_MAX;
+    let bytes_max = resources.bytes_max.unwrap_or(TABLE_BYTES_MAX);
+    let mut budget = Budget { bytes_max, used_bytes: 0 };
     for sheet in chosen {
-        sheets.extend(read_sheet(&mut workbook, sheet.name, &mut remaining_bytes)?);
+        sheets.extend(read_sheet(&mut workbook, sheet.name, resources, &mut budget)?);
     }
     for sheet in &mut sheets {
         sheet.warnings.extend(workbook_warnings.iter().map(|warning| (*warning).to_owned()));
@@ -93,16 +96,18 @@ pub fn read_sheets(path: &Path, wanted: Option<&str>) -> Result<Vec<Sheet>, Work
 fn read_sheet(
     workbook: &mut Workbook,
     name: String,
-    remaining_bytes: &mut usize,
-) -> Result<Option<Sheet>, WorkbookError> {
+    resources: &Resources,
+    budget: &mut Budget,
+) -> Result<Option<Text>, WorkbookError> {
     let mut warnings = CellWarnings::default();
     let Some(bounds) = find_bounds(workbook, &name, &mut warnings)? else { return Ok(None) };
     let merges = workbook.merge_cells_by_sheet_name(&name)?;
     let merges: HashMap<(u32, u32), (u32, u32)> =
         merges.iter().map(|range| (range.start, range.end)).collect();
     let mut table = TableWriter {
-        out: BufWriter::new(NamedTempFile::new()?),
-        remaining_bytes,
+        out: BufWriter::new(tempfile_in(&resources.scratch_dir)?),
+        budget,
+        row_bytes: 0,
         row: 0,
         cells: BTreeMap::new(),
         column_count: 0,
@@ -138,7 +143,7 @@ fn read_sheet(
     }
     table.advance_to(bounds.end.0 + 1)?;
     let table = table.out.into_inner().map_err(io::IntoInnerError::into_error)?;
-    Ok(Some(Sheet { name, table, warnings: warnings.into_lines() }))
+    Ok(Some(Text { sheet: Some(name), warnings: warnings.into_lines(), ..Text::from_converted(table)? }))
 }
 
 /// Returns the bounding box of a sheet's values, or `None` if it has none. Warns about formulas without a stored result.
@@ -173,11 +178,30 @@ fn find_bounds(
     Ok(bounds)
 }
 
+/// The size of all sheets as CSV.
+struct Budget {
+    bytes_max: u64,
+    used_bytes: u64,
+}
+
+impl Budget {
+    fn reserve(&mut self, bytes: usize) -> Result<(), WorkbookError> {
+        self.used_bytes += bytes as u64;
+        if self.used_bytes > self.bytes_max {
+            return Err(WorkbookError::TooLarge(format!(
+                "its cells hold more than {} MiB",
+                self.bytes_max >> 20
+            )));
+        }
+        Ok(())
+    }
+}
+
 /// Writes cells row by row.
 struct TableWriter<'a> {
-    out: BufWriter<NamedTempFile>,
-    /// Bytes that may still be written.
-    remaining_bytes: &'a mut usize,
+    out: BufWriter<File>,
+    budget: &'a mut Budget,
+    row_bytes: usize,
     row: u32,
     /// The row's cells by column, each with the last row that it covers.
     cells: BTreeMap<u32, (String, u32)>,
@@ -186,7 +210,16 @@ struct TableWriter<'a> {
 
 impl TableWriter<'_> {
     fn put(&mut self, column: u32, text: &str, last_row: u32) -> Result<(), WorkbookError> {
-        self.reserve_bytes(text.len())?;
+        self.budget.reserve(text.len())?;
+        self.row_bytes += text.len();
+        if self.row_bytes > ROW_BYTES_MAX {
+            return Err(WorkbookError::TooLarge(format!(
+                "row {} holds more than {} MiB",
+                self.row + 1,
+                ROW_BYTES_MAX >> 20
+            )));
+        }
+
         self.cells.insert(column, (quoted(text, ','), last_row));
         self.column_count = self.column_count.max(column + 1);
         Ok(())
@@ -202,17 +235,9 @@ impl TableWriter<'_> {
             self.out.write_all(b"\n")?;
             self.row += 1;
             self.cells.retain(|_, (_, last_row)| *last_row >= self.row);
-            self.reserve_bytes(
-                self.column_count as usize + self.cells.values().map(|(text, _)| text.len()).sum::<usize>(),
-            )?;
+            self.row_bytes = self.cells.values().map(|(text, _)| text.len()).sum();
+            self.budget.reserve(self.column_count as usize + self.row_bytes)?;
         }
-        Ok(())
-    }
-
-    fn reserve_bytes(&mut self, bytes: usize) -> Result<(), WorkbookError> {
-        let too_large =
-            || WorkbookError::TooLarge(format!("its cells hold more than {} MiB", TABLE_BYTES_MAX >> 20));
-        *self.remaining_bytes = self.remaining_bytes.checked_sub(bytes).ok_or_else(too_large)?;
         Ok(())
     }
 }
