@@ -46,6 +46,24 @@ const PRODUCT_FIELDS: Synonyms = &[
     ("content.default.url", "url link producturl productlink"),
 ];
 
+/// The attributes that messages need.
+const ATTRIBUTES: Synonyms = &[
+    (
+        "phone",
+        "phone phonenumber telephone msisdn mobile mobilenumber telefon telefonnummer rufnummer handy mobilnummer",
+    ),
+    ("email", "email emailaddress emailadresse mail mailaddress"),
+    ("first_name", "firstname givenname vorname"),
+    ("language", "language preferredlanguage lang locale sprache"),
+    ("born_on", "dateofbirth birthdate birthday geburtsdatum"),
+];
+
+/// The recipes' id for the attribute in a column with a usual name.
+pub fn usual_attribute(column: &str) -> Option<&'static str> {
+    let key = letters(column);
+    ATTRIBUTES.iter().find(|(_, names)| names.split(' ').any(|name| name == key)).map(|(id, _)| *id)
+}
+
 /// A name in lower case, without punctuation or a currency: `price` for `Price (EUR)`. A percentage is no amount, so `%` stays.
 pub(crate) fn letters(name: &str) -> String {
     let kept = String::from_iter(name.to_lowercase().chars().filter(|ch| ch.is_alphanumeric() || *ch == '%'));

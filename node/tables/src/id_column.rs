@@ -139,7 +139,7 @@ impl IdColumn {
     }
 }
 
-fn has_id_suffix(name: &str) -> bool {
+pub(crate) fn has_id_suffix(name: &str) -> bool {
     let last_word = name.rsplit([' ', '_', '-']).next().unwrap_or_default().trim_end_matches('.');
     ID_SUFFIXES.iter().any(|suffix| suffix.eq_ignore_ascii_case(last_word))
 }

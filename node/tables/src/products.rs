@@ -48,6 +48,8 @@ pub struct ProductFile {
     pub rejected: Vec<Reject>,
     /// How the file was read.
     pub description: String,
+    /// See [`Table::settled_formats`](crate::table::Table::settled_formats).
+    pub settled_formats: Vec<(&'static str, Json)>,
 }
 
 #[derive(Debug)]
@@ -137,6 +139,7 @@ impl ProductFile {
         let mut file = ProductFile {
             columns,
             description: format!("{table}\n{}", proposal.describe()),
+            settled_formats: table.settled_formats.clone(),
             ..ProductFile::default()
         };
         let mut positions = HashMap::new();

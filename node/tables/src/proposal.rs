@@ -1,13 +1,20 @@
 //! Proposes a complete mapping for an export, from the names of its columns and from its cells.
 
+pub mod consents;
+
+use crate::TableError;
 use crate::cell_values::{BooleanSpellings, bare_id, clean_cell, is_non_text_null};
+pub use crate::column_names::usual_attribute;
 use crate::column_names::{id_candidates, is_order_name, letters, synonyms};
 use crate::column_plan::TableSchema;
 use crate::column_types::ColumnType;
 use crate::dates::is_excel_day;
 use crate::export::Export;
 use crate::fields::RowKind;
+use crate::id_column::{IdColumn, has_id_suffix};
 use crate::ids::attribute_id;
+use crate::mapping::Mapping;
+use consents::ConsentColumn;
 use playbook::TagKind;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashSet};
@@ -69,9 +76,26 @@ impl ProposedMapping {
     pub fn new(export: &Export, schema: &TableSchema) -> ProposedMapping {
         let mut mapping = ProposedMapping::empty(export, schema.kind);
         let field_of = |name: &str| Some(schema.field(name)?.to_owned());
+        // In an export of orders, the first column with a name like an id is the order's.
+        if schema.kind != RowKind::Purchases
+            && let Ok(id) = IdColumn::find(&mapping.header, &Mapping::default(), schema)
+            && (!id.is_guess
+                || has_id_suffix(&mapping.header[id.index])
+                || mapping.id_candidates().contains(&id.index))
+        {
+            mapping.id = Some(id.index);
+        }
         mapping.assign_by_name(&field_of, &field_of);
 
-        if schema.kind == RowKind::Purchases {
+        if schema.kind == RowKind::Tags {
+            mapping.assign_by_name(&|name| field_of(usual_attribute(name)?), &field_of);
+        } else if schema.kind == RowKind::Consents && mapping.column_of("state").is_none() {
+            let free = (0..mapping.header.len()).filter(|index| mapping.is_free(*index));
+            if let [column] = &Vec::from_iter(free.filter_map(|index| ConsentColumn::read(export, index)))[..]
+            {
+                column.add_to(&mut mapping, export);
+            }
+        } else if schema.kind == RowKind::Purchases {
             if mapping.column_of("at").is_none()
                 && let Some(index) = (0..mapping.header.len())
                     .find(|index| mapping.is_free(*index) && holds_times(export, *index))
@@ -92,6 +116,32 @@ impl ProposedMapping {
         self.rules[index] = json!({(self.target_key()): field});
     }
 
+    /// Maps a column to the state of a consent. Rows with an empty or a `neutral` cell are skipped.
+    pub fn assign_states(&mut self, index: usize, states: Json, neutral: &BTreeSet<String>) {
+        self.assign(index, "state");
+        self.rules[index]["values"] = states;
+        self.conditions.push(format!("has({})", self.rule_name(index)));
+        if !neutral.is_empty() {
+            self.leave_out(index, neutral);
+        }
+    }
+
+    /// Sets those of the fields that no column has.
+    pub fn set_constants(&mut self, constants: &[(&str, &str)]) {
+        let unmapped =
+            Vec::from_iter(constants.iter().copied().filter(|(field, _)| self.column_of(field).is_none()));
+        if !unmapped.is_empty() {
+            self.settings.push(("constants", Json::from_iter(unmapped)));
+        }
+    }
+
+    /// Checks the whole file, and records the formats that it settles: the next one may leave them open.
+    pub fn settle_formats(&mut self, export: &Export, schema: &TableSchema) -> Result<(), TableError> {
+        let mapping = Mapping::parse(&self.to_string()).map_err(TableError::Format)?;
+        self.settings.extend(export.table(&mapping, schema)?.settled_formats);
+        Ok(())
+    }
+
     pub fn column_of(&self, field: &str) -> Option<usize> {
         self.rules.iter().position(|rule| rule[self.target_key()] == field)
     }
@@ -102,13 +152,13 @@ impl ProposedMapping {
     }
 
     /// Makes `when` skip the rows with one of these cells in a column.
-    pub fn leave_out(&mut self, index: usize, cells: &BTreeSet<String>) {
+    fn leave_out(&mut self, index: usize, cells: &BTreeSet<String>) {
         let field = self.rule_name(index);
         self.conditions.push(format!("!(has({field}) && {field} in {})", json!(cells)));
     }
 
     /// How `when` names a column.
-    pub fn rule_name(&self, index: usize) -> String {
+    fn rule_name(&self, index: usize) -> String {
         format!("data.{}", attribute_id(&self.header[index], |_| false))
     }
 
@@ -144,7 +194,7 @@ impl ProposedMapping {
             .filter_map(|(field, name)| Some((keys.iter().position(|key| key == name)?, resolve(field)?)));
 
         let mut taken: HashSet<String> =
-            self.rules.iter().filter_map(|rule| Some(rule["field"].as_str()?.to_owned())).collect();
+            self.rules.iter().filter_map(|rule| Some(rule[self.target_key()].as_str()?.to_owned())).collect();
         taken.insert(self.kind.customer_field().to_owned());
         for (index, field) in own.into_iter().chain(usual) {
             if self.is_free(index) && taken.insert(field.clone()) {
@@ -230,10 +280,12 @@ impl fmt::Display for ProposedMapping {
             writeln!(f, "when: '{}'", self.conditions.join(" && ").replace('\'', "''"))?;
         }
 
-        writeln!(f, "columns:{}", if self.id.is_some() && self.header.len() == 1 { " {}" } else { "" })?;
+        // The id's column may set a tag too.
+        let is_listed = |index: usize| self.id != Some(index) || self.rules[index]["tag"].is_string();
+        writeln!(f, "columns:{}", if (0..self.header.len()).any(is_listed) { "" } else { " {}" })?;
         let mut seen = HashSet::new();
         for (index, (name, rule)) in self.header.iter().zip(&self.rules).enumerate() {
-            if self.id != Some(index) && seen.insert(name) {
+            if is_listed(index) && seen.insert(name) {
                 let entries = rule
                     .as_object()
                     .map(|rule| Vec::from_iter(rule.iter().map(|(key, value)| format!("{key}: {value}"))));

@@ -22,6 +22,7 @@ use crate::text_format::{Reopen, TextFormat, truncate_for_display};
 use playbook::Name;
 use playbook::rules::Scalar;
 use playbook::sources::RecordFilter;
+use serde_json::Value as Json;
 use std::fmt;
 use std::io::{self, Read};
 
@@ -41,6 +42,8 @@ pub struct Table {
     plan: ColumnPlan,
     /// Whether a timestamp lacks an offset while the mapping specifies no zone.
     pub assumes_utc: bool,
+    /// The mapping's keys for the formats that the cells have proved.
+    pub settled_formats: Vec<(&'static str, Json)>,
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
     id_doubt: Option<IdDoubt>,
@@ -110,6 +113,7 @@ impl Table {
             layout,
             plan,
             assumes_utc: false,
+            settled_formats: Vec::new(),
             undated_opt_out: None,
             id_doubt: None,
             consent_warning: None,
@@ -264,6 +268,14 @@ impl Table {
         };
         let decimal_choices = choose_formats(&self.plan.columns, &evidence, needs_number_format, is_point)
             .map_err(|ambiguous| ambiguous.number_error())?;
+        let decimal = consensus(&self.plan.columns, &evidence, needs_number_format);
+        let dates = consensus(&self.plan.columns, &evidence, needs_date_format);
+        self.settled_formats
+            .extend(decimal.map(|is_comma| ("decimal", if is_comma { "," } else { "." }.into())));
+        self.settled_formats.extend(dates.map(|is_month_first| {
+            ("dates", if is_month_first { "MM/DD/YYYY" } else { "DD/MM/YYYY" }.into())
+        }));
+
         let date_choices = match choose_formats(&self.plan.columns, &evidence, needs_date_format, |_| false)
             .map_err(|ambiguous| ambiguous.date_error())
         {
@@ -473,13 +485,7 @@ fn choose_formats<'a>(
     is_relevant: impl Fn(&PlannedColumn) -> bool,
     defaults_to_first: impl Fn(&Evidence) -> bool,
 ) -> Result<Vec<bool>, AmbiguousColumn<'a>> {
-    let relevant_columns = || columns.iter().zip(evidence).filter(|(column, _)| is_relevant(column));
-    let has_verdict = |verdict| relevant_columns().any(|(_, evidence)| evidence.verdict() == verdict);
-    let consensus = match (has_verdict(Verdict::First), has_verdict(Verdict::Second)) {
-        (true, false) => Some(false),
-        (false, true) => Some(true),
-        _ => None,
-    };
+    let consensus = consensus(columns, evidence, &is_relevant);
     let choice = |(column, evidence): (&'a PlannedColumn, &'a Evidence)| match evidence.verdict() {
         _ if !is_relevant(column) => Ok(false),
         Verdict::First | Verdict::Either => Ok(false),
@@ -492,6 +498,22 @@ fn choose_formats<'a>(
         Verdict::Mixed => Err(AmbiguousColumn { column, evidence }),
     };
     columns.iter().zip(evidence).map(choice).collect()
+}
+
+/// Whether the columns that prove a format all use the second. `None` if there is none, or if they differ.
+fn consensus(
+    columns: &[PlannedColumn],
+    evidence: &[Evidence],
+    is_relevant: impl Fn(&PlannedColumn) -> bool,
+) -> Option<bool> {
+    let has_verdict = |verdict| {
+        columns
+            .iter()
+            .zip(evidence)
+            .any(|(column, evidence)| is_relevant(column) && evidence.verdict() == verdict)
+    };
+    let is_second = has_verdict(Verdict::Second);
+    (has_verdict(Verdict::First) != is_second && !has_verdict(Verdict::Mixed)).then_some(is_second)
 }
 
 impl AmbiguousColumn<'_> {

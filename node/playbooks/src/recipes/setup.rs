@@ -102,15 +102,14 @@ impl Setup {
             include_str!("setup/playbook.test.yaml").clone_into(&mut setup.scenarios);
         }
 
-        if let Some((export, mapping)) = purchases {
+        if let Some((export, mut mapping)) = purchases {
             setup.notes.extend(
                 [mapping.describe()].iter().chain(&mapping.notes).map(|note| format!("purchases: {note}")),
             );
-            setup.warnings.extend(
-                history::check(export, &mapping)
-                    .err()
-                    .map(|error| format!("before you import the purchases: {error}")),
-            );
+            match history::check(export, &mapping) {
+                Ok(table) => mapping.settings.extend(table.settled_formats),
+                Err(error) => setup.warnings.push(format!("before you import the purchases: {error}")),
+            }
             setup.purchases_mapping = Some(mapping.to_string());
         }
         Ok(setup)
@@ -153,10 +152,10 @@ impl Setup {
         }
 
         let attributes = Attributes::derive(Some(&table));
-        let mapping = attributes.mapping(&table);
+        let (mapping, warnings) = attributes.mapping(&table);
         self.notes.extend(attributes.choices(&table));
-        self.warnings.extend(attributes.check(&table, &mapping));
-        self.customers_mapping = Some(mapping);
+        self.warnings.extend(warnings);
+        self.customers_mapping = Some(mapping.to_string());
         Ok(attributes)
     }
 }

@@ -131,6 +131,8 @@ fn with_proposal(error: TableError, input: &Input, mapping: &Mapping, schema: &T
         Ok(export) if ColumnPlan::new(export.columns(), mapping, schema).is_err() => {
             let mut proposal = ProposedMapping::new(&export, schema);
             proposal.id = export.columns().iter().position(|name| mapping.is_id_column(name)).or(proposal.id);
+            // The import with this mapping reports what else is wrong.
+            drop(proposal.settle_formats(&export, schema));
             if schema.kind == RowKind::Consents && proposal.column_of("state").is_none() {
                 proposal.settings.push(("constants", serde_json::json!({"state": "STATE"})));
                 proposal.notes.push("write withdrawn for STATE if every row is an opt-out; else remove it, and map a column to state".to_owned());

@@ -4,41 +4,19 @@
 
 use super::customer_table::CustomerTable;
 use crate::recipes::SHARED;
-use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::column_types::ColumnType;
 use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_tables::ids::attribute_id;
-use node_tables::mapping::Mapping;
+use node_tables::proposal::{ProposedMapping, usual_attribute};
 use playbook::TagKind;
 use serde_json::json;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// The attribute of `languages.tag`, which no recipe declares.
 const LANGUAGE: &str = "  - {id: language, type: string, personalises: true}";
 /// Channels and texts need these attributes, so they are declared even without a column.
 const ALWAYS_DECLARED: [&str; 4] = ["phone", "email", "first_name", "language"];
-/// Common names of the columns that messages need, as [`name_key`] writes them.
-const SYNONYMS: [(&str, &[&str]); 5] = [
-    (
-        "phone",
-        &[
-            "phonenumber",
-            "msisdn",
-            "mobile",
-            "mobilenumber",
-            "telefon",
-            "telefonnummer",
-            "rufnummer",
-            "handy",
-            "mobilnummer",
-        ],
-    ),
-    ("email", &["emailaddress", "emailadresse", "mail"]),
-    ("first_name", &["givenname", "vorname"]),
-    ("language", &["preferredlanguage", "lang", "locale", "sprache"]),
-    ("born_on", &["dateofbirth", "birthdate", "birthday", "geburtsdatum"]),
-];
 
 /// The attributes of a new playbook.
 pub struct Attributes(Vec<Attribute>);
@@ -97,42 +75,44 @@ impl Attributes {
         Vec::from_iter(self.0.iter().map(|attribute| attribute.declaration.as_str())).join("\n")
     }
 
-    /// The mapping file. Names are written as JSON strings, which YAML reads as they are.
-    pub fn mapping(&self, table: &CustomerTable) -> String {
-        let mut lines = vec![
-            "# For `rapport import tags --mapping`. To leave a column out, write `skip` after its name."
-                .to_owned(),
-            format!("customer: {}", json!(table.id().0)),
-        ];
-        lines.extend(table.export.text.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
-        lines.push("columns:".to_owned());
-        for Attribute { id, column, .. } in &self.0 {
-            lines
-                .extend(column.as_ref().map(|column| format!("  {}: {{tag: {}}}", json!(column), json!(id))));
-        }
-        lines.extend(
-            table.skipped.iter().map(|index| format!("  {}: skip", json!(table.export.columns()[*index]))),
-        );
-        lines.join("\n") + "\n"
-    }
-
-    /// Warnings about what the user must settle before an import or an SMS can succeed.
-    pub fn check(&self, table: &CustomerTable, mapping: &str) -> Vec<String> {
+    /// The mapping, and warnings about what the user must settle before an import or an SMS can succeed.
+    pub fn mapping(&self, table: &CustomerTable) -> (ProposedMapping, Vec<String>) {
         let fields =
             self.0.iter().map(|attribute| (attribute.id.clone(), FieldKind::from_tag_kind(attribute.kind)));
         let schema = TableSchema { declared_fields: fields.collect(), ..TableSchema::plain(RowKind::Tags) };
-        let detected = Mapping::parse(mapping)
-            .map_err(TableError::Format)
-            .and_then(|mapping| table.export.table(&mapping, &schema));
+        let ids: HashMap<&String, &str> = self
+            .0
+            .iter()
+            .filter_map(|attribute| Some((attribute.column.as_ref()?, &*attribute.id)))
+            .collect();
+
+        let mut mapping = ProposedMapping::empty(&table.export, RowKind::Tags);
+        mapping.id = Some(table.id_column.index);
+        mapping.notes.push(
+            "For `rapport import tags --mapping`. To leave a column out, write `skip` after its name."
+                .to_owned(),
+        );
+        for (name, rule) in table.export.columns().iter().zip(&mut mapping.rules) {
+            if let Some(id) = ids.get(name).copied().or(schema.field(name).filter(|field| *field == "as_of"))
+            {
+                *rule = json!({"tag": id});
+            }
+        }
+
         let mut warnings = table.warnings.clone();
-        warnings.extend(detected.err().map(|error| format!("before you import: {error}")));
+        warnings.extend(
+            mapping
+                .settle_formats(&table.export, &schema)
+                .err()
+                .map(|error| format!("before you import: {error}")),
+        );
         if self.0.iter().any(|attribute| attribute.id == "phone" && attribute.column.is_none()) {
             warnings.push(
                 "no column became the attribute phone, which SMS need; if one has it, change the mapping"
                     .to_owned(),
             );
         }
-        warnings
+        (mapping, warnings)
     }
 }
 
@@ -149,7 +129,7 @@ impl Attribute {
 
     fn matches(&self, column: &str, column_type: &ColumnType) -> bool {
         let key = name_key(column);
-        let is_synonym = SYNONYMS.iter().any(|(id, names)| *id == self.id && names.contains(&key.as_str()));
+        let is_synonym = usual_attribute(column) == Some(&self.id);
         // A column `phone` with yes and no holds no numbers.
         let is_flag =
             self.kind == TagKind::Text && !column_type.is_empty() && column_type.fits(TagKind::Bool);

@@ -47,12 +47,13 @@ impl Setup {
             }
         }
 
-        let proposal = propose(export, &given, KPI)?;
+        let mut proposal = propose(export, &given, KPI)?;
         if let Some(currency) = usual_currency(export, &proposal).filter(|_| inputs.currency.is_none()) {
             currency.clone_into(&mut self.currency);
         }
         let mut file = ProductFile::read(export, &given, &conventions(&playbook(&self.currency, "")))?;
         self.notes.push(format!("products: {}", proposal.describe()));
+        proposal.settings.append(&mut file.settled_formats);
         self.products_mapping = Some(proposal.to_string());
 
         let mut defaults = first_defaults(&file, KPI);

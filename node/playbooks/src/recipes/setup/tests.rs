@@ -25,7 +25,11 @@ fn open(text: &'static str, kind: RowKind) -> Export {
 }
 
 fn set_up() -> Setup {
-    let inputs = Inputs {
+    Setup::new(&inputs()).unwrap()
+}
+
+fn inputs() -> Inputs {
+    Inputs {
         customers: Some(open(CUSTOMERS, RowKind::Tags)),
         customer_id: None,
         products: Some(open(PRODUCTS, RowKind::Products)),
@@ -34,8 +38,7 @@ fn set_up() -> Setup {
         zone: "UTC".to_owned(),
         currency: None,
         now: Timestamp::from_ms(0),
-    };
-    Setup::new(&inputs).unwrap()
+    }
 }
 
 /// The values of each row that an import would send.
@@ -84,4 +87,28 @@ fn no_consent_is_invented() {
         ]
     );
     assert!(setup.warnings.concat().contains("no column records consent to profiling"));
+}
+
+#[test]
+fn the_mappings_record_the_formats_that_their_files_settled() {
+    let customers =
+        "Customer ID;Bill;Joined;Marketing opt-in;Consent date\nann;1,5;31/01/2026;yes;01/31/2026\n";
+    let inputs = Inputs {
+        customers: Some(open(customers, RowKind::Tags)),
+        products: Some(open("SKU;Name;Price\ntv;TV;299,95\n", RowKind::Products)),
+        purchases: Some(open("Customer ID,SKU,Date\nann,tv,01/31/2026\n", RowKind::Purchases)),
+        ..inputs()
+    };
+    let setup = Setup::new(&inputs).unwrap();
+
+    let customers = setup.customers_mapping.unwrap();
+    assert!(customers.contains("decimal: \",\"\ndates: \"DD/MM/YYYY\""), "{customers}");
+    assert!(setup.products_mapping.unwrap().contains("decimal: \",\""));
+    assert!(setup.consent_mappings[0].contains("dates: \"MM/DD/YYYY\""));
+
+    let next_week = "Customer ID,SKU,Date\nann,tv,02/07/2026\n";
+    assert_eq!(
+        rows(next_week, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        ["ann tv 2026-02-07T00:00:00Z"]
+    );
 }
