@@ -239,7 +239,7 @@ fn a_warehouse_parquet_file_reaches_its_customers() {
         assert_output(&import("consents", id, skip_all), 0, &["1 in = 1 applied"]);
         assert_eq!(desk.consent(customer)["state"], "withdrawn", "{id}");
     }
-    assert_output(&import("consents", "short", skip_all), 0, &["1 rejected", "converted to a number"]);
+    assert_output(&import("consents", "short", skip_all), 1, &["1 rejected", "converted to a number"]);
 
     import("tags", "whole", &skip_all.replace("mb: skip", "mb: {tag: used_mb}")).assert_success();
     assert_eq!(desk.node.client().value("70011", "used_mb"), 2.125);

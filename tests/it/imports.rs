@@ -231,18 +231,36 @@ fn rejected_rows_can_be_fixed_in_place_and_reimported() {
     let file = write_file(home.path(), "t.ndjson", lines.as_bytes());
     for name in ["r.ndjson", "r.csv"] {
         let rejects = home.path().join(name);
-        let output =
-            import(&node, &["tags", &file, "--rejects", rejects.to_str().expect("text")]).assert_success();
+        let output = import(&node, &["tags", &file, "--rejects", rejects.to_str().expect("text")]);
         assert_eq!(output.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected");
         let kept = fs::read_to_string(&rejects).expect("rejects");
         // The same rows are rejected again, by the same names.
         let again = write_file(home.path(), &format!("again-{name}"), kept.as_bytes());
-        let output = import(&node, &["tags", &again]).assert_success();
+        let output = import(&node, &["tags", &again]);
         assert_eq!(output.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected", "{kept}");
         assert!(
             output.stderr.contains("(bad_tag_value)") && output.stderr.contains("(bad_json)"),
             "{output:?}"
         );
+    }
+}
+
+#[test]
+fn the_key_that_cures_most_rows_is_named_and_rejecting_all_is_a_failure() {
+    let home = Home::new();
+    let node = home.start();
+    let mapping = write_file(home.path(), "m.yaml", b"decimal: '.'");
+    for (text, flags, key, exit_code) in [
+        ("customer;used_mb\nc1;1,5\nc2;2,5\nc3;3\n", &[][..], Some("decimal"), 0),
+        ("customer;used_mb\nc1;1,5\nc2;2\n", &[], None, 0),
+        ("customer;seen_at\nc1;31.01.26\n", &[], Some("dates"), 1),
+        ("customer;seen_at\nc1;46095\n", &["--max-rejected", "100%"], Some("unit"), 0),
+        ("customer;seen_at\n", &[], None, 0),
+    ] {
+        let file = write_file(home.path(), "t.csv", text.as_bytes());
+        let output = import(&node, &[&["tags", &file, "--mapping", &mapping], flags].concat());
+        let named = output.stderr.split_once("set or correct `").and_then(|(_, rest)| rest.split('`').next());
+        assert_eq!((named, output.exit_code), (key, exit_code), "{text}: {output:?}");
     }
 }
 

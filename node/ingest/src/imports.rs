@@ -475,7 +475,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     fn reject(&mut self, core: &Core, reject: Reject) {
-        reject.tag.iter().for_each(|tag| core.node.record_refused_values(tag, 1));
+        reject.tag().iter().for_each(|tag| core.node.record_refused_values(tag, 1));
         self.add_rejected(rejected_line(reject.line - 1, reject.customer, &reject.code, reject.detail));
     }
 

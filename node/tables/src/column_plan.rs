@@ -17,7 +17,7 @@ use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::id_column::IdColumn;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
 use crate::numbers::{Decimal, is_canonical, read_integer, read_number};
-use crate::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
+use crate::row::{BadCell, ReadyRow, Reject, Row, lost_digits_message, validated_row};
 use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
@@ -173,16 +173,16 @@ impl CellValue<'_> {
 struct CellError {
     code: &'static str,
     detail: String,
-    tag: Option<Box<str>>,
+    cell: Option<Box<BadCell>>,
 }
 
 impl CellError {
     fn new(code: &'static str, detail: String) -> CellError {
-        CellError { code, detail, tag: None }
+        CellError { code, detail, cell: None }
     }
 
     fn into_reject(self, line: u64) -> Reject {
-        Reject { tag: self.tag, ..Reject::new(line, self.code, self.detail) }
+        Reject { cell: self.cell, ..Reject::new(line, self.code, self.detail) }
     }
 }
 
@@ -672,13 +672,29 @@ impl PlannedColumn {
             truncate_for_display(cell),
             self.kind.description()
         );
-        match (self.section, self.kind) {
-            (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => CellError::new("bad_time", detail),
-            (RowSection::Set, _) if self.rule.kind == CellType::FromTarget => {
-                let tag = Some(self.rule.target.as_str().into());
-                CellError { tag, ..CellError::new("bad_tag_value", detail) }
+        let is_tag = self.section == RowSection::Set && self.rule.kind == CellType::FromTarget;
+        let code = match (self.section, self.kind) {
+            (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => "bad_time",
+            _ if is_tag => "bad_tag_value",
+            _ => "bad_value",
+        };
+        let cell = BadCell { tag: is_tag.then(|| self.rule.target.clone()), key: self.format_key(cell) };
+        CellError { code, detail, cell: Some(Box::new(cell)) }
+    }
+
+    /// The mapping's key under which an unreadable cell could be read.
+    fn format_key(&self, cell: &str) -> Option<&'static str> {
+        match self.kind {
+            FieldKind::Time | FieldKind::Day if cell.replace(',', ".").parse::<f64>().is_ok() => Some("unit"),
+            FieldKind::Time | FieldKind::Day => Some("dates"),
+            FieldKind::Bool => Some("yes"),
+            _ if [Decimal::Point, Decimal::Comma]
+                .into_iter()
+                .any(|decimal| self.number(cell, decimal).is_some()) =>
+            {
+                Some("decimal")
             }
-            _ => CellError::new("bad_value", detail),
+            _ => (!cell.contains(|ch: char| ch.is_ascii_digit())).then_some("values"),
         }
     }
 }

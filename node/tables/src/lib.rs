@@ -32,6 +32,7 @@ pub mod column_plan;
 pub mod consent_line;
 pub mod consent_column;
 pub mod row;
+pub mod reject_causes;
 mod parallel;
 pub mod table;
 pub mod json_lines;

@@ -55,8 +55,16 @@ pub struct Reject {
     pub detail: String,
     /// The original text of the row.
     pub raw: String,
+    /// Set if a cell could not be read.
+    pub cell: Option<Box<BadCell>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BadCell {
     /// The tag whose value was invalid.
-    pub tag: Option<Box<str>>,
+    pub tag: Option<String>,
+    /// The mapping's key that says how such a cell is written.
+    pub key: Option<&'static str>,
 }
 
 impl Reject {
@@ -83,11 +91,16 @@ impl Reject {
         Reject::from_filter(line, filter.passes_record(&from_json(fields.clone().into())))
     }
 
-    /// Creates a rejection without a customer, original text or tag.
+    /// Creates a rejection without a customer, original text or cell.
     pub fn new(line: u64, code: &str, detail: impl Into<String>) -> Self {
         let code = code.to_owned();
         let detail = detail.into();
-        Reject { line, customer: None, code, detail, raw: String::new(), tag: None }
+        Reject { line, customer: None, code, detail, raw: String::new(), cell: None }
+    }
+
+    /// The tag whose value was invalid.
+    pub fn tag(&self) -> Option<&str> {
+        self.cell.as_ref()?.tag.as_deref()
     }
 }
 

@@ -189,7 +189,7 @@ impl RecordPlan {
                     return Err(CellError {
                         code,
                         detail: format!("{name} is missing; it is the customer's id"),
-                        tag: None,
+                        cell: None,
                     });
                 }
                 None => cells.push_absent(),
@@ -209,11 +209,11 @@ impl RecordPlan {
                     let detail = format!(
                         "{path} is a decimal in binary; set the connector's decimal.handling.mode to string"
                     );
-                    return Err(CellError { code, detail, tag: None });
+                    return Err(CellError { code, detail, cell: None });
                 }
                 Some(other) => {
                     let detail = format!("{path} is {}, not a text or a whole number", other.kind());
-                    return Err(CellError { code, detail, tag: None });
+                    return Err(CellError { code, detail, cell: None });
                 }
             }
         }

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 pub const ALIASES_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
-rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous. Repeating it is harmless.
+rejected ones included; 1 when the transfer failed or every row was rejected; 2 when the file is ambiguous. Repeating it is harmless.
 
 Columns are customer, alias and, optionally, line. A mapping can name them: `columns: {MSISDN: {field: alias}}`. \
 An id that belongs to another customer is rejected.";

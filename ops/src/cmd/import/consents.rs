@@ -34,7 +34,7 @@ use std::time::Duration;
 
 pub const CONSENTS_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
-rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous.
+rejected ones included; 1 when the transfer failed or every row was rejected; 2 when the file is ambiguous.
 
 A table may have the columns customer, purpose, channel, state, basis, source, text_version, at and \
 expires_at. A file that has only customers is a list of opt-outs: purpose marketing, channel any, state \

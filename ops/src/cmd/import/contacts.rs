@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 pub const CONTACTS_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
-rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous. Repeating it is harmless.
+rejected ones included; 1 when the transfer failed or every row was rejected; 2 when the file is ambiguous. Repeating it is harmless.
 
 Columns are customer, source, id, campaign, channel, purpose, at and line. A mapping can name them: \
 `columns: {Kanal: {field: channel}}`.";

@@ -81,7 +81,7 @@ fn to_json(row: &Row, columns: &[String]) -> Result<Json, String> {
 
 /// A row that makes the node count an unreadable cell against its column. No tag accepts a list.
 fn invalid_cell(row: &Row) -> Option<Json> {
-    let Row::Rejected(Reject { customer: Some(customer), tag: Some(tag), .. }) = row else { return None };
-    let tag = tag.to_string();
+    let Row::Rejected(reject @ Reject { customer: Some(customer), .. }) = row else { return None };
+    let tag = reject.tag()?;
     Some(json!({"customer": customer, "source": "import", "set": {tag: []}}))
 }

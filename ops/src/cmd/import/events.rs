@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 pub const EVENTS_HELP: &str = "\
 Ends with `N in = A accepted + D duplicate + R rejected`. Exit code 0 when every row was read and counted, \
-rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous.
+rejected ones included; 1 when the transfer failed or every row was rejected; 2 when the file is ambiguous.
 
 A table has the columns subject (the customer), id, type, source and time; every other one is a field of \
 the event's data.

@@ -5,6 +5,7 @@
 use crate::error::{Failure, file_failure};
 use crate::output::print_status;
 use node_tables::cells::quoted;
+use node_tables::reject_causes::RejectCauses;
 use node_tables::row::Reject;
 use node_tables::table_layout::REJECT_COLUMNS;
 use serde_json::json;
@@ -39,6 +40,7 @@ pub struct Rejects {
     format: RejectsFormat,
     path: PathBuf,
     count: u64,
+    pub causes: RejectCauses,
 }
 
 enum Sink {
@@ -51,7 +53,13 @@ impl Rejects {
     /// Creates the file immediately, so that an unwritable path fails before any row is sent.
     pub fn open(path: Option<&Path>, imported: &Path, format: RejectsFormat) -> Result<Self, Failure> {
         let Some(path) = path else {
-            return Ok(Rejects { sink: Sink::Stderr, format, path: PathBuf::new(), count: 0 });
+            return Ok(Rejects {
+                sink: Sink::Stderr,
+                format,
+                path: PathBuf::new(),
+                count: 0,
+                causes: RejectCauses::default(),
+            });
         };
         let is_same =
             path.canonicalize().is_ok_and(|path| imported.canonicalize().is_ok_and(|other| path == other));
@@ -65,14 +73,16 @@ impl Rejects {
         let extension = path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
         let is_table = matches!(extension.as_deref(), Some("csv" | "tsv" | "txt"));
         let sink = if is_table { Sink::Table(file) } else { Sink::Lines(file) };
-        let mut rejects = Rejects { sink, format, path: path.to_owned(), count: 0 };
+        let mut rejects =
+            Rejects { sink, format, path: path.to_owned(), count: 0, causes: RejectCauses::default() };
         rejects.write_header()?;
         Ok(rejects)
     }
 
     pub fn record(&mut self, reject: &Reject) -> Result<(), Failure> {
         self.count += 1;
-        let Reject { line, customer, code, detail, raw, tag: _ } = reject;
+        self.causes.add(reject);
+        let Reject { line, customer, code, detail, raw, .. } = reject;
         let result = match &mut self.sink {
             Sink::Stderr => {
                 if self.count <= PRINTED_MAX {

@@ -71,7 +71,7 @@ pub struct TransferArgs {
     /// JSON lines
     #[arg(long, value_name = "FILE")]
     pub rejects: Option<PathBuf>,
-    /// Exit with 1 if more than this share of the rows is rejected, such as 0.01 or 1%; the others are still applied
+    /// Exit with 1 if more than this share of the rows is rejected, such as 0.01 or 1%; the others are still applied [default: only if all are]
     #[arg(long, value_name = "SHARE", value_parser = parse_share)]
     pub max_rejected: Option<f64>,
     #[command(flatten)]
@@ -99,6 +99,10 @@ impl TransferArgs {
 
     /// Applies `--max-rejected` to a completed import.
     pub fn check_rejected(&self, counts: &RowCounts) -> Result<(), Failure> {
+        if self.max_rejected.is_none() && counts.rows > 0 && counts.rejected == counts.rows {
+            let message = "every row was rejected; correct the file or its mapping, or accept that with --max-rejected 100%";
+            return Err(Failure::Failed(message.to_owned()));
+        }
         if self.max_rejected.is_some_and(|share| share < counts.rejected as f64 / counts.rows.max(1) as f64) {
             return Err(Failure::Failed(format!(
                 "{} of {} rows were rejected, more than --max-rejected allows; the others were imported",
@@ -230,6 +234,9 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let totals = ImportCounts { rejected: counts.rejected, ..totals.into_inner() };
     history::report(&client, &ImportSummary { finished: result.is_ok(), counts: totals, ..started });
 
+    if let Some(advice) = rejects.causes.advice(counts.rows) {
+        print_status(&advice);
+    }
     if unmatched > 0 {
         print_status(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \

@@ -13,7 +13,7 @@ use clap::Args;
 use node_api::tag_quality::RefusedValuesBody;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
-use node_tables::row::{Reject, Row};
+use node_tables::row::Row;
 use playbook::base::limits::PAST_MAX_MS;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde::de::IgnoredAny;
@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 pub const TAGS_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
-rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous. Repeating an import is \
+rejected ones included; 1 when the transfer failed or every row was rejected; 2 when the file is ambiguous. Repeating an import is \
 harmless: an older value never replaces a newer one. Several files are imported in the order given, each with its own \
 summary and its own rejects: --rejects r.csv writes r.1.csv, r.2.csv and so on.
 
@@ -121,8 +121,10 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
     }
     let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
-        if let Row::Rejected(Reject { tag: Some(tag), .. }) = row {
-            *refused.entry(tag.to_string()).or_default() += 1;
+        if let Row::Rejected(reject) = row
+            && let Some(tag) = reject.tag()
+        {
+            *refused.entry(tag.to_owned()).or_default() += 1;
         }
     };
     let route = ImportRoute::import("/v1/imports/tags");

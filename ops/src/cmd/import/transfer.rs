@@ -242,7 +242,7 @@ impl ResultRecorder<'_> {
                 code,
                 detail,
                 raw: original,
-                tag: None,
+                cell: None,
             })?;
         }
         Ok(())
