@@ -1,5 +1,6 @@
 //! Files as people bring them, by `rapport import` and over HTTP: read as they were meant, or refused before the first row.
 
+pub mod formats;
 mod checks;
 mod purchases;
 mod catalogues;

@@ -1,6 +1,8 @@
-//! Imports an uploaded table of attributes or consents: choose the file, map its columns, and read the result.
+//! Imports an uploaded table of attributes or consents: choose the file, map its columns, check a dry run, and read the result.
 
 mod columns;
+mod meanings;
+mod dry_run;
 
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -12,25 +14,27 @@ use crate::ui::{self, Header, Tone};
 use crate::upload::{Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use columns::{Columns, NewAttribute};
+use dry_run::DryRun;
 use maud::{Markup, html};
+use meanings::Meanings;
 use node_api::import::ImportAnswer;
 use node_api::url::encode;
-use node_tables::TableError;
 use node_tables::cell_values::bare_id;
 use node_tables::cells::quoted;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind};
-use node_tables::mapping::Mapping;
+use node_tables::proposal::ProposedMapping;
 use node_tables::table_layout::TableRecord;
 use node_web::access::rights::Right;
 use playbook::Playbook;
+use ring::digest::{SHA256, digest};
 use std::collections::HashSet;
 
 const PATH: &str = "/console/import";
 /// Maximum rejected rows shown in the result.
 const REJECTED_ROWS_MAX: usize = 20;
-const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no state, so every row would be an opt-out. Add a \
-    column state with granted or withdrawn";
+/// The hidden field with the hash of the mapping whose dry run the page has shown.
+const PREVIEWED: &str = "previewed";
 const KINDS: [(&str, &str, Right); 2] =
     [("tags", "Attributes", Right::Ingest), ("consents", "Consents", Right::LoadConsents)];
 
@@ -51,7 +55,8 @@ pub fn file_card(context: &PageContext, form: &Form) -> Markup {
                 ". Offers need consent to marketing, and rules and audiences that read attributes also need consent to profiling. You can check and map the columns before anything is imported." }
             (context.form_fields())
             (form.field("kind", "The file contains").select(kinds))
-            (form.field("file", "CSV file").hint("Up to 8 MB. Load larger files with `rapport import`.").required().input("file"))
+            (form.field("file", "CSV file").hint("Or a workbook (.xlsx). Up to 8 MB. Load larger files with `rapport import`.").required().input("file"))
+            (form.field("sheet", "Sheet of the workbook").placeholder("Detect").text())
             div.actions { button { "Upload" } }
         }
     }
@@ -71,22 +76,52 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
     let Some(upload) = Upload::read(&context.core, &form, subject(&context, &form, &[])).await else {
         return Ok(page(&context, &form, &file_card(&context, &form)));
     };
-    if form.file("file").is_some() {
-        columns::prefill(&context, &upload, &subject(&context, &form, &[]), &mut form);
-    } else if change::is_submitted(&form)
-        && let Some(response) = Box::pin(apply(&context, &upload, &mut form)).await?
-    {
-        return Ok(response);
+    let schema = subject(&context, &form, &[]);
+    let is_new = form.file("file").is_some();
+    if is_new {
+        let export = upload.export.clone();
+        let owned_schema = schema.clone();
+        if let Some(proposal) =
+            run_blocking(&form, "", move || Ok(ProposedMapping::new(&export, &owned_schema))).await
+        {
+            columns::prefill(&context, &upload, &schema, proposal, &mut form);
+        }
     }
+    let meanings = if is_consents(&form) { Some(Meanings::read(&upload, &mut form).await) } else { None };
+
+    // What a proposal leaves open is no error of the user's.
+    let discarded = is_new.then(|| form.clone());
+    let checked = check(&context, &upload, meanings.as_ref(), discarded.as_ref().unwrap_or(&form)).await;
+
+    let mut preview = None;
+    if let Some((mut columns, dry_run)) = checked {
+        let hash = hex::encode(digest(&SHA256, columns.mapping_text().as_bytes()));
+        if change::is_submitted(&form) {
+            if form.has(PREVIEWED) && form.text(PREVIEWED) != hash {
+                form.fail("", "Your choices have changed. Check the new dry run, and import again.");
+            } else if let Some(response) = Box::pin(apply(&context, &upload, &columns, &mut form)).await? {
+                return Ok(response);
+            }
+        }
+        columns.mapping.settings.extend(dry_run.settled_formats.iter().cloned());
+        preview = Some(
+            html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) },
+        );
+    }
+
     let body = html! {
         form method="post" action=(PATH) {
             (context.form_fields())
-            input type="hidden" name="kind" value=(form.text("kind"));
+            @for name in ["kind", "sheet"] { input type="hidden" name=(name) value=(form.text(name)); }
             (upload.preview())
             (columns::fields(&context, &upload, &subject(&context, &form, &[]), &form))
+            @if let Some(meanings) = &meanings { (meanings.fields(&form)) }
+            @if let Some(preview) = &preview { (preview) }
             p.quiet { "New attributes are reviewed first. The file is imported when you publish them." }
             div.actions {
-                button.primary name="do" value="review" { "Import" }
+                // The Enter key presses the first button, which must not import.
+                button.primary[preview.is_none()] name="do" value="preview" { "Preview" }
+                @if preview.is_some() { button.primary name="do" value="review" { "Import" } }
                 (ui::link_button(PATH, "Choose another file", ""))
             }
         }
@@ -115,10 +150,15 @@ fn is_consents(form: &Form) -> bool {
 
 /// Reads the playbook again, because this request may have published attributes.
 fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> TableSchema {
-    if is_consents(form) {
-        return TableSchema::plain(RowKind::Consents);
-    }
     let active = context.core.node.playbook();
+    let zone = active.as_ref().and_then(|active| active.playbook.tenant.import_zone.clone());
+    if is_consents(form) {
+        return TableSchema {
+            defaults: TableSchema::opt_out("console".to_owned(), None),
+            zone,
+            ..TableSchema::plain(RowKind::Consents)
+        };
+    }
     let tags = active.iter().flat_map(|active| {
         active
             .playbook
@@ -128,26 +168,39 @@ fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> Tabl
     });
     let declared = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind)));
     let declared_fields = declared.chain(created.iter().map(|new| (new.edit.id.clone(), new.kind))).collect();
-    TableSchema { declared_fields, ..TableSchema::plain(RowKind::Tags) }
+    TableSchema { declared_fields, zone, ..TableSchema::plain(RowKind::Tags) }
+}
+
+/// Reads the user's choices, and the file with them. `None` if the form has errors.
+async fn check(
+    context: &PageContext,
+    upload: &Upload,
+    meanings: Option<&Meanings>,
+    form: &Form,
+) -> Option<(Columns, DryRun)> {
+    let mut columns = columns::read(upload, &subject(context, form, &[]), form);
+    if let Some(meanings) = meanings {
+        meanings.add_to(&mut columns.mapping, form);
+    }
+    if !form.is_valid() {
+        return None;
+    }
+
+    let upload = upload.clone();
+    let mapping = columns.mapping_text();
+    let schema = subject(context, form, &columns.created);
+    let dry_run = run_blocking(form, "", move || DryRun::new(&upload, &mapping, &schema)).await?;
+    Some((columns, dry_run))
 }
 
 /// `None` if the form has errors.
 async fn apply(
     context: &PageContext,
     upload: &Upload,
+    columns: &Columns,
     form: &mut Form,
 ) -> Result<Option<HttpResponse>, ApiError> {
-    let Columns { mapping, aliases, created } = columns::read(upload, &subject(context, form, &[]), form);
-    let file = upload.clone();
-    let parsed = Mapping::parse(&mapping);
-    let subject = subject(context, form, &created);
-    let check = move || {
-        let table = file.export.table(&parsed.map_err(TableError::Format)?, &subject)?;
-        if table.lacks_consent_state() { Err(TableError::Format(NO_STATE.to_owned())) } else { Ok(()) }
-    };
-    if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
-        return Ok(None);
-    }
+    let Columns { aliases, created, .. } = columns;
     if !created.is_empty() {
         let summary = format!("Create {} for {}", pluralize(created.len() as u64, "attribute"), upload.name);
         let edits = created.iter().map(|new| new.edit.clone()).collect();
@@ -161,7 +214,7 @@ async fn apply(
         }
     }
     let kind = KINDS[usize::from(is_consents(form))].0;
-    let route = format!("/v1/imports/{kind}?source=console&mapping={}", encode(&mapping));
+    let route = format!("/v1/imports/{kind}?source=console&mapping={}", encode(&columns.mapping_text()));
     let Ok(report) =
         context.api.post_table(&route, &upload.bytes).await.map_err(|error| form.add_api_error(&error, &[]))
     else {
@@ -169,7 +222,7 @@ async fn apply(
     };
     let body = html! {
         (result(&upload.name, &report))
-        @if let Some(columns) = aliases && let Some(table) = alias_table(context, upload, form, columns, &report).await {
+        @if let Some(columns) = aliases.clone() && let Some(table) = alias_table(context, upload, form, columns, &report).await {
             @match context.api.post_table("/v1/imports/aliases", table.as_bytes()).await {
                 Ok(report) => { (result("Further IDs", &report)) }
                 Err(error) => { (error_notice("The result for further IDs", &error)) }

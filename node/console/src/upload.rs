@@ -13,7 +13,7 @@ use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
-use node_tables::input::{Input, Resources, opener};
+use node_tables::input::{FileFormat, Input, Resources, opener};
 use node_tables::mapping::Mapping;
 use node_tables::products;
 use node_tables::text_format::truncate_for_display;
@@ -36,6 +36,7 @@ pub struct Upload {
     pub bytes: Bytes,
     pub first_rows: Vec<Vec<String>>,
     pub export: Export,
+    pub format: FileFormat,
     /// The form's field with the file's name.
     field: &'static str,
     packed: String,
@@ -122,6 +123,7 @@ impl Upload {
             bytes,
             first_rows,
             export,
+            format: input.format,
             field: FILE_FIELD,
             packed: String::new(),
         })

@@ -142,6 +142,11 @@ impl ProposedMapping {
         Ok(())
     }
 
+    /// The field that a column is mapped to.
+    pub fn target(&self, index: usize) -> Option<&str> {
+        self.rules[index][self.target_key()].as_str()
+    }
+
     pub fn column_of(&self, field: &str) -> Option<usize> {
         self.rules.iter().position(|rule| rule[self.target_key()] == field)
     }
@@ -167,7 +172,7 @@ impl ProposedMapping {
         let mut read = Vec::new();
         let mut skipped = Vec::new();
         for (index, name) in self.header.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
-            match self.rules[index][self.target_key()].as_str() {
+            match self.target(index) {
                 _ if self.id == Some(index) => read.push(format!("{name} is {}", self.kind.customer_field())),
                 Some(field) => read.push(format!("{name} is {field}")),
                 None => skipped.push(name.as_str()),

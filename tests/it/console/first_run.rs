@@ -190,6 +190,8 @@ fn upload_customers(browser: &Browser, people: &[Person], dir: &Path) {
         format!("{};0{};{};{language};2100-03-01", person.id, person.mobile, person.mail)
     });
     browser.choose("Contract end", "New attribute: date");
+    browser.press("Preview");
+    browser.see("20 rows can be read");
     browser.check_page("first-run-columns");
     browser.press("Import");
     browser.press("Publish");

@@ -2,6 +2,7 @@
 
 use super::agent::start;
 use super::browser::Browser;
+use crate::imports::formats::{TABLE_FORMATS, workbook};
 use serde_json::json;
 
 const PLAYBOOK: &str = "
@@ -25,16 +26,19 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     };
     browser.open("/console/customers");
     browser.press("Upload customers");
-    upload("Kunde;Alter;Loyalty points;Mobile;<b>Note\nc-1;40;2.345;+254 712 345679;<i>x\nc-2;30;12;;y\n");
+    upload(
+        "Kundennummer;Alter;Loyalty points;Mobile;<b>Note\nc-1;40;2.345;+254 712 345679;<i>x\nc-2;30;12;;y\n",
+    );
     browser.see("<i>x");
     browser.choose("Alter", "Age");
     browser.choose("Loyalty points", "New attribute: number with decimals");
     browser.choose("Mobile", "Skip this column");
     browser.choose("<b>Note", "Skip this column");
     browser.check_page("upload-columns");
-    browser.press("Import");
+    browser.press("Preview");
     browser.see("is 2.345 or 2345");
     browser.choose("Number format", "1.234,56");
+    browser.press("Preview");
     browser.press("Import");
     browser.see("Create 1 attribute for crm.csv");
     assert_eq!(client.get("/v1/customers").ok()["count"], 0);
@@ -54,9 +58,10 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
         "customer,purpose,Answer,at\nc-1,profiling,granted,2020-01-31\nc-2,profiling,granted,2020-01-31\n",
     );
     browser.choose("Answer", "Basis");
-    browser.press("Import");
+    browser.press("Preview");
     browser.see("every row would be an opt-out");
     browser.choose("Answer", "State");
+    browser.press("Preview");
     browser.press("Import");
     browser.see("2 rows applied");
 
@@ -69,4 +74,73 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     browser.press("Review");
     browser.press("Publish");
     assert_eq!(client.get("/v1/customers?segment=in_audience('loyal')").ok()["customers"], json!(["c-1"]));
+}
+
+#[test]
+fn opt_outs_reach_their_customers_after_a_dry_run() {
+    tests::needs!("browser");
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let dir = tempfile::tempdir().unwrap();
+    let browser = Browser::start(client.server());
+    let upload = |bytes: &[u8]| {
+        let file = dir.path().join("opt-outs");
+        std::fs::write(&file, bytes).unwrap();
+        browser.open("/console/import");
+        browser.choose("The file contains", "Consents");
+        browser.upload("CSV file", &file);
+        browser.press("Upload");
+    };
+    let state = |customer: &str| client.view(customer)["consents"][0]["state"].clone();
+
+    upload(b"Ticket,Customer ID\nT-1,ann\nT-2,bob\n");
+    assert_eq!([browser.value("Ticket"), browser.value("Customer ID")], ["", "customer"]);
+    browser.choose("Ticket", "Skip this column");
+    browser.press("Preview");
+    browser.see("2 opt-outs and 0 grants");
+    assert_eq!(state("ann"), json!(null));
+    browser.press("Import");
+    browser.see("2 withdrawn");
+    assert_eq!([state("ann"), state("T-1")], [json!("withdrawn"), json!(null)]);
+
+    // Not having opted out is no consent, unless the user says so.
+    upload(&workbook("Customer ID,Do not contact\ncat,yes\ndan,no\neve,\n"));
+    browser.see("1 opt-out and 0 grants");
+    browser.check_page("upload-dry-run");
+    browser.choose("What “no” means", "Gave consent");
+    browser.press("Import");
+    browser.see("Your choices have changed");
+    browser.see("1 opt-out and 1 grant.");
+    assert_eq!(state("cat"), json!(null));
+    browser.press("Import");
+    browser.see("1 consent granted, 1 withdrawn");
+    assert_eq!(["cat", "dan", "eve"].map(state), [json!("withdrawn"), json!("granted"), json!(null)]);
+
+    upload(b"Customer ID,Flag\nfay,Y\n");
+    browser.choose("Flag", "State");
+    browser.press("Preview");
+    assert_eq!(browser.value("What “Y” means"), "");
+    browser.choose("What “Y” means", "Opted out");
+    browser.press("Preview");
+    browser.press("Import");
+    browser.see("1 withdrawn");
+    assert_eq!(state("fay"), "withdrawn");
+}
+
+#[test]
+fn a_table_is_uploaded_in_every_format() {
+    tests::needs!("browser");
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let dir = tempfile::tempdir().unwrap();
+    let browser = Browser::start(client.server());
+    for (name, encode) in TABLE_FORMATS {
+        let file = dir.path().join(name);
+        std::fs::write(&file, encode(&format!("Age,Customer ID\n41,{name}-ü\nold,x\n"))).unwrap();
+        browser.open("/console/import");
+        browser.upload("CSV file", &file);
+        browser.press("Upload");
+        browser.see("1 row can be read, and 1 cannot");
+        browser.press("Import");
+        browser.see("1 row applied, 0 unchanged, 1 rejected");
+        assert_eq!(client.value(&format!("{name}-%C3%BC"), "age"), 41, "{name}");
+    }
 }

@@ -9,15 +9,18 @@ use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind, name_key};
+use node_tables::id_column::IdColumn;
 use node_tables::ids::attribute_id;
+use node_tables::mapping::Mapping;
+use node_tables::proposal::{ProposedMapping, usual_attribute};
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::addresses::AddressKind;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 const CUSTOMER: &str = "customer";
 /// Like the choices below, this starts with a character that no attribute id can start with.
-const SKIP: &str = "-";
+pub(super) const SKIP: &str = "-";
 const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
     ("+string", "New attribute: text", FieldKind::Text),
     ("+int", "New attribute: whole number", FieldKind::Int),
@@ -26,15 +29,9 @@ const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
     ("+time", "New attribute: date", FieldKind::Time),
 ];
 
-/// Common names of the columns with a phone number, an e-mail address and a language, as [`name_key`] writes them.
-const PHONE_COLUMNS: [&str; 6] = ["phone", "phonenumber", "telephone", "mobile", "mobilenumber", "msisdn"];
-const EMAIL_COLUMNS: [&str; 4] = ["email", "emailaddress", "mail", "mailaddress"];
-const LANGUAGE_COLUMNS: [&str; 4] = ["language", "preferredlanguage", "lang", "locale"];
-
 /// The user's choices.
 pub(super) struct Columns {
-    /// The mapping as JSON, for the API.
-    pub(super) mapping: String,
+    pub(super) mapping: ProposedMapping,
     /// The positions of the id's column, and of the columns of aliases.
     pub(super) aliases: Option<(usize, Vec<usize>)>,
     pub(super) created: Vec<NewAttribute>,
@@ -47,53 +44,86 @@ pub(super) struct NewAttribute {
     pub(super) edit: ItemEdit,
 }
 
-/// Preselects each column's target from its name, or from the attributes of the General page. Other columns are left to the user.
-pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &mut Form) {
+impl Columns {
+    /// The text of the mapping. The columns of a wide file are read by their names.
+    pub(super) fn mapping_text(&self) -> String {
+        match self.mapping.id {
+            Some(_) => self.mapping.to_string(),
+            None => self.mapping.settings.iter().cloned().collect::<Json>().to_string(),
+        }
+    }
+}
+
+/// Preselects the targets of the proposal, and the attributes of the General page. Other columns are left to the user.
+pub(super) fn prefill(
+    context: &PageContext,
+    upload: &Upload,
+    subject: &TableSchema,
+    mut proposal: ProposedMapping,
+    form: &mut Form,
+) {
+    let id = IdColumn::find(upload.columns(), &Mapping::default(), subject).ok().map(|id| id.index);
+    let id = id.filter(|index| proposal.id == Some(*index));
     let playbook = context.formatter.playbook().filter(|_| subject.kind == RowKind::Tags);
-    let mut taken = Vec::from_iter(upload.columns().iter().filter_map(|name| subject.field(name)));
-    let has_id = taken.contains(&CUSTOMER);
-    for (index, name) in mappable(upload) {
-        let mut target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
-        if let Some(playbook) = playbook.filter(|_| target != Some(CUSTOMER)) {
-            let address_kind = address_kind(playbook, upload, index);
-            let general_tag = match address_kind {
-                Some(AddressKind::Phone) => playbook.tenant.phone_tag.as_ref(),
-                Some(AddressKind::Email) => playbook.tenant.email_tag.as_ref(),
-                None if LANGUAGE_COLUMNS.contains(&name_key(name).as_str()) => {
+
+    for (index, _) in mappable(upload) {
+        if let Some(playbook) = playbook.filter(|_| id != Some(index)) {
+            let attribute = usual_or_address(playbook, upload, index);
+            let general_tag = match attribute {
+                Some("phone") => playbook.tenant.phone_tag.as_ref(),
+                Some("email") => playbook.tenant.email_tag.as_ref(),
+                Some("language") => {
                     playbook.languages.tag.and_then(|number| playbook.tags.get(&number)).map(|tag| &tag.id)
                 }
-                None => None,
+                _ => None,
             };
-            target = target.or(general_tag.and_then(|id| subject.field(id)).filter(|id| !taken.contains(id)));
-            taken.extend(target);
-            let address_tags = [&playbook.tenant.phone_tag, &playbook.tenant.email_tag];
-            if address_kind.is_some()
-                || target.is_some() && address_tags.iter().any(|id| id.as_deref() == target)
+            if let Some(tag) = general_tag.and_then(|id| subject.field(id))
+                && subject.field(&upload.columns()[index]).is_none()
+                && proposal.column_of(tag).is_none()
+            {
+                proposal.assign(index, tag);
+            }
+
+            let mut address_tags =
+                [&playbook.tenant.phone_tag, &playbook.tenant.email_tag].into_iter().flatten();
+            if matches!(attribute, Some("phone" | "email"))
+                || address_tags.any(|tag| proposal.target(index) == Some(tag))
             {
                 form.add("alias", index);
             }
         }
-        form.set(&field(index), target.unwrap_or_default());
+        form.set(
+            &field(index),
+            if id == Some(index) { CUSTOMER } else { proposal.target(index).unwrap_or_default() },
+        );
     }
 }
 
-/// Recognises a column of addresses by its name or its first rows. Bare digits may be any number.
-fn address_kind(playbook: &Playbook, upload: &Upload, index: usize) -> Option<AddressKind> {
-    match name_key(&upload.columns()[index]).as_str() {
-        key if PHONE_COLUMNS.contains(&key) => Some(AddressKind::Phone),
-        key if EMAIL_COLUMNS.contains(&key) => Some(AddressKind::Email),
-        _ => {
-            let cells = upload.first_rows.iter().filter_map(|row| row.get(index));
-            cells.filter(|cell| cell.contains(['+', '@'])).find_map(|cell| playbook.normalize_address(cell).1)
+/// Recognises a column by its name, or addresses by the first rows. Bare digits may be any number.
+fn usual_or_address(playbook: &Playbook, upload: &Upload, index: usize) -> Option<&'static str> {
+    usual_attribute(&upload.columns()[index]).or_else(|| {
+        let cells = upload.first_rows.iter().filter_map(|row| row.get(index));
+        match cells
+            .filter(|cell| cell.contains(['+', '@']))
+            .find_map(|cell| playbook.normalize_address(cell).1)?
+        {
+            AddressKind::Phone => Some("phone"),
+            AddressKind::Email => Some("email"),
         }
-    }
+    })
+}
+
+/// The column that the user has mapped to a field.
+pub(super) fn chosen_for(upload: &Upload, form: &Form, target: &str) -> Option<usize> {
+    mappable(upload).map(|(index, _)| index).find(|index| form.text(&field(*index)) == target)
 }
 
 /// Reads the user's choices, and records missing or contradictory ones as form errors.
 pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Columns {
+    let mut mapping = ProposedMapping::empty(&upload.export, subject.kind);
     let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
-    let mut mapping: Json = formats.map(|key| (key, form.text(key))).collect();
-    let mut rules = Map::new();
+    mapping.settings.extend(formats.map(|key| (key, form.text(key).into())));
+
     let mut created = Vec::<NewAttribute>::new();
     let mut customer = None;
     for (index, name) in mappable(upload) {
@@ -102,7 +132,7 @@ pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Colum
         if upload.columns()[..index].contains(name) {
             form.fail(&field, "Two columns have this name. Rename one in the file.");
         }
-        let rule = if let Some(&(.., kind)) = NEW_ATTRIBUTES.iter().find(|new| new.0 == choice) {
+        if let Some(&(.., kind)) = NEW_ATTRIBUTES.iter().find(|new| new.0 == choice) {
             let is_taken = |id: &str| {
                 subject.field(id).is_some()
                     || created.iter().any(|new| name_key(&new.edit.id) == name_key(id))
@@ -110,32 +140,27 @@ pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Colum
             let id = attribute_id(name, is_taken);
             let edit = ItemEdit::create("tags", &id, json!({"type": &choice[1..], "text": humanize(name)}));
             created.push(NewAttribute { field, kind, edit });
-            json!({"tag": id})
+            mapping.assign(index, &id);
         } else if choice == CUSTOMER {
             if customer.replace(index).is_some() {
                 form.fail(&field, "Only one column can be the customer ID.");
             }
-            continue;
-        } else if choice == SKIP {
-            json!("skip")
-        } else {
-            json!({"field": choice})
-        };
-        rules.insert(name.clone(), rule);
-    }
-    match customer {
-        Some(index) => {
-            mapping["customer"] = upload.columns()[index].as_str().into();
-            mapping["columns"] = rules.into();
+        } else if mapping.column_of(choice).is_some() {
+            form.fail(&field, "Another column is mapped to this already.");
+        } else if choice != SKIP && !choice.is_empty() {
+            mapping.assign(index, choice);
         }
-        None if rules.is_empty() => {}
-        None => form.fail("", "Choose the column with the customer ID."),
     }
+    mapping.id = customer;
+    if customer.is_none() && mappable(upload).next().is_some() {
+        form.fail("", "Choose the column with the customer ID.");
+    }
+
     let ticked = form.all("alias");
     let is_alias = |index: &usize| Some(*index) != customer && ticked.contains(&index.to_string().as_str());
     let aliases = Some(Vec::from_iter(mappable(upload).map(|(index, _)| index).filter(is_alias)))
         .filter(|columns| !columns.is_empty());
-    Columns { mapping: mapping.to_string(), aliases: customer.zip(aliases), created }
+    Columns { mapping, aliases: customer.zip(aliases), created }
 }
 
 pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &Form) -> Markup {
@@ -186,7 +211,6 @@ fn field(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_tables::mapping::Mapping;
 
     #[test]
     fn choices_become_a_mapping_with_unused_attribute_ids() {
@@ -202,7 +226,7 @@ mod tests {
             Vec::from_iter(columns.created.iter().map(|new| &*new.edit.id)),
             ["age_2", "attribute_5g_ready"]
         );
-        let mapping = Mapping::parse(&columns.mapping).unwrap();
+        let mapping = Mapping::parse(&columns.mapping_text()).unwrap();
         assert_eq!((mapping.customer.as_deref(), mapping.listed_columns().count()), (Some("Kunde"), 4));
 
         let form = Form::from_query("column-0=customer&column-1=customer");

@@ -1,0 +1,105 @@
+//! Reads an upload as its import would, and shows the outcome. Nothing is stored.
+
+use crate::formatting::{capitalize, format_count, pluralize, with_code_spans};
+use crate::ui::{self, Tone};
+use crate::upload::Upload;
+use maud::{Markup, html};
+use node_tables::TableError;
+use node_tables::column_plan::TableSchema;
+use node_tables::consent_line::is_opt_out;
+use node_tables::fields::RowKind;
+use node_tables::input::Input;
+use node_tables::mapping::Mapping;
+use node_tables::reject_causes::RejectCauses;
+use node_tables::row::{Reject, Row};
+use node_tables::row_file::RowFile;
+use node_tables::table::Table;
+use serde_json::Value as Json;
+
+/// Enough rows of each outcome to spot a misread column.
+const SHOWN_MAX: usize = 5;
+const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no state, so every row would be an opt-out. Add a \
+    column state with granted or withdrawn";
+
+#[derive(Default)]
+pub(super) struct DryRun {
+    pub(super) settled_formats: Vec<(&'static str, Json)>,
+    description: String,
+    ready_count: u64,
+    rejected_count: u64,
+    grant_count: u64,
+    opt_out_count: u64,
+    /// The first rows, with their lines.
+    ready: Vec<(u64, String)>,
+    rejected: Vec<Reject>,
+    causes: RejectCauses,
+}
+
+impl DryRun {
+    /// Reads the whole file. Blocks.
+    pub(super) fn new(upload: &Upload, mapping: &str, schema: &TableSchema) -> Result<DryRun, TableError> {
+        let mapping = Mapping::parse(mapping).map_err(TableError::Format)?;
+        let file =
+            RowFile::open(&Input::new(upload.format, upload.export.text.clone(), 1), &mapping, schema)?;
+        if file.table().is_some_and(Table::lacks_consent_state) {
+            return Err(TableError::Format(NO_STATE.to_owned()));
+        }
+
+        let mut run = DryRun::default();
+        if let Some(table) = file.table() {
+            run.description = table.to_string();
+            run.settled_formats.clone_from(&table.settled_formats);
+        }
+        for row in file.rows(upload.export.reader()?) {
+            run.add(row?, schema.kind);
+        }
+        Ok(run)
+    }
+
+    pub(super) fn card(&self, mapping: &str) -> Markup {
+        let body = html! {
+            p {
+                "Nothing is imported yet. " (pluralize(self.ready_count, "row")) " can be read, and " (format_count(self.rejected_count)) " cannot."
+                @if self.grant_count + self.opt_out_count > 0 {
+                    " The file has " (pluralize(self.opt_out_count, "opt-out")) " and " (pluralize(self.grant_count, "grant")) "."
+                }
+            }
+            p.quiet { (with_code_spans(&capitalize(&self.description))) "." }
+            @if let Some(advice) = self.causes.advice(self.ready_count + self.rejected_count) {
+                (ui::notice(Tone::Warn, html! { (with_code_spans(&capitalize(&advice))) "." }))
+            }
+            pre.scroll tabindex="0" {
+                @for (line, row) in &self.ready { "Line " (line) ": " (row) "\n" }
+                @for reject in &self.rejected { "Line " (reject.line) " is rejected: " (reject.detail) "\n" }
+            }
+            details {
+                summary { "Show the mapping, for " code { "rapport import --mapping" } }
+                pre.scroll tabindex="0" { (mapping) }
+            }
+        };
+        ui::card("Dry run", body)
+    }
+
+    fn add(&mut self, row: Row, kind: RowKind) {
+        match row {
+            Row::Ready(row) => {
+                self.ready_count += 1;
+                if kind == RowKind::Consents {
+                    let consent: Json = serde_json::from_slice(&row.json).unwrap_or_default();
+                    self.grant_count += u64::from(consent["state"] == "granted");
+                    self.opt_out_count += u64::from(consent["state"].as_str().is_some_and(is_opt_out));
+                }
+                if self.ready.len() < SHOWN_MAX {
+                    self.ready.push((row.line, String::from_utf8_lossy(&row.json).into_owned()));
+                }
+            }
+            Row::Rejected(reject) => {
+                self.rejected_count += 1;
+                self.causes.add(&reject);
+                if self.rejected.len() < SHOWN_MAX {
+                    self.rejected.push(reject);
+                }
+            }
+        }
+    }
+}
