@@ -17,6 +17,7 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
+use playbook::base::version::ClusterVersion;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -47,6 +48,11 @@ pub(super) enum ImportFormat {
     },
     Responses,
     Purchases,
+    /// The rows of a source, with its `unknown_subjects`. Since `ClusterVersion::V5`.
+    Source {
+        rows: Box<ImportFormat>,
+        rejects_unknown: bool,
+    },
 }
 
 /// The lines for one node, each with its index in the body.
@@ -87,7 +93,8 @@ pub(super) async fn distribute(
 ) -> Result<(), Problem> {
     tally.take_header(&mut lines)?;
     let format = tally.format();
-    if core.router.peers().is_none() {
+    let is_too_new = matches!(format, ImportFormat::Source { .. }) && !ClusterVersion::V5.is_active();
+    if core.router.peers().is_none() || is_too_new {
         return tally.apply(core, lines).await;
     }
 
@@ -141,6 +148,11 @@ async fn apply_relayed_batch(core: &Core, (work, reply_to): RelayedWork) {
         // The other node may have timed out.
         let _ = reply_to.send(partial);
     }
+}
+
+/// The hash of the customer's id in a line that is not an event.
+pub(super) fn customer_hash(line: &[u8]) -> Option<u64> {
+    IdField::Customer.hash(std::str::from_utf8(line).ok()?)
 }
 
 fn text_of(line: &Line) -> Option<&str> {

@@ -58,8 +58,11 @@ impl ImportRows {
         self.rows.try_fold(0, |count, row| row.map(|_| count + 1))
     }
 
-    /// Reads a batch of about `bytes_max`, and returns it with the remaining rows.
-    pub async fn next_batch(mut self, bytes_max: usize) -> Result<(RowBatch, ImportRows), Problem> {
+    /// Reads a batch of about `bytes_max`, and returns it with the remaining rows. Reading starts before the future is polled.
+    pub fn next_batch(
+        mut self,
+        bytes_max: usize,
+    ) -> impl Future<Output = Result<(RowBatch, ImportRows), Problem>> {
         let task = spawn_blocking(move || {
             let mut batch = RowBatch::default();
             let mut length = 0;
@@ -73,8 +76,11 @@ impl ImportRows {
             }
             Ok::<_, io::Error>((batch, self))
         });
-        let result = task.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
-        result.map_err(unclear_table)
+        async {
+            task.await
+                .map_err(|error| Problem::internal("internal", error.to_string()))?
+                .map_err(unclear_table)
+        }
     }
 }
 

@@ -45,10 +45,12 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
+use playbook::sources::UnknownSubjects;
 use playbook::{Timestamp, Vocabulary};
 use purchases::PurchaseLines;
 use responses::ResponseLines;
 use serde::de::DeserializeOwned;
+use source_lines::Admission;
 use tag_lines::TagLines;
 
 /// `POST /v1/imports/tags`
@@ -174,20 +176,33 @@ pub(super) trait RowTally {
 
 /// Applies lines relayed by another node, and returns the encoded [`PartialResult`].
 pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<Line>) -> Option<Vec<u8>> {
-    async fn apply<F: ImportLines>(core: &Core, format: F, lines: Vec<Line>) -> Option<Vec<u8>> {
-        let mut tally = ImportTally::new(format);
+    async fn apply<F: ImportLines>(
+        core: &Core,
+        format: F,
+        source: Option<UnknownSubjects>,
+        lines: Vec<Line>,
+    ) -> Option<Vec<u8>> {
+        let mut tally = ImportTally::with_source(format, source);
         tally.apply(core, lines).await.ok()?;
         Some(PartialResult::encode(tally.response, tally.failed_count, tally.first_failure))
     }
+    let (format, source) = match format {
+        ImportFormat::Source { rows, rejects_unknown: true } => (*rows, Some(UnknownSubjects::Reject)),
+        ImportFormat::Source { rows, rejects_unknown: false } => (*rows, Some(UnknownSubjects::Create)),
+        format => (format, None),
+    };
     let active = core.node.playbook();
     match format {
-        ImportFormat::Tags { header } => apply(core, TagLines::for_relay(active, header).ok()?, lines).await,
-        ImportFormat::Aliases => apply(core, AliasLines, lines).await,
-        ImportFormat::Responses => apply(core, ResponseLines, lines).await,
-        ImportFormat::Purchases => apply(core, PurchaseLines, lines).await,
-        ImportFormat::Contacts => apply(core, ContactLines, lines).await,
+        ImportFormat::Source { .. } => None,
+        ImportFormat::Tags { header } => {
+            apply(core, TagLines::for_relay(active, header).ok()?, source, lines).await
+        }
+        ImportFormat::Aliases => apply(core, AliasLines, source, lines).await,
+        ImportFormat::Responses => apply(core, ResponseLines, source, lines).await,
+        ImportFormat::Purchases => apply(core, PurchaseLines, source, lines).await,
+        ImportFormat::Contacts => apply(core, ContactLines, source, lines).await,
         ImportFormat::Consents { now, mapping, marker } => {
-            apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, lines).await
+            apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, source, lines).await
         }
         ImportFormat::Events => {
             let mut tally = EventTally::for_import();
@@ -218,6 +233,10 @@ type ByCustomer<T> = Vec<(CustomerId, Vec<(u64, T)>)>;
 /// A line format in which each line changes one customer.
 trait ImportLines: LineFormat<Parsed: Change, Rejected = RejectedLine> + Clone {
     fn format(&self) -> ImportFormat;
+    /// What a source may do with a change.
+    fn admission(_change: &Self::Parsed) -> Admission {
+        Admission::BySubject
+    }
     /// See [`RowTally::take_header`].
     fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
         Ok(())
@@ -267,6 +286,10 @@ impl ImportLines for ContactLines {
 impl ImportLines for ConsentLines {
     fn format(&self) -> ImportFormat {
         ImportFormat::Consents { now: self.now, mapping: self.mapping_text.clone(), marker: self.marker }
+    }
+
+    fn admission(change: &Command) -> Admission {
+        source_lines::admit_consent(change)
     }
 }
 
@@ -452,8 +475,8 @@ struct ImportTally<F> {
     failed_count: u64,
     first_failure: Option<CallError>,
     earlier_attempt: Applied,
-    /// How many rejected lines the response lists.
-    listed_max: usize,
+    /// The `unknown_subjects` of the source whose rows these are.
+    source: Option<UnknownSubjects>,
 }
 
 impl<F: ImportLines> RowTally for ImportTally<F> {
@@ -462,9 +485,14 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
-        let listed_max = self.listed_max.saturating_sub(self.response.rejected.len());
-        let parsed = lines::parse_lines(core, self.format.clone(), lines, listed_max).await?;
+        let listed_max = self.listed_max().saturating_sub(self.response.rejected.len());
+        let mut parsed = lines::parse_lines(core, self.format.clone(), lines, listed_max).await?;
         self.response.rejected_count += parsed.unlisted_count;
+        if let Some(policy) = self.source {
+            parsed
+                .rejected
+                .extend(Box::pin(source_lines::admit::<F>(core, policy, &mut parsed.by_customer)).await);
+        }
         parsed.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
         Change::apply_all(core, parsed.by_customer, self).await;
         Ok(())
@@ -485,7 +513,14 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     fn format(&self) -> ImportFormat {
-        self.format.format()
+        let rows = self.format.format();
+        match self.source {
+            Some(policy) => ImportFormat::Source {
+                rows: Box::new(rows),
+                rejects_unknown: policy == UnknownSubjects::Reject,
+            },
+            None => rows,
+        }
     }
 
     fn counts(&self) -> ImportCounts {
@@ -513,14 +548,23 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
 
 impl<F> ImportTally<F> {
     fn new(format: F) -> Self {
+        ImportTally::with_source(format, None)
+    }
+
+    fn with_source(format: F, source: Option<UnknownSubjects>) -> Self {
         ImportTally {
             format,
             response: ImportAnswer::default(),
             failed_count: 0,
             first_failure: None,
             earlier_attempt: Applied::No,
-            listed_max: REJECTED_LISTED_MAX,
+            source,
         }
+    }
+
+    /// How many rejected lines the response lists. A source accounts for each.
+    fn listed_max(&self) -> usize {
+        if self.source.is_some() { usize::MAX } else { REJECTED_LISTED_MAX }
     }
 
     fn record_normalised_names(&mut self, command: &Command, vocabulary: &Vocabulary) {
@@ -592,7 +636,7 @@ impl<F> ImportTally<F> {
 
     fn add_rejected(&mut self, rejected: RejectedLine) {
         self.response.rejected_count += 1;
-        if self.response.rejected.len() < self.listed_max {
+        if self.response.rejected.len() < self.listed_max() {
             self.response.rejected.push(rejected);
         }
     }

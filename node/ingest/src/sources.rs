@@ -119,7 +119,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             let kind = source.reading.rows;
             let policy = source.unknown_subjects;
             let core = Arc::clone(&shared_core);
-            Box::pin(async move { subjects::apply(&core, &id, kind, policy, rows).await.0 })
+            Box::pin(async move { subjects::apply(&core, &id, kind, policy, None, rows).await.0 })
         }),
         playbook: Arc::new(move || Some(node.playbook()?.playbook)),
         store: Arc::clone(&core.store),

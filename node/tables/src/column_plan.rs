@@ -102,7 +102,6 @@ pub struct ColumnPlan {
     zone: Option<TimeZone>,
     /// Rows are lists of values below a header, instead of objects.
     is_by_position: bool,
-    is_source: bool,
 }
 
 /// A column whose cells are values.
@@ -275,7 +274,6 @@ impl ColumnPlan {
             booleans: mapping.booleans.clone(),
             zone: mapping.zone.clone(),
             is_by_position: false,
-            is_source: mapping.is_source,
         })
     }
 

@@ -1,23 +1,33 @@
 //! Applies a source's rows other than events as lines of an import, with a result for each.
+//!
+//! The rows are divided into queues by customer. Each queue has one batch in flight, which is relayed and parsed as an import's is.
 
 use super::aliases::AliasLines;
 use super::purchases::PurchaseLines;
 use super::tag_lines::TagLines;
-use super::{Change, ConsentLines, ImportLines, ImportTally};
-use crate::lines::{Line, group_by_customer};
+use super::{ByCustomer, ConsentLines, ImportLines, ImportTally, rejected_line};
+use crate::import_relay::{customer_hash, distribute};
+use crate::import_rows::BATCH_BYTES;
+use crate::lines::{Line, take_batch};
 use crate::sources::{EventStatus, refusal, subjects};
 use bytes::Bytes;
 use engine::profile::undated;
 use engine::turn::Command;
+use futures_util::future::join_all;
+use node_api::import::{ImportAnswer, RejectedLine};
 use node_runtime::random;
 use node_web::Core;
+use node_web::error::Problem;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::customer_id::CustomerId;
 use playbook::sources::{SourceRows, UnknownSubjects};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// The batches that a source has in flight, if it passes enough rows at once.
+pub(crate) const QUEUES_MAX: usize = 4;
 
 /// What a source may do with a line.
-enum Admission {
+pub(super) enum Admission {
     Always,
     /// As its `unknown_subjects` says.
     BySubject,
@@ -25,32 +35,65 @@ enum Admission {
 }
 
 /// Returns the result of each line, and the number of customers created. A line that changes nothing counts as accepted.
+/// `header` names the columns of tags by position.
 pub(crate) async fn apply(
     core: &Core,
     rows: SourceRows,
     policy: UnknownSubjects,
+    header: Option<Arc<str>>,
     lines: Vec<Bytes>,
 ) -> (Vec<EventStatus>, u64) {
     let active = core.node.playbook();
-    match rows {
-        SourceRows::Tags => {
-            apply_as(core, TagLines::new(active), |_| Admission::BySubject, policy, lines).await
-        }
-        SourceRows::Aliases => apply_as(core, AliasLines, |_| Admission::BySubject, policy, lines).await,
-        SourceRows::Purchases => apply_as(core, PurchaseLines, |_| Admission::BySubject, policy, lines).await,
-        SourceRows::Consents => {
-            let marker = Some(undated::marker(random::nonce()));
-            match ConsentLines::new((core.clock)(), marker, active, None) {
-                Ok(format) => apply_as(core, format, admit_consent, policy, lines).await,
-                Err(error) => (vec![EventStatus::Retry(error.to_string()); lines.len()], 0),
+    let responses = async {
+        match rows {
+            SourceRows::Tags => apply_as(core, TagLines::for_relay(active, header)?, policy, &lines).await,
+            SourceRows::Aliases => apply_as(core, AliasLines, policy, &lines).await,
+            SourceRows::Purchases => apply_as(core, PurchaseLines, policy, &lines).await,
+            SourceRows::Consents => {
+                let marker = Some(undated::marker(random::nonce()));
+                apply_as(core, ConsentLines::new((core.clock)(), marker, active, None)?, policy, &lines).await
             }
+            SourceRows::Events => unreachable!("events are not lines of an import"),
         }
-        SourceRows::Events => unreachable!("events are not lines of an import"),
+    };
+
+    match responses.await {
+        Ok(responses) => {
+            let created = responses.iter().map(|response| response.created).sum();
+            (statuses(&lines, responses.into_iter().flat_map(|response| response.rejected)), created)
+        }
+        Err(problem) => (vec![EventStatus::Retry(problem.to_string()); lines.len()], 0),
     }
 }
 
+/// Removes the changes that a source may not make, and returns their rejections.
+pub(super) async fn admit<F: ImportLines>(
+    core: &Core,
+    policy: UnknownSubjects,
+    changes: &mut ByCustomer<F::Parsed>,
+) -> Vec<RejectedLine> {
+    let failures = subjects::check_subjects(core, policy, changes.iter().map(|(customer, _)| customer)).await;
+    let mut rejected = Vec::new();
+    for (customer, lines) in changes.iter_mut() {
+        lines.retain(|(index, change)| {
+            let (code, detail, retryable) = match (F::admission(change), failures.get(customer)) {
+                (Admission::Never(reason), _) => ("bad_time", reason, false),
+                (Admission::BySubject, Some(EventStatus::Refused(error))) => {
+                    (error.code, &*error.detail, false)
+                }
+                (Admission::BySubject, Some(EventStatus::Retry(reason))) => ("unavailable", &**reason, true),
+                _ => return true,
+            };
+            rejected.push(RejectedLine { retryable, ..rejected_line(*index, None, code, detail.to_owned()) });
+            false
+        });
+    }
+    changes.retain(|(_, lines)| !lines.is_empty());
+    rejected
+}
+
 /// An undated grant would count from its arrival. Read late or again, it would then undo the opt-outs that followed it.
-fn admit_consent(command: &Command) -> Admission {
+pub(super) fn admit_consent(command: &Command) -> Admission {
     let Command::PutConsents(records) = command else { return Admission::BySubject };
     match records.first() {
         Some(record) if record.state.is_opt_out() => Admission::Always,
@@ -61,40 +104,35 @@ fn admit_consent(command: &Command) -> Admission {
     }
 }
 
+/// Returns the response of each queue, once all have ended.
 async fn apply_as<F: ImportLines>(
     core: &Core,
     format: F,
-    admit: fn(&F::Parsed) -> Admission,
     policy: UnknownSubjects,
-    lines: Vec<Bytes>,
-) -> (Vec<EventStatus>, u64) {
+    lines: &[Bytes],
+) -> Result<Vec<ImportAnswer>, Problem> {
+    let size_bytes: usize = lines.iter().map(Bytes::len).sum();
+    let mut queues = vec![Vec::new(); size_bytes.div_ceil(BATCH_BYTES).clamp(1, QUEUES_MAX)];
+    for (text, index) in lines.iter().zip(0..) {
+        let hash = if queues.len() > 1 { customer_hash(text).unwrap_or(0) } else { 0 };
+        let queue = (hash % queues.len() as u64) as usize;
+        queues[queue].push(Line { index, text: Ok(text.clone()) });
+    }
+
+    let apply_queue = async |queue: Vec<Line>| {
+        let mut tally = ImportTally::with_source(format.clone(), Some(policy));
+        let mut lines = queue.into_iter().peekable();
+        while lines.peek().is_some() {
+            distribute(core, take_batch(&mut lines), &mut tally).await?;
+        }
+        Ok(tally.response)
+    };
+    join_all(queues.into_iter().map(apply_queue)).await.into_iter().collect()
+}
+
+fn statuses(lines: &[Bytes], rejected: impl Iterator<Item = RejectedLine>) -> Vec<EventStatus> {
     let mut statuses = vec![EventStatus::Accepted; lines.len()];
-    let mut changes = Vec::new();
-    for (index, text) in lines.into_iter().enumerate() {
-        match format.parse(Line { index: index as u64, text: Ok(text) }) {
-            Ok((customer, change)) => changes.push((index, customer, change)),
-            Err(rejected) => statuses[index] = EventStatus::Refused(refusal(&rejected.code, rejected.detail)),
-        }
-    }
-
-    let subjects = changes.iter().map(|(_, customer, _)| customer);
-    let failures = subjects::check_subjects(core, policy, subjects).await;
-    let mut customers: HashMap<usize, CustomerId> = HashMap::new();
-    let mut admitted = Vec::new();
-    for (index, customer, change) in changes {
-        customers.insert(index, customer.clone());
-        match (admit(&change), failures.get(&customer)) {
-            (Admission::Never(reason), _) => {
-                statuses[index] = EventStatus::Refused(refusal("bad_time", reason.into()));
-            }
-            (Admission::BySubject, Some(failure)) => statuses[index] = failure.clone(),
-            _ => admitted.push((customer, (index as u64, change))),
-        }
-    }
-
-    let mut tally = ImportTally { listed_max: usize::MAX, ..ImportTally::new(format) };
-    Change::apply_all(core, group_by_customer(admitted), &mut tally).await;
-    for rejected in tally.response.rejected {
+    for rejected in rejected {
         statuses[rejected.index as usize] = if rejected.retryable {
             EventStatus::Retry(rejected.detail)
         } else {
@@ -104,13 +142,28 @@ async fn apply_as<F: ImportLines>(
 
     // A customer's later lines are repeated too, so that the last one still wins.
     let mut waiting = HashSet::new();
-    for (index, status) in statuses.iter_mut().enumerate() {
-        let Some(customer) = customers.get(&index) else { continue };
+    for (line, status) in lines.iter().zip(&mut statuses) {
         if matches!(status, EventStatus::Retry(_)) {
-            waiting.insert(customer);
-        } else if waiting.contains(customer) {
+            waiting.extend(customer_hash(line));
+        } else if !waiting.is_empty() && customer_hash(line).is_some_and(|hash| waiting.contains(&hash)) {
             *status = EventStatus::Retry("an earlier record of the customer is not applied yet".to_owned());
         }
     }
-    (statuses, tally.response.created)
+    statuses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_that_waits_holds_back_only_the_later_lines_of_its_customer() {
+        let lines = [r#"["ann",null,1]"#, r#"["ann",null,2]"#, r#"["bob",null,3]"#, r#"{"customer":"ann"}"#]
+            .map(Bytes::from);
+        let failure = RejectedLine { retryable: true, ..rejected_line(1, None, "overloaded", String::new()) };
+        let waits = statuses(&lines, [failure].into_iter())
+            .into_iter()
+            .map(|status| matches!(status, EventStatus::Retry(_)));
+        assert_eq!(Vec::from_iter(waits), [false, true, false, true]);
+    }
 }

@@ -46,7 +46,7 @@ impl TagLines {
         TagLines { active, header: None, is_at_start: true }
     }
 
-    /// Creates the format for lines relayed by another node.
+    /// Creates the format for lines whose header came apart from them.
     pub fn for_relay(active: Option<PlaybookState>, header: Option<Arc<str>>) -> Result<Self, Problem> {
         let header = header.map(|text| Header::read(&text, active.as_ref())).transpose()?;
         Ok(TagLines { active, header, is_at_start: false })

@@ -17,6 +17,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
 use playbook::sources::{SourceRows, UnknownSubjects};
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// Returns the result of each row, and the number of customers created.
 pub(super) async fn apply(
@@ -24,6 +25,7 @@ pub(super) async fn apply(
     source: &str,
     kind: SourceRows,
     policy: UnknownSubjects,
+    header: Option<Arc<str>>,
     rows: Vec<SourceRow>,
 ) -> (Vec<EventStatus>, u64) {
     let mut events = Vec::new();
@@ -38,7 +40,7 @@ pub(super) async fn apply(
     let (statuses, created) = if kind == SourceRows::Events {
         apply_events(core, policy, events).await
     } else {
-        Box::pin(source_lines::apply(core, kind, policy, lines)).await
+        Box::pin(source_lines::apply(core, kind, policy, header, lines)).await
     };
     metrics::count_created_customers(source, created);
     (statuses, created)

@@ -11,7 +11,7 @@ use serde_json::json;
 impl ColumnPlan {
     /// See [`Table::write_by_position`](crate::table::Table::write_by_position).
     pub(crate) fn write_by_position(&mut self, header_bytes_max: usize) -> Option<String> {
-        if self.kind != RowKind::Tags || self.is_source {
+        if self.kind != RowKind::Tags {
             return None;
         }
         let source = self.default_value("source")?;

@@ -13,7 +13,7 @@ const MAPPING: &str = "{customer: customer, decimal: '.', columns: {plan: {tag: 
                        bill: {tag: bill}, vip: {tag: vip}, last: {tag: last}, recharged: {tag: recharged}}}";
 
 impl FolderNodes {
-    fn import_tags(&self, query: &str, content_type: &str, body: &str) -> Json {
+    pub(super) fn import_tags(&self, query: &str, content_type: &str, body: &str) -> Json {
         let path = format!("/v1/imports/tags?{query}");
         self.nodes.clients[0].send("POST", &path, &[("content-type", content_type)], body.as_bytes()).json()
     }
@@ -22,7 +22,7 @@ impl FolderNodes {
         self.import_tags("", "application/x-ndjson", &lines.join("\n"))
     }
 
-    fn publish_with(&self, from: &str, to: &str) {
+    pub(super) fn publish_with(&self, from: &str, to: &str) {
         let active = |node: usize| self.nodes.clients[node].get("/v1/playbooks/active").json()["tags"].take();
         let before = active(0);
         let file = json!({"name": "all.yaml", "text": self.playbook.replace(from, to)});

@@ -73,3 +73,40 @@ fn folders_deliver_aliases_and_purchases() {
     setup.deliver_for_day(1, "customer,product,at\nann,router,1900000000\n");
     assert!(setup.view("ann").to_string().contains("2030-03-17"), "{}", setup.view("ann"));
 }
+
+#[test]
+fn a_large_file_is_relayed_in_several_batches_that_keep_each_customers_order() {
+    tests::isolate!();
+    let source =
+        "  - {id: crm, kind: folder, path: FOLDER, pattern: 'crm*', rows: tags, unknown_subjects: reject}\n";
+    let setup = start(3, source);
+    let names = Vec::from_iter((0..8).map(|number| format!("note{number}")));
+    let declared = Vec::from_iter(names.iter().map(|id| format!("{{id: {id}, type: string}}, ")));
+    setup.publish_with("tags: [", &format!("tags: [{}", declared.concat()));
+    let known = Vec::from_iter((1..200).map(|number| format!("c{number},0\n"))).concat();
+    setup.import_tags("as_of=2031-01-01T00:00:00Z", "text/csv", &format!("customer,recharged\n{known}"));
+    let relayed = || setup.nodes.clients[0].metric("node_import_relayed_rows_total").unwrap_or(0.0);
+    let relayed_before = relayed();
+
+    // Two rounds, of which the first fills all queues. All rows have the same time.
+    let notes = format!(",{}", "x".repeat(250)).repeat(names.len());
+    let rows = Vec::from_iter((0..2_200).map(|row| format!("c{},{row}{notes}\n", row % 200))).concat();
+    setup.deliver("crm.csv", format!("customer,age,{}\n{rows}", names.join(",")).as_bytes(), 0);
+
+    for number in 1..200 {
+        assert_eq!(
+            setup.view(&format!("c{number}"))["tags"]["age"]["value"],
+            2_000 + number,
+            "{}",
+            setup.source_error()
+        );
+    }
+    assert!(relayed() - relayed_before > 1_000.0);
+    assert_eq!(setup.view("c0")["revision"], 0);
+    let rejected = setup.rejected_rows();
+    assert_eq!(
+        rejected.lines().filter(|row| row.contains("unknown_subject") && row.contains("\"c0,")).count(),
+        11
+    );
+    setup.nodes.cluster.stop().unwrap();
+}

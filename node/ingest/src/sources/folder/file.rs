@@ -1,6 +1,6 @@
 //! Applies one file of a folder source exactly once.
 //!
-//! A progress record, keyed by the content hash, is advanced after each batch. A batch that is repeated after a crash has the same event
+//! A progress record, keyed by the content hash, is advanced after each round of rows, while the next is read. A round that is repeated after a crash has the same event
 //! ids. A row without an id gets a hash of the file's original name and of all rows up to itself, so a file that grows after it was read
 //! adds only its new rows. For a row without a time, the hash includes the file's salt.
 
@@ -8,10 +8,12 @@ use super::history::{IncomingFile, Progress, stem};
 use super::{FileStamp, matches};
 use crate::events::read_line;
 use crate::import_body::BufferedBody;
-use crate::import_rows::{BATCH_BYTES, ImportRows};
+use crate::import_rows::{BATCH_BYTES, ImportRows, RowBatch, RowResult};
+use crate::imports::source_lines::QUEUES_MAX;
 use crate::lines::Line;
 use crate::metrics;
 use crate::sources::{EventStatus, SourceRow, subjects};
+use bytes::Bytes;
 use node_runtime::blocking::spawn_blocking;
 use node_tables::column_plan::TableSchema;
 use node_tables::input::{Input, Resources, Text};
@@ -89,15 +91,21 @@ pub async fn apply(
         schema.defaults.push(("as_of", Timestamp::from_ms(modified_ms).min((core.clock)()).to_string()));
     }
 
-    let resources = Resources::on_node(&core.options.data_dir);
+    let resources =
+        Resources { threads: core.options.thread_count, ..Resources::on_node(&core.options.data_dir) };
     let open_rows = async || -> Result<ImportRows, Failure> {
-        let body = Arc::clone(&file.body);
-        let source = source.clone();
+        let open = Arc::clone(&file.body.open);
         let mapping = mapping.clone();
-        let schema = schema.clone();
         let resources = resources.clone();
-        let open = move || open_checked_rows(&body, &source, &mapping, &schema, &resources);
-        core.blocking_pool.run(open).await.map_err(transient)?
+        // The pool bounds how many workbooks are in memory.
+        let detect = move || Input::detect(open, &mapping, &resources).map(|input| (input, mapping));
+        let (input, mapping) = core.blocking_pool.run(detect).await.map_err(transient)?.map_err(refused)?;
+
+        let source = source.clone();
+        let schema = schema.clone();
+        spawn_blocking(move || open_checked_rows(&input, &source, &mapping, &schema))
+            .await
+            .map_err(transient)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
         let (batch, _) = open_rows().await?.next_batch(BATCH_BYTES).await.map_err(refused)?;
@@ -120,10 +128,12 @@ pub async fn apply(
     let mut rows_read = 0;
     chain.update(progress.name.as_bytes());
 
+    let header = rows.header.take().map(Arc::from);
+    let round_bytes = if kind == SourceRows::Events { BATCH_BYTES } else { QUEUES_MAX * BATCH_BYTES };
+    let mut next = rows.next_batch(round_bytes);
     while !progress.is_done {
-        let row_batch;
-        (row_batch, rows) = rows.next_batch(BATCH_BYTES).await.map_err(refused)?;
-        let batch = Vec::from_iter(row_batch.rows.into_iter().map(|row| row.map(Line::from)));
+        let (RowBatch { rows: batch, is_last }, rest) = next.await.map_err(refused)?;
+        next = rest.next_batch(round_bytes);
 
         // Rows that an earlier run has applied are still hashed, because the ids of later rows depend on them.
         let settled = progress.rows.saturating_sub(rows_read);
@@ -135,11 +145,11 @@ pub async fn apply(
             spawn_blocking(move || (parse_rows(kind, batch, settled, bytes_max, &salt, &mut chain), chain))
                 .await
                 .map_err(transient)?;
-        if rows_read <= progress.rows && !row_batch.is_last {
+        if rows_read <= progress.rows && !is_last {
             continue;
         }
 
-        let (rejected, created) = apply_rows(core, source, parsed).await?;
+        let (rejected, created) = apply_rows(core, source, header.as_ref(), parsed).await?;
         progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
@@ -151,8 +161,7 @@ pub async fn apply(
                 result.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }
 
-        progress =
-            file.advance(&id, &Progress { rows: rows_read, is_done: row_batch.is_last, ..progress }).await?;
+        progress = file.advance(&id, &Progress { rows: rows_read, is_done: is_last, ..progress }).await?;
     }
 
     let Progress { rows, rejected, created, .. } = progress;
@@ -189,14 +198,12 @@ fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(Buffered
 
 /// Opens the rows between the skipped lines and the trailer, after checking the trailer's row count. Blocks.
 fn open_checked_rows(
-    body: &BufferedBody,
+    input: &Input,
     source: &FolderSource,
     mapping: &Mapping,
     schema: &TableSchema,
-    resources: &Resources,
 ) -> Result<ImportRows, Failure> {
-    let input = Input::detect(Arc::clone(&body.open), mapping, resources).map_err(refused)?;
-    let mut file = RowFile::open(&input, mapping, schema).map_err(refused)?;
+    let mut file = RowFile::open(input, mapping, schema).map_err(refused)?;
     if !file.ignored_keys.is_empty() || !file.text.warnings.is_empty() {
         warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
     }
@@ -243,13 +250,27 @@ fn parse_trailer_count(line: &str, prefix: &str, suffix: &str) -> Option<u64> {
     })
 }
 
-/// A row with its line.
-type ParsedRow = Result<(Line, SourceRow), Reject>;
+type ParsedRow = Result<(Origin, SourceRow), Reject>;
+
+/// A row as the file has it.
+struct Origin {
+    line: u64,
+    raw: Bytes,
+}
+
+impl Origin {
+    fn reject(&self, code: &str, detail: String) -> Reject {
+        Reject {
+            raw: String::from_utf8_lossy(&self.raw).into_owned(),
+            ..Reject::new(self.line, code, detail)
+        }
+    }
+}
 
 /// Parses rows, skipping the first `settled`. `chain` is the running hash of all earlier rows.
 fn parse_rows(
     kind: SourceRows,
-    rows: Vec<Result<Line, Reject>>,
+    rows: Vec<RowResult>,
     settled: u64,
     bytes_max: usize,
     salt: &str,
@@ -257,26 +278,25 @@ fn parse_rows(
 ) -> Vec<ParsedRow> {
     let mut parsed = Vec::new();
     for (ix, row) in (0..).zip(rows) {
-        let text = row.as_ref().ok().and_then(|line| line.text.as_deref().ok()).unwrap_or_default();
-        chain.update(text);
-        let is_too_long = text.len() > bytes_max;
+        if let (SourceRows::Events, Ok(row)) = (kind, &row) {
+            chain.update(&row.json);
+        }
         if ix < settled {
             continue;
         }
-        parsed.push(row.and_then(|line| {
-            if is_too_long {
-                return Err(reject(
-                    &line,
-                    "line_too_long",
-                    format!("the row is longer than {bytes_max} bytes"),
-                ));
+        parsed.push(row.and_then(|row| {
+            let json = Bytes::from(row.json);
+            let origin = Origin { line: row.line, raw: row.raw.map_or_else(|| json.clone(), Bytes::from) };
+            if json.len() > bytes_max {
+                return Err(
+                    origin.reject("line_too_long", format!("the row is longer than {bytes_max} bytes"))
+                );
             }
             if kind != SourceRows::Events {
-                let text = line.text.clone().unwrap_or_default();
-                return Ok((line, SourceRow::Line(text)));
+                return Ok((origin, SourceRow::Line(json)));
             }
-            let (customer, mut event) =
-                read_line(line.clone()).map_err(|error| reject(&line, error.code, error.detail))?;
+            let (customer, mut event) = read_line(Line { index: row.line - 1, text: Ok(json) })
+                .map_err(|error| origin.reject(error.code, error.detail))?;
             if event.id.as_str() == NO_ID {
                 let mut hash = chain.clone();
                 if event.at.is_none() {
@@ -284,7 +304,7 @@ fn parse_rows(
                 }
                 event.id = hex::encode(&hash.finish().as_ref()[..12]).as_str().into();
             }
-            Ok((line, SourceRow::Event(customer, event)))
+            Ok((origin, SourceRow::Event(customer, event)))
         }));
     }
     parsed
@@ -294,6 +314,7 @@ fn parse_rows(
 async fn apply_rows(
     core: &Core,
     source: &FolderSource,
+    header: Option<&Arc<str>>,
     rows: Vec<ParsedRow>,
 ) -> Result<(Vec<Reject>, u64), Failure> {
     let mut waiting = Vec::new();
@@ -309,8 +330,15 @@ async fn apply_rows(
     }
     for attempt in 1..=ATTEMPTS_MAX {
         let rows = waiting.iter().map(|(_, row)| row.clone()).collect();
-        let (statuses, newly_created) =
-            subjects::apply(core, &source.id, source.reading.rows, source.unknown_subjects, rows).await;
+        let (statuses, newly_created) = subjects::apply(
+            core,
+            &source.id,
+            source.reading.rows,
+            source.unknown_subjects,
+            header.cloned(),
+            rows,
+        )
+        .await;
         created += newly_created;
         let mut accepted = 0;
         let mut duplicate = 0;
@@ -319,7 +347,7 @@ async fn apply_rows(
             match status {
                 EventStatus::Accepted => accepted += 1,
                 EventStatus::Duplicate => duplicate += 1,
-                EventStatus::Refused(error) => rejected.push(reject(&row.0, error.code, error.detail)),
+                EventStatus::Refused(error) => rejected.push(row.0.reject(error.code, error.detail)),
                 EventStatus::Retry(reason) => {
                     retry_reason = Some(reason);
                     waiting.push(row);
@@ -358,11 +386,6 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
     file.write_all_at(text.as_bytes(), offset)?;
     file.set_len(end)?;
     file.sync_data().map(|()| end)
-}
-
-fn reject(line: &Line, code: &str, detail: String) -> Reject {
-    let raw = String::from_utf8_lossy(line.text.as_deref().unwrap_or_default()).into_owned();
-    Reject { raw, ..Reject::new(line.index + 1, code, detail) }
 }
 
 pub fn refused(reason: impl std::fmt::Display) -> Failure {
