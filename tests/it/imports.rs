@@ -1,6 +1,7 @@
 //! Files as people bring them, by `rapport import` and over HTTP: read as they were meant, or refused before the first row.
 
 pub mod formats;
+mod ways;
 mod checks;
 mod purchases;
 mod catalogues;
