@@ -41,6 +41,8 @@ struct Streak {
     since: Timestamp,
     /// When an attempt last failed, or a probe began.
     last_attempt_at: Timestamp,
+    /// The same, for messages that had never failed. Retries can thus not take their probes.
+    last_new_attempt_at: Timestamp,
     last_cost: Cost,
     /// The groups that have failed or probed, the most recent first.
     groups: Vec<ProbeGroup>,
@@ -91,9 +93,7 @@ impl Breaker {
             .min(PROBE_INTERVAL_MS.1)
             .min(self.retry_max_ms.unwrap_or(i64::MAX));
         // A later attempt means that the clock was set back.
-        let wait_ms =
-            if now < streak.last_attempt_at { 0 } else { streak.wait_ms(group, position, interval_ms) };
-        Some(now.min(streak.last_attempt_at).plus_ms(wait_ms))
+        Some(if now < streak.last_attempt_at { now } else { streak.probe_at(group, position, interval_ms) })
     }
 
     /// Lets an attempt begin, if need be as a probe.
@@ -188,6 +188,7 @@ impl Breaker {
             failures: 0,
             since: attempt.started_at,
             last_attempt_at: now,
+            last_new_attempt_at: now,
             last_cost: Cost::Cheap,
             groups: Vec::new(),
             backoff: 0,
@@ -206,24 +207,28 @@ impl Streak {
     }
 
     fn take_turn(&mut self, group: ProbeGroup, now: Timestamp) {
+        if !group.has_failed() {
+            self.last_new_attempt_at = now;
+        }
         self.groups.retain(|other| *other != group);
         self.groups.insert(0, group);
         self.last_attempt_at = now;
     }
 
     /// The groups become due one after another, in the last eighth of the interval. A group with nothing to send thus delays no other.
-    fn wait_ms(&self, group: &ProbeGroup, position: Option<usize>, interval_ms: i64) -> i64 {
+    fn probe_at(&self, group: &ProbeGroup, position: Option<usize>, interval_ms: i64) -> Timestamp {
         let wants_repeat = self.last_cost == Cost::TimedOut && self.repeats < REPEATS_PER_NEW_PROBE;
         let ranks = self.groups.len() as i64 + 1;
         let rank = position.unwrap_or(self.groups.len()) as i64;
 
-        let lead = match group {
-            ProbeGroup::InDoubt if wants_repeat => 2 * ranks,
-            ProbeGroup::InDoubt | ProbeGroup::Failed => rank,
-            _ if wants_repeat => return 2 * interval_ms,
-            _ => ranks + rank,
+        let (since, lead) = match group {
+            ProbeGroup::InDoubt if wants_repeat => (self.last_attempt_at, 2 * ranks),
+            _ if group.has_failed() => (self.last_attempt_at, rank),
+            _ if wants_repeat => return self.last_attempt_at.plus_ms(2 * interval_ms),
+            // After the clock was set back, only the other time has been renewed.
+            _ => (self.last_new_attempt_at.min(self.last_attempt_at), ranks + rank),
         };
-        interval_ms - interval_ms * lead / (16 * ranks)
+        since.plus_ms(interval_ms - interval_ms * lead / (16 * ranks))
     }
 }
 

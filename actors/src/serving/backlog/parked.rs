@@ -65,6 +65,8 @@ pub struct ParkedQueue {
     channels: BTreeMap<Name, BTreeMap<Lane, LaneRows>>,
     /// By the time of their retry.
     failed: BTreeSet<(i64, ParkedRow)>,
+    /// The row with which each group of retries last probed each channel.
+    last_probes: BTreeMap<(Name, ProbeGroup), ParkedRow>,
     /// Rotates the channels, so that none starves.
     taken_count: usize,
     finished_count: usize,
@@ -198,9 +200,17 @@ impl ParkedQueue {
         let ready = Vec::from_iter(self.channels.values().filter_map(next_group));
         let (room, group) = &ready[self.taken_count.checked_rem(ready.len())?];
 
-        // The rows that are next may all have bad recipients, so a probe takes the newest, or any.
         let row = match room {
             Room::Free => group.first,
+            // They return after their probes, so they take turns.
+            Room::Probe(_) if group.name.has_failed() => {
+                let channel = &group.first.place.channel;
+                let key = (Name::clone(channel), group.name.clone());
+                let row = next_in_turn(self.channels.get(channel)?, group.name, self.last_probes.get(&key))?;
+                self.last_probes.insert(key, row.clone());
+                row
+            }
+            // The rows that are next may all have bad recipients, so a probe takes the newest, or any.
             Room::Probe(_) if is_alternate => group.rows.last()?,
             Room::Probe(_) => {
                 group.rows.iter().nth(self.taken_count.wrapping_mul(SCATTER) % group.rows.len())?
@@ -249,6 +259,17 @@ impl LaneRows {
 fn groups(lanes: &BTreeMap<Lane, LaneRows>) -> impl Iterator<Item = Group<'_>> {
     let groups = lanes.values().flat_map(|lane| &lane.groups);
     groups.filter_map(|(name, rows)| Some(Group { name, first: rows.first()?, rows }))
+}
+
+/// A group's row before the `previous` one, in any lane, or else its last.
+fn next_in_turn<'a>(
+    lanes: &'a BTreeMap<Lane, LaneRows>,
+    name: &ProbeGroup,
+    previous: Option<&ParkedRow>,
+) -> Option<&'a ParkedRow> {
+    let rows = || lanes.values().filter_map(|lane| lane.groups.get(name));
+    let earlier = rows().filter_map(|rows| rows.range(..previous?).next_back()).max();
+    earlier.or_else(|| rows().filter_map(BTreeSet::last).max())
 }
 
 /// A retry that is further away than its delay was planned before the clock was set back.
@@ -321,6 +342,21 @@ mod tests {
             probes[..2].contains(&199) && probes.iter().any(|number| (130..170).contains(number)),
             "{probes:?}"
         );
+    }
+
+    #[test]
+    fn the_retries_of_all_lanes_take_turns_at_probing() {
+        let mut queue = owned_queue();
+        for (lane, number) in [(Lane::Service, 1), (Lane::Service, 2), (Lane::Marketing, 3)] {
+            queue.add(row("sms", lane, number), ProbeGroup::Failed);
+        }
+
+        let probes = [(); 6].map(|()| {
+            let row = queue.take_next(0, |_, _| Some(Room::Probe(Timestamp::MIN))).unwrap();
+            queue.add(row.clone(), ProbeGroup::Failed);
+            row.place.until.ms()
+        });
+        assert_eq!(probes, [3, 2, 1, 3, 2, 1]);
     }
 
     #[test]

@@ -47,6 +47,36 @@ fn pass_bad_run(node_count: usize, settings: &str, bad_count: usize) {
     tenant.stop();
 }
 
+#[test]
+fn an_outage_ends_soon_when_only_retries_are_left_and_most_are_those_of_bad_recipients() {
+    let tenant = start_with_timing(1, "timeout: 10s");
+    tenant.import(5);
+    let set_status = |good_status: u16| {
+        tenant.set_gateway_script(move |message| {
+            (if number_of(message) < 100 { good_status } else { 503 }, Duration::ZERO)
+        });
+    };
+
+    set_status(200);
+    for number in 0..30 {
+        for customer in [100 + number, number] {
+            tenant.post("/v1/events", &event("roams", &format!("c{customer}")));
+            tenant.pass(0);
+        }
+    }
+    (0..3).for_each(|_| tenant.pass(120));
+
+    set_status(503);
+    tenant.begin("sale", &json!({}));
+    (0..20).for_each(|_| pass_with_runs(&tenant, 60, &["sale"]));
+    assert_eq!((tenant.show("sale")["state"].as_str(), tenant.message_count()), (Some("ended"), 30));
+
+    set_status(200);
+    (0..3).for_each(|_| tenant.pass(60));
+    assert_eq!(tenant.message_count(), 35);
+    tenant.stop();
+}
+
 /// The number in its customer's id.
 pub(super) fn number_of(message: &Json) -> usize {
     message["customer"].as_str().unwrap()[1..].parse().unwrap()

@@ -26,7 +26,8 @@ fn every_deliverable_message_leaves_once_and_every_reason_for_waiting_is_true() 
 
     world.log.lock().unwrap().condition = Condition::Healthy;
     let is_deliverable = |message: &Json| !is_bad(number_of(message));
-    for _ in 0..240 {
+    // If only retries are left, each may need a probe of its own.
+    for _ in 0..600 {
         pass_with_runs(&world.tenant, 61, &world.runs);
         if world.tenant.show("sale")["state"] == "ended" && !waiting(&world.tenant).iter().any(is_deliverable)
         {
@@ -169,7 +170,8 @@ impl World {
         }
         for (key, count_max) in self.expected.iter().filter(|((customer, _), _)| !is_bad(*customer)) {
             let count = counts.remove(key).unwrap_or(0);
-            assert!((1..=*count_max).contains(&count), "{count} messages for {key:?}");
+            let view = || self.tenant.client().get(&format!("/v1/customers/c{}", key.0));
+            assert!((1..=*count_max).contains(&count), "{count} messages for {key:?}: {}", view());
         }
         assert_eq!(counts, BTreeMap::new());
     }

@@ -61,6 +61,7 @@ impl<Status> Attempts<Status> {
 impl Attempts {
     pub fn probe_group(&self, until_failure: ProbeGroup) -> ProbeGroup {
         match self.state {
+            _ if self.status.failures > 1 => ProbeGroup::FailedAgain,
             DeliveryState::NotSent if self.status.has_failed => ProbeGroup::Failed,
             DeliveryState::NotSent => until_failure,
             DeliveryState::InFlight | DeliveryState::Doubtful => ProbeGroup::InDoubt,

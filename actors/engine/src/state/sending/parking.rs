@@ -64,6 +64,8 @@ pub enum ProbeGroup {
     Failed,
     /// Whatever may have been sent.
     InDoubt,
+    /// Whatever has also failed in a retry that was no probe, and so probably has a bad recipient.
+    FailedAgain,
     /// The places that were read from the store.
     Unknown,
 }
@@ -80,7 +82,7 @@ impl ProbeGroup {
     }
 
     pub fn has_failed(&self) -> bool {
-        matches!(self, ProbeGroup::Failed | ProbeGroup::InDoubt)
+        matches!(self, ProbeGroup::Failed | ProbeGroup::InDoubt | ProbeGroup::FailedAgain)
     }
 }
 

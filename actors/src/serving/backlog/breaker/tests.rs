@@ -70,7 +70,7 @@ impl Channel {
         let due = groups.iter().map(|group| (self.breaker.probe_at(group, self.now).unwrap(), group));
         let (at, group) = due.min().unwrap();
         let wait_ms = at.since_ms(self.now);
-        self.now = at;
+        self.now = self.now.max(at);
         self.send(group, result).unwrap();
         (group.clone(), wait_ms)
     }
@@ -162,6 +162,17 @@ fn groups_take_turns_and_retries_probe_only_alone() {
         let counts = groups.iter().map(|group| probes.iter().filter(|probe| *probe == group).count());
         assert_eq!(Vec::from_iter(counts), expected[..groups.len()], "{probes:?}");
     }
+}
+
+#[test]
+fn a_retry_that_is_quicker_does_not_take_the_probe_of_a_run() {
+    let mut channel = Channel::opened_by(&run("a"), &unavailable());
+    channel.probe(&[ProbeGroup::Failed], &unavailable());
+    channel.now = channel.now.plus_ms(MINUTE_MS);
+
+    let results =
+        [ProbeGroup::Failed, run("a"), run("a")].map(|group| channel.send(&group, &unavailable()).is_ok());
+    assert_eq!(results, [true, true, false]);
 }
 
 #[test]
