@@ -22,7 +22,8 @@ storage::declare_metrics! {
         "when a folder's reader last applied a file, or first read it";
     gauge SOURCE_ALERT_AFTER = "node_source_alert_after_seconds",
         "a folder source's alert_after; 0 once removed";
-    counter RELAYED_ROWS = "node_import_relayed_rows_total", "import rows received from other nodes";
+    counter RELAYED_ROWS = "node_import_relayed_rows_total",
+        "rows of imports and sources received from other nodes";
 }
 
 /// Counts the outcomes of a request's events.

@@ -671,13 +671,13 @@ impl PlannedColumn {
             self.kind.description()
         );
         let is_tag = self.section == RowSection::Set && self.rule.kind == CellType::FromTarget;
-        let code = match (self.section, self.kind) {
-            (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => "bad_time",
-            _ if is_tag => "bad_tag_value",
-            _ => "bad_value",
+        let error = match (self.section, self.kind) {
+            (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => CellError::new("bad_time", detail),
+            _ if is_tag => CellError::new("bad_tag_value", detail),
+            _ => CellError::new("bad_value", detail),
         };
         let cell = BadCell { tag: is_tag.then(|| self.rule.target.clone()), key: self.format_key(cell) };
-        CellError { code, detail, cell: Some(Box::new(cell)) }
+        CellError { cell: Some(Box::new(cell)), ..error }
     }
 
     /// The mapping's key under which an unreadable cell could be read.
