@@ -6,7 +6,7 @@ use engine::conversation::respond::ResponseOutcome;
 use engine::conversation::text_reply::TextOutcome;
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::response::{Response, TextReply};
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::dispatch_report::DispatchResult;
 use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
@@ -53,17 +53,7 @@ fn dispatched(ann: &mut Subject, channel: &str) -> OutboundMessage {
 }
 
 fn report(ann: &mut Subject, message: &OutboundMessage, result: DispatchResult) -> Vec<OutboundMessage> {
-    let contact_id = message.contact_id.clone();
-    let attempt = message.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport {
-        contact_id,
-        attempt,
-        result,
-        at: ann.now,
-        returned: None,
-    }))
-    .effects
-    .dispatches
+    ann.report_result(message, result).effects.dispatches
 }
 
 fn sent(ann: &mut Subject, channel: &str) -> OutboundMessage {

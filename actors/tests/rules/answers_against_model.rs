@@ -6,7 +6,7 @@
 
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
-use crate::fixture::{Subject, detects_failure, map, response};
+use crate::fixture::{Subject, detects_failure, gateway_report, map, response};
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::event::Event;
 use engine::inputs::response::{Response, TextReply};
@@ -275,16 +275,8 @@ impl World<'_> {
             let named = Response { contact_id: id, ..response(ResponseKind::Seen) };
             self.take(named, &message.offer, &message.channel);
         }
-        let contact_id = message.contact_id;
-        let attempt = message.attempt;
         let at = self.ann.now;
-        self.reports.extend(result.map(|result| DispatchReport {
-            contact_id,
-            attempt,
-            result,
-            at,
-            returned: None,
-        }));
+        self.reports.extend(result.map(|result| gateway_report(&message, result, at)));
     }
 
     fn take(&mut self, named: Response, offer: &str, channel: &str) {

@@ -4,7 +4,7 @@ use crate::fixture::{Subject, at, playbook_of, request, response};
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::response::Response;
 use engine::offers::plans::PlanCancel;
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::dispatch_report::DispatchResult;
 use engine::state::offers::plans::LedgerEntry;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
@@ -65,15 +65,7 @@ fn cancel_last(ann: &mut Subject) -> Outcome {
 }
 
 fn report(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let contact_id = dispatch.contact_id.clone();
-    let attempt = dispatch.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport {
-        contact_id,
-        attempt,
-        result,
-        at: ann.now,
-        returned: None,
-    }))
+    ann.report_result(dispatch, result)
 }
 
 fn fire_timer(ann: &mut Subject) -> Outcome {

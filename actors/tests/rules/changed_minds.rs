@@ -5,7 +5,7 @@ use crate::delivery::to_deliver;
 use crate::fixture::Subject;
 use crate::journeys::advance_time;
 use engine::effects::outbound::OutboundMessage;
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::dispatch_report::DispatchResult;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::Playbook;
@@ -35,15 +35,7 @@ fn ann() -> Subject {
 fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
     let [message] = &outcome.effects.dispatches[..] else { panic!("{outcome:?}") };
     let result = DispatchResult::NotSent { reason: "connection refused".into(), not_before: None };
-    let contact_id = message.contact_id.clone();
-    let attempt = message.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport {
-        contact_id,
-        attempt,
-        result,
-        at: ann.now,
-        returned: None,
-    }));
+    ann.report_result(message, result);
     message.clone()
 }
 

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::response::Response;
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::dispatch_report::DispatchResult;
 use engine::sending::send_and_retry::MessageToSend;
 use engine::state::fact::FactKind;
 use engine::turn::outcome::Outcome;
@@ -60,15 +60,7 @@ fn sent_out(outcome: &Outcome) -> &OutboundMessage {
 }
 
 fn report(subject: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let contact_id = dispatch.contact_id.clone();
-    let attempt = dispatch.attempt;
-    subject.apply(&Command::Dispatched(DispatchReport {
-        contact_id,
-        attempt,
-        result,
-        at: subject.now,
-        returned: None,
-    }))
+    subject.report_result(dispatch, result)
 }
 
 fn not_sent() -> DispatchResult {

@@ -3,7 +3,7 @@
 //! cap is exceeded, and nothing is sent without consent.
 
 use crate::delivery::{to_deliver, with_channels};
-use crate::fixture::Subject;
+use crate::fixture::{Subject, gateway_report};
 use engine::effects::outbound::OutboundMessage;
 use engine::policy::windows::calendar_window;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
@@ -147,16 +147,8 @@ impl World {
             _ if known => Some(DispatchResult::Sent),
             _ => Some(DispatchResult::Refused { reason: reason() }),
         };
-        let contact_id = dispatch.contact_id;
-        let attempt = dispatch.attempt;
         let at = self.ann.now;
-        self.reports.extend(result.map(|result| DispatchReport {
-            contact_id,
-            attempt,
-            result,
-            at,
-            returned: None,
-        }));
+        self.reports.extend(result.map(|result| gateway_report(&dispatch, result, at)));
     }
 
     fn take(&mut self, dispatch: &OutboundMessage) {
@@ -169,17 +161,9 @@ impl World {
             while let Some(dispatch) = self.on_the_way.pop() {
                 if self.ann.now < dispatch.begin_by {
                     self.take(&dispatch);
-                    let contact_id = dispatch.contact_id;
-                    let attempt = dispatch.attempt;
                     let at = self.ann.now;
                     let result = DispatchResult::Sent;
-                    self.apply(&Command::Dispatched(DispatchReport {
-                        contact_id,
-                        attempt,
-                        result,
-                        at,
-                        returned: None,
-                    }));
+                    self.apply(&Command::Dispatched(gateway_report(&dispatch, result, at)));
                 }
             }
             let Some(due) = self.ann.customer().next_due() else { return };
@@ -239,10 +223,8 @@ fn check_detects_a_false_gateway_result() {
     let dispatch = world.on_the_way.remove(0);
     world.take(&dispatch);
     let result = DispatchResult::Refused { reason: "no".into() };
-    let contact_id = dispatch.contact_id;
-    let attempt = dispatch.attempt;
     let at = world.ann.now;
-    world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned: None }));
+    world.apply(&Command::Dispatched(gateway_report(&dispatch, result, at)));
     world.run_until_idle();
     world.check();
 }

@@ -4,7 +4,9 @@ use compiler::compile::compile;
 use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
 use engine::decision::reasons::explanation::Explanation;
+use engine::effects::outbound::OutboundMessage;
 use engine::inputs::addresses::AddressLookups;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 
 use engine::effects::logged_decision::LoggedDecision;
 use engine::inputs::event::{Event, EventOutcome};
@@ -282,8 +284,23 @@ impl Subject {
         self.apply(&Command::Identity(Box::new(step))).reply
     }
 
+    pub fn report_result(&mut self, message: &OutboundMessage, result: DispatchResult) -> Outcome {
+        self.apply(&Command::Dispatched(gateway_report(message, result, self.now)))
+    }
+
     pub fn receipt(&mut self, contact_id: &str, kind: ResponseKind) -> ResponseOutcome {
         self.respond(Response { contact_id: Some(contact_id.into()), at: Some(self.now), ..response(kind) })
+    }
+}
+
+/// What a node reports after an attempt at the gateway.
+pub fn gateway_report(message: &OutboundMessage, result: DispatchResult, at: Timestamp) -> DispatchReport {
+    DispatchReport {
+        contact_id: message.contact_id.clone(),
+        attempt: message.attempt,
+        result,
+        at,
+        returned: None,
     }
 }
 

@@ -11,7 +11,7 @@ use engine::conversation::respond::ResponseOutcome;
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::response::Response;
 use engine::orders::OrderReport;
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::dispatch_report::DispatchResult;
 use engine::state::fact::FactFields;
 use engine::state::orders::order::{OPEN_MAX, Order, OrderState};
 use engine::turn::outcome::Outcome;
@@ -88,15 +88,7 @@ fn only(outcome: &Outcome) -> &OutboundMessage {
 }
 
 fn dispatched(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let contact_id = dispatch.contact_id.clone();
-    let attempt = dispatch.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport {
-        contact_id,
-        attempt,
-        result,
-        at: ann.now,
-        returned: None,
-    }))
+    ann.report_result(dispatch, result)
 }
 
 fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp>) -> Outcome {
