@@ -129,7 +129,7 @@ impl Backlog {
         }
     }
 
-    /// Returns a marketing run's refusals once they have reached [`REFUSALS_MAX`], and counts anew.
+    /// Returns a marketing run's refusals once they have reached [`REFUSALS_MAX`], and resets their count.
     pub fn take_refusals(&self, run: &str) -> Option<Refusals> {
         self.channels.lock().values_mut().find_map(|ChannelBacklog { results, .. }| {
             results.refusals.get(run).filter(|refusals| refusals.count >= REFUSALS_MAX)?;

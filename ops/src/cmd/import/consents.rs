@@ -117,7 +117,7 @@ fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
         if has_opt_outs(&mut file)? { Some(place_hold(&client, &mut file, record.as_ref())?) } else { None };
     record.iter().for_each(|record| record.save(&args.file));
     let route = ImportRoute::import("/v1/imports/consents");
-    // For a table, the summary of its format has said so.
+    // For a table, the summary of its format already notes that times are read as UTC.
     let mut may_note_utc = file.table().is_none();
     let note_utc = |row: &io::Result<Row>| {
         if may_note_utc && matches!(row, Ok(Row::Ready(row)) if assumes_utc(&row.json)) {
