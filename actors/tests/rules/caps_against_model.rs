@@ -291,7 +291,8 @@ impl EngineAndModel {
         let given_back = sent.receipts.iter().any(|(kind, _)| gives_back(*kind));
         let arrived = sent.receipts.iter().any(|(kind, _)| !gives_back(*kind) && *kind != ResponseKind::Sent);
         // What nobody needs any more is answered for 35 days, by a clock that may be off by six.
-        let answered_days = if self.kept == HistoryMode::Few { 28 } else { 90 };
+        let may_be_unneeded = self.kept == HistoryMode::Few || sent.direction == Direction::Inbound;
+        let answered_days = if may_be_unneeded { 28 } else { 90 };
         let too_late = now.since_ms(sent.reserved_at) > answered_days * DAY_MS;
         if too_late || (gives_back(kind) && arrived) || (!gives_back(kind) && given_back) {
             return;
