@@ -24,7 +24,6 @@ pub(crate) mod in_flight;
 pub(crate) mod bulk_turns;
 pub mod timers;
 pub mod rate_limiter;
-pub(crate) mod activation_limit;
 pub(crate) mod leases;
 pub mod tables;
 pub mod outcome_counts;

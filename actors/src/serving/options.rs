@@ -32,9 +32,6 @@ pub struct RegionOptions {
     pub timers_per_second_max: u32,
     /// Maximum timers of each class in flight; 64 by default: enough to share commits without crowding out callers.
     pub timers_in_flight_max: usize,
-    /// Maximum customer loads per second for a while after a failover; 5,000 by default, so that the store keeps capacity for existing
-    /// traffic.
-    pub activations_per_second_max: u64,
     /// The monotonic clock that times the node's lease. By default it starts now.
     pub uptime: Uptime,
     /// Receives outbound messages. By default they stay in their outboxes.
@@ -105,7 +102,6 @@ impl Default for RegionOptions {
             bulk_turns_max: 16,
             timers_per_second_max: 2_000,
             timers_in_flight_max: 64,
-            activations_per_second_max: 5_000,
             uptime: Uptime::since(Instant::now()),
             dispatcher: MessageSink::new(|_, _| {}),
             addresses: None,

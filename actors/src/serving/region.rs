@@ -7,7 +7,6 @@ mod unparking;
 pub mod batch;
 mod fallback;
 
-use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::bulk_turns::BulkTurnLimiter;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::{TurnError, overloaded};
@@ -91,7 +90,6 @@ impl Region {
         let timers = Timers::new(ownership.shard_count().get());
         let slots = (0..ownership.shard_count().get()).map(|_| ShardSlot::default()).collect();
         let load = LoadCounter::new(ownership.shard_count().get());
-        let activation_limit = ActivationLimit::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
         threads[0].spawn(Leases::run_maintenance(Arc::downgrade(&leases), Arc::clone(&clock)));
@@ -115,7 +113,6 @@ impl Region {
             timers,
             send_slots: Arc::default(),
             leases,
-            activation_limit,
             placement_changed: Notify::new(),
         });
 

@@ -1,6 +1,5 @@
 //! State shared by all shards of a node.
 
-use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::backlog::Backlog;
 use crate::serving::bulk_turns::{BulkTurnLimiter, BulkTurnPermit};
 use crate::serving::call::CallPriority;
@@ -38,7 +37,6 @@ pub(crate) struct SharedState {
     pub timers: Timers,
     pub send_slots: Arc<SendSlots>,
     pub leases: Arc<Leases>,
-    pub activation_limit: ActivationLimit,
     /// Notifies parked calls, in arrival order, after a placement change is applied.
     pub placement_changed: Notify,
 }

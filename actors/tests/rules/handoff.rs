@@ -386,53 +386,6 @@ async fn call_that_precedes_the_ownership_update_waits_for_it() {
     assert_eq!(answer.expect("served").epoch, epoch.0 + 1);
 }
 
-/// A node that reads one customer a second after a failover, and thirty who are not in its memory.
-#[actix::test]
-async fn loads_are_rate_limited_after_a_failover_but_not_a_handover() {
-    let options = RegionOptions { activations_per_second_max: 1, ..RegionOptions::default() };
-    let shard = shard_of("ann");
-    let mut strangers = (0..).map(|n| format!("stranger {n}")).filter(|name| shard_of(name) == shard);
-
-    let mut planned = Bench::with(&playbook(), &options);
-    follows(&mut planned).await;
-    moved(&mut planned, shard).await;
-    assert!(all_served(&planned.nodes[1], strangers.by_ref().take(30)).await);
-
-    let mut failed = Bench::with(&playbook(), &options);
-    follows(&mut failed).await;
-    let epoch = failed.epoch(shard);
-    failed.commit(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
-    failed.commit(&Step::Reassign(vec![Move { shard, epoch, to: node_id("n2") }]));
-    let paced = async { while all_served(&failed.nodes[1], strangers.by_ref().take(30)).await {} };
-    timeout(Duration::from_secs(60), paced).await.expect("some are asked to come again");
-}
-
-/// Waits until n2 has seen a placement: it gives a shard back.
-async fn follows(bench: &mut Bench) {
-    let shard = shard_of(&elsewhere("ann"));
-    moved(bench, shard).await;
-    let epoch = bench.epoch(shard);
-    bench.commit(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n1") }]));
-    bench.nodes[1].confirmed(shard, epoch).await;
-}
-
-async fn all_served(node: &Node, customers: impl Iterator<Item = String>) -> bool {
-    let deadline = Instant::now() + Duration::from_secs(5);
-    let calls = customers.map(|name| {
-        let command = Arc::new(usage("e"));
-        node.region.call(CustomerCall {
-            customer: id(&name),
-            via: None,
-            traceparent: None,
-            creation: Creation::Allowed,
-            command,
-            deadline,
-            priority: CallPriority::Interactive,
-        })
-    });
-    futures_util::future::join_all(calls).await.iter().all(Result::is_ok)
-}
-
 /// Moves a shard from n1 to n2.
 async fn moved(bench: &mut Bench, shard: ShardId) {
     let epoch = bench.begin(shard);

@@ -12,6 +12,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{JoinHandle, sleep, spawn};
 use std::time::Duration;
+use storage::{CustomerKey, CustomerStore, Scylla, ScyllaOptions, StoreError};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 const FROZEN_FOR: Duration = Duration::from_secs(10);
 /// Cassandra learns every five seconds how long to wait for a replica before it reads from another.
@@ -87,6 +90,43 @@ fn readiness_survives_one_failed_heartbeat_but_not_two_in_a_row() {
     for status in [503, 200] {
         until("readiness to change", || (node.client().get("/readyz").status == status).then_some(()));
     }
+}
+
+/// As after a failover, when no customer of the new shards is in memory.
+#[tokio::test]
+async fn a_burst_of_loads_gives_a_slow_server_only_the_requests_in_flight_and_is_refused_beyond_the_queue() {
+    tests::needs!("cql");
+    const LOADS: usize = 20_000;
+    let (server, keyspace) = super::keyspace();
+    let proxy = CqlProxy::start(&server);
+    let options = ScyllaOptions {
+        hosts: vec![proxy.address.clone()],
+        keyspace,
+        request_timeout_ms: 120_000,
+        keepalive_ms: 120_000,
+        ..ScyllaOptions::default()
+    };
+    let (in_flight_max, waiting_max) = (options.in_flight_max, options.waiting_max);
+    let store = Scylla::connect(options).await.unwrap();
+
+    let before = proxy.requests();
+    proxy.drop_responses(true);
+    let mut loads = JoinSet::new();
+    for number in 0..LOADS {
+        let store = store.clone();
+        loads.spawn(
+            async move { store.load(&CustomerKey { hash: 0, id: format!("c{number}").into() }).await },
+        );
+    }
+
+    for _ in 0..LOADS - in_flight_max - waiting_max {
+        let refused = timeout(Duration::from_secs(60), loads.join_next()).await.unwrap().unwrap().unwrap();
+        assert_eq!(refused, Err(StoreError::Busy { waiting_max }));
+    }
+    let sent = || (proxy.requests() - before) as usize;
+    until("the requests to arrive", || (sent() >= in_flight_max).then_some(()));
+    assert!(timeout(Duration::from_millis(500), loads.join_next()).await.is_err());
+    assert_eq!(sent(), in_flight_max);
 }
 
 /// A proxy at each server's IP address. The driver reaches the servers that it discovers by the port of the first, so all have one port.

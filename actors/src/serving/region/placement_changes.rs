@@ -75,17 +75,14 @@ struct PlacementFollower {
 impl PlacementFollower {
     fn apply(&self, change: &OwnershipChange) {
         match change {
-            OwnershipChange::TakeOver { shard, epoch, from } => self.take_over(*shard, *epoch, from.as_ref()),
+            OwnershipChange::TakeOver { shard, epoch, .. } => self.take_over(*shard, *epoch),
             OwnershipChange::HandOff { shard, epoch, .. } => self.hand_off(*shard, *epoch),
             OwnershipChange::Stop { shard, to } => self.stop(*shard, to.epoch),
         }
     }
 
     /// Drops the in-memory state of an earlier epoch. The shard starts lazily, on its first call.
-    fn take_over(&self, shard: ShardId, epoch: Epoch, from: Option<&NodeId>) {
-        if from.is_some_and(|from| self.has_failed(from)) {
-            self.shared.activation_limit.record_failover(self.shared.uptime_ms());
-        }
+    fn take_over(&self, shard: ShardId, epoch: Epoch) {
         let Some(previous) = self.slots[shard.0 as usize].advance_epoch(epoch) else { return };
         if let ShardState::Leaving { since } = &previous {
             metrics::record_handover("called_off", since.elapsed());
@@ -93,7 +90,7 @@ impl PlacementFollower {
         tracing::debug!(%shard, %epoch, "acquired a shard");
     }
 
-    /// Whether a node failed or was evicted, and so loses all its shards at once. A healthy node hands over a few at a time, which needs no rate limit.
+    /// Whether a node failed or was evicted, and so loses all its shards at once.
     fn has_failed(&self, node: &NodeId) -> bool {
         let ownership = &self.shared.ownership;
         node != ownership.node() && !can_serve(&ownership.view(), node)

@@ -239,8 +239,6 @@ impl Shard {
     }
 
     async fn load(&self, call: &CustomerCall) -> Result<Option<StoredCustomer>, TurnError> {
-        self.wait_for_rate_limit(call.deadline).await?;
-
         let key = customer_key(&call.customer);
         let span = TraceSpan::for_store_request("store load", call.traceparent.as_ref());
         let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.priority).load(&key)).await;
@@ -252,21 +250,7 @@ impl Shard {
         }
     }
 
-    /// Rate-limits loads after a failover. Fails at once if the wait would exceed the deadline.
-    async fn wait_for_rate_limit(&self, deadline: Instant) -> Result<(), TurnError> {
-        let wait_us = self.shared.activation_limit.reserve_delay_us(self.shared.uptime_ms());
-        if wait_us == 0 {
-            return Ok(());
-        }
-        let ready_at = Instant::now() + Duration::from_micros(wait_us);
-        if ready_at >= deadline {
-            return Err(TurnError::Overloaded { queue: "customers to be read", retry_after_ms: 1_000 });
-        }
-        tokio::time::sleep_until(ready_at).await;
-        Ok(())
-    }
-
-    /// Validates stored bytes once, so that turns can decode them lazily.
+    /// Decodes every section, so that turns can decode them lazily.
     fn validate_snapshot(&self, call: &CustomerCall, bytes: &Arc<[u8]>) -> Result<Snapshot, TurnError> {
         let error = match check_stored(bytes) {
             Ok(snapshot) => return Ok(snapshot),
