@@ -12,8 +12,8 @@
 //! The sections that grow with age are written as records (`crate::state::encoding::records`). The orders are packed
 //! (`crate::state::encoding::packed_msgpack`), as all of these sections were before cluster version 3.
 //!
-//! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
-//! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
+//! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. Bytes
+//! that the process wrote itself need only their checksum. A newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
 //! contents.
 
 pub(crate) mod logged;
@@ -122,7 +122,7 @@ thread_local! {
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// A validated encoding of a customer: every section can be decoded.
+/// An encoding of a customer that was validated, or written by this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot(Arc<[u8]>);
 
@@ -150,6 +150,18 @@ impl Snapshot {
             Some(&ALIAS_VERSION) => Alias::decode(&bytes).map(|_| Snapshot(bytes)),
             _ => Snapshot::check(bytes),
         }
+    }
+
+    /// Like [`check_entry`](Self::check_entry), for bytes that this process wrote: decodes no section of the current version. Reading one
+    /// panics if it was already invalid when it was written.
+    pub fn check_own_entry(bytes: Arc<[u8]>) -> Result<Self, Unreadable> {
+        if bytes.first() != Some(&VERSION) {
+            return Snapshot::check_entry(bytes);
+        }
+
+        check_checksum(&bytes)?;
+        read_section_table(&bytes)?;
+        Ok(Snapshot(bytes))
     }
 
     /// Wraps an encoded alias record.

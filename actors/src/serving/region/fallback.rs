@@ -112,7 +112,7 @@ impl Region {
         if let Some(running) = self.slot(shard).serving()
             && let Some(snapshot) = running.shard.saved_state(id)
         {
-            return Some(snapshot);
+            return turn::check_stored(snapshot.bytes()).ok();
         }
         let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
         match self.shared.store.load(&key).await {

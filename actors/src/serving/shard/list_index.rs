@@ -16,6 +16,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityStep;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, TagNumber};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use storage::row_store::reference_key;
 use storage::{CustomerKey, Row, RowRange, Store, StoreError, customer_partition};
 
@@ -88,8 +89,11 @@ impl Shard {
             StoredEntry::Customer(customer) => lists_of(&customer, &active.playbook.dictionary),
             StoredEntry::Alias(_) => Vec::new(),
         };
-        let before = before.map(lists).unwrap_or_default();
-        let after = lists(after);
+        let read_lists = |snapshot: &Snapshot| {
+            catch_unwind(AssertUnwindSafe(|| lists(snapshot))).map_err(|_| self.explain_panic(call, snapshot))
+        };
+        let before = before.map(read_lists).transpose()?.unwrap_or_default();
+        let after = read_lists(after)?;
         let joined = Vec::from_iter(after.iter().copied().filter(|list| !before.contains(list)));
         let left = Vec::from_iter(before.iter().copied().filter(|list| !after.contains(list)));
 

@@ -100,7 +100,12 @@ impl Shard {
         }
         self.check_ownership()?;
 
-        let customer = self.activate(call).await?;
+        let mut customer = self.activate(call).await?;
+        // An erasure must work on a state that does not decode, and an export decodes it after the turn.
+        if matches!(*call.command, Command::Erase | Command::Export) {
+            customer.snapshot =
+                customer.snapshot.and_then(|snapshot| self.validate_snapshot(call, snapshot.bytes()));
+        }
         if customer.snapshot.is_err() && *call.command == Command::Erase {
             stages.enter(Stage::Save);
             return self.erase(call, &customer).await;
@@ -230,7 +235,9 @@ impl Shard {
         if is_final {
             stored.sequence = None;
         }
-        let snapshot = self.validate_snapshot(call, &stored.snapshot);
+        // A final state was written under this epoch, and so by this process.
+        let own = is_final.then(|| Snapshot::check_own_entry(Arc::clone(&stored.snapshot)).ok()).flatten();
+        let snapshot = own.map_or_else(|| self.validate_snapshot(call, &stored.snapshot), Ok);
         let active = ActiveCustomer { stored: Some(stored), snapshot, is_final };
         if is_final {
             self.cache_customer(call, &active);
@@ -263,6 +270,14 @@ impl Shard {
             "can't read a stored customer"
         );
         Err(TurnError::Corrupt(error))
+    }
+
+    /// The error of a turn that panicked, perhaps because it read a section that does not decode.
+    pub(super) fn explain_panic(&self, call: &CustomerCall, state: &Snapshot) -> TurnError {
+        self.validate_snapshot(call, state.bytes()).err().unwrap_or_else(|| {
+            tracing::error!(shard = self.id.0, customer = call.customer.pseudonym(), "a turn panicked");
+            TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
+        })
     }
 
     pub(super) fn cache_customer(&self, call: &CustomerCall, active: &ActiveCustomer) {
@@ -308,10 +323,7 @@ impl Shard {
             *misses = customer_playbook.definitions.take_misses();
             applied
         }));
-        let (outcome, update) = result.map_err(|_| {
-            tracing::error!(shard = self.id.0, customer = call.customer.pseudonym(), "a turn panicked");
-            TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
-        })?;
+        let (outcome, update) = result.map_err(|_| self.explain_panic(call, before))?;
 
         if active.stored.is_none() && matches!(update, EntryUpdate::Save(_)) {
             match call.creation {
