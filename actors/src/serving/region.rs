@@ -16,6 +16,7 @@ use crate::serving::leases::Leases;
 use crate::serving::load::{LoadCounter, NodeLoad};
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
+use crate::serving::shard::memory_budget::RunningShards;
 use crate::serving::shard::{QueuedCall, ReplyTo, Shard, ShardActor};
 use crate::serving::shared::SharedState;
 use crate::serving::slow_calls::SlowCalls;
@@ -104,6 +105,7 @@ impl Region {
             ownership,
             resident_customers: AtomicU64::new(0),
             resident_bytes: AtomicU64::new(0),
+            running_shards: RunningShards::default(),
             in_flight: AtomicU64::new(0),
             load,
             slow_calls: SlowCalls::default(),

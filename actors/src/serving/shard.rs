@@ -11,6 +11,7 @@ mod totals;
 mod addresses;
 pub mod definitions;
 pub mod passivation;
+pub(crate) mod memory_budget;
 pub(crate) mod turn;
 mod commit;
 mod channels;
@@ -110,7 +111,7 @@ impl Shard {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
         let node_state = Arc::clone(&shared);
         let owner = OwnerCheck::new(move || node_state.owns_shard(id, epoch));
-        Arc::new(Shard {
+        let shard = Arc::new(Shard {
             id,
             epoch,
             shared,
@@ -119,7 +120,10 @@ impl Shard {
             cache: Mutex::default(),
             in_doubt: Mutex::default(),
             erasures: Mutex::new(Erasures::new(epoch.0)),
-        })
+        });
+
+        shard.shared.running_shards.insert(&shard);
+        shard
     }
 
     pub(super) fn activations(&self) -> MutexGuard<'_, Activations> {
@@ -227,6 +231,7 @@ impl Drop for Shard {
         let (customers, bytes) = self.cache().size();
         self.shared.resident_customers.fetch_sub(customers, Ordering::Relaxed);
         self.shared.resident_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.shared.running_shards.remove_if_stopped(self.id);
     }
 }
 

@@ -8,6 +8,7 @@ use crate::serving::leases::Leases;
 use crate::serving::load::LoadCounter;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
+use crate::serving::shard::memory_budget::RunningShards;
 use crate::serving::slow_calls::SlowCalls;
 use crate::serving::timers::Timers;
 use learning::active::ActivePlaybook;
@@ -28,6 +29,7 @@ pub(crate) struct SharedState {
     pub ownership: cluster::Handle,
     pub resident_customers: AtomicU64,
     pub resident_bytes: AtomicU64,
+    pub running_shards: RunningShards,
     pub in_flight: AtomicU64,
     pub load: LoadCounter,
     pub slow_calls: SlowCalls,

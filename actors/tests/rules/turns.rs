@@ -12,6 +12,7 @@ use actors::serving::options::RegionOptions;
 use actors::serving::region::{Region, run_turns_on_current_thread};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::inputs::event::{Event, EventOutcome};
+use engine::state::snapshot::Snapshot;
 use engine::turn::{Command, Reply};
 use futures_util::future::join_all;
 use learning::active::{ActivePlaybook, PlaybookState};
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Operation};
 use storage::memory::Memory;
-use storage::{Store, StoreError};
+use storage::{CustomerKey, CustomerStore, Fence, Save, Store, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -286,6 +287,68 @@ async fn bulk_import_does_not_evict_the_working_set() {
     assert!(missed <= 2, "{missed} of 40 had to be read again");
     let imported = record_all("imported", 400, "e2").await;
     assert!(imported >= 300, "the check sees who was pushed out: {imported} of 400");
+}
+
+#[actix::test]
+async fn a_shard_that_starts_on_a_full_node_caches_its_busy_customers() {
+    let bench = bench_with(RegionOptions { resident_bytes_max: 60_000, ..RegionOptions::default() });
+    let is_in_new_shard = |name: &String| bench.ownership.shard_count().shard_of(id(name).hash64()).0 == 0;
+    let names = (0..).map(|n| format!("customer {n}"));
+    for name in names.clone().filter(|name| !is_in_new_shard(name)).take(600) {
+        bench.record(&name, "e1").await.expect("heard");
+    }
+
+    let mut loads = Vec::new();
+    for event in ["e1", "e2", "e3"] {
+        let before = bench.store.calls(Operation::Load);
+        for name in names.clone().filter(is_in_new_shard).take(8) {
+            bench.record(&name, event).await.expect("heard");
+        }
+        loads.push(bench.store.calls(Operation::Load) - before);
+    }
+    assert_eq!(loads, [8, 0, 0]);
+    assert!(bench.region.residency().bytes <= 60_000 + 300, "{:?}", bench.region.residency());
+}
+
+#[actix::test]
+async fn a_damaged_state_is_reported_and_can_be_erased_after_an_eviction_and_a_restart() {
+    // One byte of invalid tags. Encoding copies the section and computes the checksum.
+    let invalid = Snapshot::unchecked([&[2, 1, 1, 1, 0xff][..], &[0; 8]].concat());
+    let with_valid_checksum = invalid.open(&id("ann")).encode();
+
+    for bytes in [invalid.bytes().to_vec(), with_valid_checksum] {
+        // The state is of epoch 1, so that epoch's owner has only evicted it.
+        for epoch in [Epoch(1), Epoch(2)] {
+            let store = Arc::new(Memory::default());
+            let customer = CustomerKey { hash: id("ann").hash64(), id: "ann".into() };
+            let (before, contacts, decisions, plans, facts) = Default::default();
+            let snapshot = bytes.clone().into();
+            let save = Save {
+                customer: customer.clone(),
+                fence: Fence(1),
+                revision: 1,
+                snapshot,
+                before,
+                contacts,
+                decisions,
+                plans,
+                facts,
+            };
+            store.save(save).await.expect("saved");
+            let bench = bench_over(RegionOptions::default(), store.clone(), epoch);
+
+            for command in [usage("e1"), Command::View, Command::Export] {
+                let result = bench.call("ann", command).await;
+                assert!(
+                    matches!(&result, Err(TurnError::Corrupt(why)) if why.contains("snapshot")),
+                    "{result:?}"
+                );
+            }
+            let erased = bench.call("ann", Command::Erase).await.expect("erased");
+            assert!(matches!(erased.reply, Reply::Erased(_)), "{erased:?}");
+            assert_eq!(store.load(&customer).await, Ok(None));
+        }
+    }
 }
 
 #[actix::test]

@@ -8,14 +8,12 @@ mod slots;
 #[cfg(test)]
 mod tests;
 
-use crate::serving::shard::Shard;
 use compact_id::CompactId;
 use engine::state::snapshot::Snapshot;
 use hashbrown::HashTable;
 use playbook::base::customer_id::CustomerId;
 use slots::{IdleQueue, IdleSlots};
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
 
 /// Memory per entry beyond its snapshot: 66 for the slot (including the id and a share of free slots), 14 in the id table, 16
 /// each for reference counts and allocator overhead, and 4 of per-shard overhead. `benches/micro/residency.rs` measures it.
@@ -90,7 +88,7 @@ impl CustomerCache {
     }
 
     /// Frees `bytes`, skipping customers that are being served.
-    fn free_bytes(&mut self, bytes: u64, is_active: impl Fn(&str) -> bool) {
+    pub(super) fn free_bytes(&mut self, bytes: u64, is_active: impl Fn(&str) -> bool) {
         let target = self.bytes.saturating_sub(bytes);
         let steps_max = self.slots.len() * (usize::from(USES_MAX) + 2);
         for _ in 0..steps_max {
@@ -212,32 +210,4 @@ impl CustomerCache {
 /// The hash of a slot's customer.
 fn slot_hash(slots: &IdleSlots, ix: u32) -> u64 {
     slots[ix].idle.as_ref().map_or(0, |(customer, _)| customer.hash64())
-}
-
-impl Shard {
-    /// Enforces the node's memory budget. The shard that exceeded it evicts its own customers.
-    pub(super) fn passivate(&self) {
-        let excess_bytes = self
-            .shared
-            .resident_bytes
-            .load(Ordering::Relaxed)
-            .saturating_sub(self.shared.options.resident_bytes_max);
-        if excess_bytes > 0 {
-            let activations = self.activations();
-            self.update_cache(|cache| {
-                cache.free_bytes(excess_bytes, |customer| activations.is_active(customer));
-            });
-        }
-    }
-
-    /// Modifies the cache and updates the node's totals.
-    pub(super) fn update_cache<T>(&self, change: impl FnOnce(&mut CustomerCache) -> T) -> T {
-        let mut cache = self.cache();
-        let (customers, bytes) = cache.size();
-        let result = change(&mut cache);
-        let (customers_now, bytes_now) = cache.size();
-        self.shared.resident_customers.fetch_add(customers_now.wrapping_sub(customers), Ordering::Relaxed);
-        self.shared.resident_bytes.fetch_add(bytes_now.wrapping_sub(bytes), Ordering::Relaxed);
-        result
-    }
 }
