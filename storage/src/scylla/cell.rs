@@ -61,7 +61,12 @@ pub(super) fn assemble(
         let Some(next) = next.filter(|next| follows(next) && next.revision == revision + 1) else {
             return Err(corrupt(&format!("the change of revision {} is missing", revision + 1)));
         };
-        snapshot = Some(next.apply_to(snapshot.as_deref().unwrap_or(base.body))?);
+        let after = next.apply_to(snapshot.as_deref().unwrap_or(base.body))?;
+        // Damage to an earlier delta either shows in the last state, or has been overwritten.
+        if next.revision == last {
+            next.verify(&after)?;
+        }
+        snapshot = Some(after);
         (timestamp, revision) = (next.timestamp, next.revision);
     }
     let snapshot: Arc<[u8]> = snapshot.map_or_else(|| Arc::from(base.body), Arc::from);
@@ -108,8 +113,7 @@ impl<'a> Cell<'a> {
     }
 
     fn apply_to(&self, before: &[u8]) -> Result<Vec<u8>, StoreError> {
-        let after = delta::apply(before, self.body).ok_or_else(|| self.corruption_error())?;
-        self.verify(&after).map(|()| after)
+        delta::apply(before, self.body).ok_or_else(|| self.corruption_error())
     }
 
     fn verify(&self, snapshot: &[u8]) -> Result<(), StoreError> {
@@ -228,7 +232,10 @@ mod tests {
         for at in 0..slots[4].as_ref().map_or(0, Vec::len) {
             let mut damaged = slots.clone();
             damaged[4].as_mut().unwrap_or_else(|| panic!("the slot should hold a delta"))[at] ^= 0x40;
-            assert!(matches!(read(&state, &damaged), Err(StoreError::Corrupt(_))), "byte {at}");
+            match read(&state, &damaged) {
+                Ok(customer) => assert_eq!(Some(customer), read(&state, &slots).ok(), "byte {at}"),
+                Err(error) => assert!(matches!(error, StoreError::Corrupt(_)), "byte {at}"),
+            }
         }
         assert!(matches!(read(&[], &slots), Err(StoreError::Corrupt(_))));
         assert!(
