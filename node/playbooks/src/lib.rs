@@ -186,8 +186,7 @@ pub struct Playbooks {
     policy: Option<Arc<DestinationPolicy>>,
     /// Applied to every playbook before it is returned.
     overrides: Overrides,
-    /// The option `decision_inputs_days`.
-    inputs_days: u32,
+    retentions: Vec<learning_windows::Retention>,
     /// Serialises uploads, which take seconds, and must not delay an activation.
     upload_lock: tokio::sync::Mutex<()>,
     /// Serialises changes of the active playbook.
@@ -205,7 +204,7 @@ impl Playbooks {
             archive: Arc::new(Archive::new(Arc::clone(&store), Arc::clone(&clock))),
             policy: None,
             overrides: Overrides::default(),
-            inputs_days: u32::MAX,
+            retentions: Vec::new(),
             store,
             clock,
             upload_lock: tokio::sync::Mutex::default(),
@@ -252,7 +251,7 @@ impl Playbooks {
         Ok(Playbooks {
             policy: Some(Arc::new(DestinationPolicy::from_options(options))),
             overrides,
-            inputs_days: options.decision_inputs_days,
+            retentions: learning_windows::Retention::all(options),
             ..Playbooks::new(Arc::clone(store), Arc::clone(clock))
         })
     }
@@ -277,7 +276,7 @@ impl Playbooks {
         let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
         build_features::check_build(&accepted.playbook)?;
         self.check_text_lengths(&accepted.playbook, Arc::clone(&files)).await?;
-        accepted.warnings.extend(learning_windows::check(&accepted.playbook, self.inputs_days, &files));
+        accepted.warnings.extend(learning_windows::check(&accepted.playbook, &self.retentions, &files));
         accepted.warnings.extend(self.check_links(&accepted.playbook, &files));
         accepted.warnings.extend(self.check_consent_sources(&accepted.playbook, &files).await?);
         accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
