@@ -12,9 +12,10 @@ mod apply;
 use actix_web::{HttpRequest, web};
 use apply::CallApplier;
 use bytes::Bytes;
-use call::{Sender, Translator};
+use call::{Call, Sender, Translator};
 use node_api::segment::{SegmentAnswer, SegmentCall, SegmentEnvelope, repair_json};
 use node_api::strict;
+use node_runtime::call_error::CallError;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -83,6 +84,8 @@ pub async fn post(
         None => Sender::Server,
     };
     let mut applier = CallApplier::new(&core, &sender);
+    let is_behind = core.node.fence.is_behind();
+    let mut has_undeclared = false;
     let playbook = core.node.require_playbook()?.playbook;
     let translator = Arc::new(Translator::new(playbook, sender, shared, (core.clock)()));
     for (first, chunk) in (0..).step_by(CALLS_PER_CHUNK).zip(calls.chunks(CALLS_PER_CHUNK)) {
@@ -91,7 +94,14 @@ pub async fn post(
         let translate = move |_: &Bytes| {
             Ok((first..).zip(&chunk).map(|(index, call)| translator.translate(index, call)).collect())
         };
-        applier.apply(request::parse_body(&core, body.clone(), translate).await?).await?;
+        let calls: Vec<Call> = request::parse_body(&core, body.clone(), translate).await?;
+        has_undeclared |= calls.iter().any(|call| call.is_undeclared);
+        applier.apply(calls).await?;
+    }
+
+    // The next playbook may declare it. The other calls are applied first, since they may be opt-outs.
+    if is_behind && has_undeclared {
+        return Err(CallError::Activating.into());
     }
     Ok(reply::json(&applier.into_response()))
 }

@@ -43,6 +43,8 @@ pub struct Call {
     /// By tag id; null unsets.
     pub tags: Vec<(String, Value)>,
     pub event: Option<Event>,
+    /// Whether it is a `track` of an event that the playbook does not declare.
+    pub is_undeclared: bool,
     /// The reason that all or part of the call is dropped.
     pub error: Option<FieldError>,
     /// Set if the call writes a declared event or tag that this sender may not. Not disclosed to the sender.
@@ -107,7 +109,10 @@ impl Translator {
         }
         let mut traits = self.tags.pick(self.context(json, "traits"), "");
         match (&*kind, name) {
-            ("track", Some(name)) => self.add_event(call, &name, json),
+            ("track", Some(name)) => {
+                call.is_undeclared = self.events.find(&name).is_none();
+                self.add_event(call, &name, json);
+            }
             ("track", None) => {
                 return Err(FieldError::new("bad_event", "event is missing: the name of what happened"));
             }

@@ -6,7 +6,9 @@ use crate::call_error::CallError;
 use crate::peer::frame::PeerCall;
 use actors::serving::creation::Creation;
 use engine::turn::Command;
+use learning::active::ActivePlaybook;
 use parking_lot::Mutex;
+use playbook::Playbook;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -75,19 +77,32 @@ impl ActivationFence {
     }
 
     /// Checks a call before its turn. The router retries it, perhaps with a new owner.
-    pub(super) fn check(&self, call: &PeerCall, required: Option<u64>) -> Result<(), CallError> {
+    pub(super) fn check(
+        &self,
+        call: &PeerCall,
+        required: Option<u64>,
+        playbook: &ActivePlaybook,
+    ) -> Result<(), CallError> {
+        if !self.lacks(required.max(self.agreed())) {
+            return Ok(());
+        }
+
         let is_from_scan = call.creation == Creation::Never;
-        let must_wait = if is_from_scan {
-            self.lacks(required.max(self.agreed()))
-        } else {
-            !never_waits(&call.command) && self.holds_back(required)
-        };
+        let must_wait = is_from_scan
+            || !never_waits(&call.command) && self.holds_back(required)
+            || has_unknown_event(&call.command, &playbook.current().playbook);
         if must_wait { Err(CallError::Activating) } else { Ok(()) }
     }
 
     fn lacks(&self, activation: Option<u64>) -> bool {
         activation > Some(self.active.load(Ordering::Acquire))
     }
+}
+
+/// The next playbook may declare its type, and a refusal would be final.
+fn has_unknown_event(command: &Command, playbook: &Playbook) -> bool {
+    let Command::Events(events) = command else { return false };
+    events.iter().any(|event| !playbook.events.contains_key(event.kind.as_str()))
 }
 
 /// Opt-outs and erasures, the view that some of them begin with, and the delivery of what is already decided.

@@ -177,7 +177,7 @@ impl Router {
     }
 
     async fn call_local<'a>(&self, batch: NodeBatch<'a>) -> Vec<BatchResponse<'a>> {
-        if self.node.fence.holds_back(None) {
+        if self.node.fence.is_behind() {
             return retry_individually(batch);
         }
 

@@ -3,6 +3,7 @@
 //! Such calls are never forwarded again, so a call takes at most one hop. A rejection names the owner in this node's view.
 
 use super::admission::Priority;
+use super::local::LocalRegion;
 use super::router::Router;
 use crate::call_error::CallError;
 use crate::jobs::Jobs;
@@ -104,9 +105,13 @@ impl Router {
         deadline: Instant,
     ) -> Vec<Result<CallResponse, CallError>> {
         // The calls of a refused batch are sent again one by one.
-        let fenced =
-            || calls.iter().try_for_each(|routed| self.node.fence.check(&routed.call, routed.activation));
-        let region = match self.node.require_region().and_then(|region| fenced().map(|()| region)) {
+        let fenced = |region: &LocalRegion| {
+            let check = |routed: &RoutedCall| {
+                self.node.fence.check(&routed.call, routed.activation, &region.playbook)
+            };
+            calls.iter().try_for_each(check)
+        };
+        let region = match self.node.require_region().and_then(|region| fenced(&region).map(|()| region)) {
             Ok(region) => region,
             Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
         };

@@ -379,7 +379,7 @@ impl AdmittedCall<'_> {
 
     async fn call_local(&self, request: EntryRequest, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
         let call = self.begin_attempt(request, epoch, Hop::Local);
-        self.node().fence.check(&call, None).map_err(|error| (error, None))?;
+        self.node().fence.check(&call, None, &self.region.playbook).map_err(|error| (error, None))?;
         let call = call.into_local(self.deadline, self.priority);
 
         let _timed = self.router.shedder.start_call(self.priority);
