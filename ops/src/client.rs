@@ -37,10 +37,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 /// The response size limit for playbooks: up to 128 MiB of files, as a document that also spells out omitted settings.
 const PLAYBOOK_RESPONSE_BYTES_MAX: u64 = 1 << 30;
-/// Allows a minute to transfer a large playbook over a slow link, and a minute for the node to process it.
-const PLAYBOOK_CALL_TIMEOUT: Duration = Duration::from_secs(120);
+/// Allows a minute to transfer a large playbook over a slow link, a minute for the node to process it, and two for the other members.
+const PLAYBOOK_CALL_TIMEOUT: Duration = Duration::from_secs(240);
 /// Error codes that are not retried despite a retryable status, because the node has already waited for its cluster.
-const FINAL_CODES: [&str; 2] = ["no_leader", "unconfirmed"];
+const FINAL_CODES: [&str; 3] = ["no_leader", "unconfirmed", "members_late"];
 
 /// A string that is redacted in logs and messages.
 #[derive(Clone)]

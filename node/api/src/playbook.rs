@@ -149,6 +149,9 @@ pub struct PlaybookAnswer {
     /// After activating or scheduling it: the other playbooks that are scheduled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scheduled: Vec<ScheduledEntry>,
+    /// After an activation: the members that had not compiled it in time. Other nodes serve their customers until they have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub late_members: Vec<String>,
 }
 
 /// When to activate a playbook.
@@ -336,6 +339,9 @@ pub struct PlaybookSummary<Document = Source> {
     /// After activating or scheduling it: the other playbooks that are scheduled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scheduled: Vec<ScheduledEntry>,
+    /// After an activation: the members that had not compiled it in time. Other nodes serve their customers until they have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub late_members: Vec<String>,
 }
 
 /// An offer, summarised.
@@ -375,6 +381,7 @@ impl PlaybookSummary {
             breaks: Vec::new(),
             preflight: None,
             scheduled: Vec::new(),
+            late_members: Vec::new(),
         }
     }
 }

@@ -157,6 +157,10 @@ pub const OPERATION: Remedies = &[
         "Build `rapport` with the feature that `detail` names, or connect the channel by a webhook.",
     ),
     ("salt_used", "Give the holdout or experiment a salt that none has had, or leave `adjust_by` as it was."),
+    (
+        "members_late",
+        "Check the log and the store of the members that `detail` names. Then publish it again.",
+    ),
     ("stage_skipped", "Move the use case one stage at a time."),
     (
         "newer_playbook",

@@ -145,6 +145,13 @@ pub enum PlaybookError {
         "not activated, because {node} can't compile it: {error}. Install the same build on all nodes, or change the playbook"
     )]
     MemberFailed { node: cluster::NodeId, error: String },
+    /// No majority has compiled the playbook in time; nothing was activated. Safe to retry.
+    #[error(
+        "not activated, and the active playbook is unchanged: {} did not compile it within two minutes. Check the log and the store \
+         of each, and publish it again",
+        .0.join(", ")
+    )]
+    MembersLate(Vec<String>),
     /// The cluster definitely rejected the activation. Follow the advice in the message, then retry.
     #[error("not activated, and the active playbook is unchanged: {0}")]
     Refused(Refusal),

@@ -55,6 +55,7 @@ mod slow {
     pub mod incremental;
     pub mod bundle;
     pub mod playbook_failure;
+    mod late_members;
     pub mod playbook_storage;
     pub mod archive;
     pub mod breaks;

@@ -8,15 +8,14 @@ use node::harness::test_options;
 use playbook::Dictionary;
 use playbook::base::msgpack;
 use std::time::Duration;
-use storage::faulty::{Fault, Operation};
-use storage::{PlaybookRow, PlaybookStore};
+use storage::{Activation, PlaybookRow, PlaybookStore};
 use tests::harness::wait_until;
 
 #[test]
 fn a_member_that_cannot_compile_a_playbook_prevents_its_publication() {
     let setup = start(2);
     let first = status(setup.client())["playbook"].take();
-    let refusal = publish(setup.client(), &store_unreadable(&setup)).json();
+    let refusal = publish(setup.client(), &store_unreadable(&setup).1).json();
     let detail = refusal["detail"].as_str().unwrap();
     assert!(detail.contains("n1 can't compile") && detail.contains("is_minor()"), "{refusal}");
     assert_eq!(status(setup.client())["agreed"]["agreed_playbook"], first);
@@ -84,19 +83,24 @@ fn a_standalone_node_starts_and_accepts_a_rollback_or_a_corrected_playbook() {
     }
 }
 
-/// Activates a playbook that only `n0` has compiled, while the others can't read it. Returns the id of the one before.
+/// Activates a playbook that only `n0` has compiled, as a rollback, which asks nobody. Returns the id of the one before.
 fn activate_unreadable(setup: &Setup) -> String {
     let first = status(&setup.clients[0])["playbook"].as_str().unwrap().to_owned();
-    let text = store_unreadable(setup);
-    for number in 1..setup.clients.len() {
-        setup.store_of(number).queue(Operation::Playbook, Fault::Busy);
+    let (id, text) = store_unreadable(setup);
+    if setup.clients.len() > 1 {
+        let store = &setup.site.store;
+        for playbook_id in [id, first.clone()] {
+            let history = store.activations().now_or_never().unwrap().unwrap();
+            let activation = Activation { playbook_id, at_ms: history[0].at_ms };
+            store.activate(activation, history.len() as u64).now_or_never().unwrap().unwrap();
+        }
     }
     assert_ok(&publish(&setup.clients[0], &text));
     first
 }
 
-/// Returns the text of a playbook whose stored form calls an unknown function.
-fn store_unreadable(setup: &Setup) -> String {
+/// Returns the id and the text of a playbook whose stored form calls an unknown function.
+fn store_unreadable(setup: &Setup) -> (String, String) {
     let text = format!("{PLAYBOOK}pauses: [{{id: minors, when: 't.age < 18'}}]\n");
     let compiled =
         compiler::compile::compile(&[("all.yaml".into(), text.clone())], &Dictionary::default()).unwrap();
@@ -108,7 +112,7 @@ fn store_unreadable(setup: &Setup) -> String {
         body: msgpack::to_vec_named(&source).into(),
     };
     setup.site.store.put_playbook(row).now_or_never().unwrap().unwrap();
-    text
+    (compiled.playbook.id.to_string(), text)
 }
 
 fn restart(setup: &mut Setup, number: usize) -> RawClient {

@@ -19,8 +19,8 @@ use std::fmt;
 use storage::StoreError;
 use tracing::error;
 
-/// The codes that say themselves what was applied. After `no_leader`, a playbook may be stored, but the cluster is unchanged.
-const EXACT_CODES: [&str; 3] = ["maybe_applied", "unconfirmed", "no_leader"];
+/// The codes that say themselves what was applied. After the last two, a playbook may be stored, but the cluster is unchanged.
+const EXACT_CODES: [&str; 4] = ["maybe_applied", "unconfirmed", "no_leader", "members_late"];
 
 /// An error for the caller.
 #[derive(Debug)]

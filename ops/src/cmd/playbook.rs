@@ -375,6 +375,10 @@ fn apply(
     };
     outcome.print(format, &format!("playbook {} {state}", outcome.id));
     format_diagnostics(&outcome.warnings).for_each(|line| print_status(&line));
+    if !outcome.late_members.is_empty() {
+        let late = outcome.late_members.join(", ");
+        print_status(&format_args!("warning: not compiled yet by {late}; see `rapport cluster check`"));
+    }
     uses::warn_of_breakages(&outcome.breaks);
     warn_of_scheduled(&outcome.scheduled);
     Ok(())

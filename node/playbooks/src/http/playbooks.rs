@@ -129,8 +129,8 @@ pub async fn store(
         playbooks.schedule(id, None, at, &core.node).await?;
         response.scheduled = others_scheduled(core, id).await;
     } else if upload.activate {
-        let ActivationReport { preflight, scheduled, .. } = activate_playbook(core, id).await?;
-        return Ok(PlaybookAnswer { active: true, preflight, scheduled, ..response });
+        let ActivationReport { preflight, scheduled, late_members, .. } = activate_playbook(core, id).await?;
+        return Ok(PlaybookAnswer { active: true, preflight, scheduled, late_members, ..response });
     }
     let approvals_missing = approvals(core).await?.missing(id);
     Ok(PlaybookAnswer { scheduled_at: scheduled_at.map(Time), approvals_missing, ..response })
@@ -240,6 +240,7 @@ pub struct ActivationReport {
     pub scheduled: Vec<ScheduledEntry>,
     /// The campaigns and journeys that it breaks.
     pub breaks: Vec<Breakage>,
+    pub late_members: Vec<String>,
 }
 
 /// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
@@ -247,12 +248,13 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
     let core = core.clone();
     let id = id.to_string();
     let task = rt::spawn(async move {
-        core.state::<Playbooks>().activate(&id, &core.router, None).await?;
+        let late_members = core.state::<Playbooks>().activate(&id, &core.router, None).await?;
         let preflight = after_activation(&core, &id).await;
         Ok::<_, Problem>(ActivationReport {
             preflight,
             scheduled: others_scheduled(&core, &id).await,
             breaks: Vec::new(),
+            late_members,
         })
     });
     let report = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
@@ -444,12 +446,13 @@ pub async fn files(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> Api
 async fn playbook_summary(core: &Core, id: &str, activated: ActivationReport) -> ApiResult<PlaybookSummary> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
     let is_active = active_id(core).is_some_and(|active| active == authored_id(id));
-    let ActivationReport { preflight, scheduled, breaks } = activated;
+    let ActivationReport { preflight, scheduled, breaks, late_members } = activated;
     let summary = move |source| {
         serde_json::to_vec(&PlaybookSummary {
             preflight,
             scheduled,
             breaks,
+            late_members,
             ..PlaybookSummary::new(&playbook, source, is_active)
         })
     };
@@ -469,6 +472,7 @@ fn playbook_response(accepted: &AcceptedPlaybook, stored: bool, active: bool) ->
         breaks: Vec::new(),
         preflight: None,
         scheduled: Vec::new(),
+        late_members: Vec::new(),
     }
 }
 

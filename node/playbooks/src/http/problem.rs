@@ -1,6 +1,7 @@
 //! Playbook errors as HTTP responses.
 
 use crate::PlaybookError;
+use actix_web::http::StatusCode;
 use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
 use node_web::error::Problem;
@@ -12,6 +13,9 @@ impl From<PlaybookError> for Problem {
             PlaybookError::Invalid(diagnostics) => Problem::invalid("invalid_playbook", text)
                 .with_diagnostics(diagnostics.iter().map(MistakeAnswer::from_diagnostic).collect()),
             PlaybookError::MemberFailed { .. } => Problem::invalid("invalid_playbook", text),
+            PlaybookError::MembersLate(_) => {
+                Problem::new(StatusCode::SERVICE_UNAVAILABLE, "members_late", text)
+            }
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::SaltUsed(_) => Problem::invalid("salt_used", text),
             PlaybookError::OutdatedBase { .. }

@@ -26,7 +26,7 @@ const ATTEMPTS_MAX: usize = 10;
 
 impl Playbooks {
     /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one. `scheduled` is its
-    /// schedule entry, if any.
+    /// schedule entry, if any. Returns the members that had not compiled it when it was committed.
     ///
     /// # Errors
     /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
@@ -36,7 +36,7 @@ impl Playbooks {
         id: &str,
         router: &Router,
         scheduled: Option<&ScheduledPlaybook>,
-    ) -> Result<(), PlaybookError> {
+    ) -> Result<Vec<String>, PlaybookError> {
         let id = authored_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
@@ -45,16 +45,20 @@ impl Playbooks {
             crate::versions::stored::write(&*self.store, self.load_row(id).await?).await?;
         }
 
+        let mut late_members = Vec::new();
         if router.peers().is_some() {
             let history = self.store.activations().await?;
-            // A rollback waits for nobody.
-            if history.iter().all(|earlier| earlier.playbook_id != id) {
-                members::compile_everywhere(router, id).await?;
+            // A rollback waits for nobody. Nor does the first playbook, without which no node serves.
+            if !history.is_empty() && history.iter().all(|earlier| earlier.playbook_id != id) {
+                late_members = members::compile_everywhere(router, id).await?;
             }
         }
         self.commit_and_switch(&next, router.node(), scheduled).await?;
+        if !late_members.is_empty() {
+            warn!(playbook = id, ?late_members, "activated a playbook that some members have not compiled");
+        }
         members::wait_until_known(router).await;
-        Ok(())
+        Ok(late_members)
     }
 
     async fn commit_and_switch(

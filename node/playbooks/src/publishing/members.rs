@@ -6,18 +6,25 @@ use crate::versions::build_features::check_build;
 use crate::{PlaybookError, Playbooks};
 use cluster::NodeId;
 use cluster::options::Timings;
-use futures_util::future::try_join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use node_api::limits::elide_middle;
 use node_runtime::jobs::Job;
 use node_runtime::routing::Router;
 use node_runtime::routing::relay::WorkKind;
 use node_web::Core;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tracing::warn;
 
-/// A large catalogue takes seconds to compile.
+/// How long a publication waits for every member. A large catalogue takes seconds to compile.
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long it waits for a majority, which must be able to evict the others.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(120);
+/// The pause before silent members are asked again.
+const COMPILE_RETRY_PAUSE: Duration = Duration::from_secs(1);
 const SURVEY_PAUSE_MIN: Duration = Duration::from_millis(10);
 
 pub(crate) fn start_job(core: &Arc<Core>) {
@@ -29,37 +36,72 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     core.on_every_node(Job::continuous("playbook_compile"), async |core, _| {
         let mut inbox = core.router.subscribe_relayed(WorkKind::Compile);
         while let Some((id, response)) = inbox.recv().await {
-            let error = compile_error(core.state(), &String::from_utf8_lossy(&id)).await;
-            // The publisher may have stopped waiting.
-            let _ = response.send(error.unwrap_or_default().into_bytes());
+            match compile_error(core.state(), &String::from_utf8_lossy(&id)).await {
+                // The publisher may have stopped waiting.
+                Ok(error) => drop(response.send(error.unwrap_or_default().into_bytes())),
+                // Any response would count as a success or as a compile error.
+                Err(error) => warn!(%error, "could not read a playbook that is about to be activated"),
+            }
         }
         Ok(())
     });
 }
 
-/// Leaves the playbook in the cache. A failure of the store says nothing about the playbook.
-async fn compile_error(playbooks: &Playbooks, id: &str) -> Option<String> {
+/// Leaves the playbook in the cache. An `Err` says nothing about the playbook.
+async fn compile_error(playbooks: &Playbooks, id: &str) -> Result<Option<String>, PlaybookError> {
     let message = match playbooks.with_catalogue(id).await {
-        Ok(playbook) => check_build(&playbook).err()?.to_string(),
-        Err(PlaybookError::Unreadable(diagnostics)) => diagnostics,
-        Err(_) => return None,
+        Ok(playbook) => check_build(&playbook).err().map(|error| error.to_string()),
+        Err(PlaybookError::Unreadable(diagnostics)) => Some(diagnostics),
+        Err(error) => return Err(error),
     };
-    Some(elide_middle(message))
+    Ok(message.map(elide_middle))
 }
 
-/// Fails if a member reports a compile error. A silent member does not prevent the publication.
-pub(crate) async fn compile_everywhere(router: &Router, id: &str) -> Result<(), PlaybookError> {
-    let compile = |node: NodeId| async move {
-        let response = router.relay(&node, WorkKind::Compile, id.into(), COMPILE_TIMEOUT).await.ok();
-        match response.filter(|error| !error.is_empty()) {
-            Some(error) => {
-                Err(PlaybookError::MemberFailed { node, error: String::from_utf8_lossy(&error).into() })
+/// Waits until a majority of the running members, this one included, have compiled a playbook. Returns those that have not.
+///
+/// # Errors
+/// [`PlaybookError::MemberFailed`] and [`PlaybookError::MembersLate`].
+pub(crate) async fn compile_everywhere(router: &Router, id: &str) -> Result<Vec<String>, PlaybookError> {
+    let compile = async |node| router.relay(&node, WorkKind::Compile, id.into(), COMPILE_TIMEOUT).await.ok();
+    wait_for_majority(|| running_peers(router), compile).await
+}
+
+/// `compile` returns a member's compile error, which is empty after a success. `None` is silence.
+async fn wait_for_majority(
+    running_peers: impl Fn() -> Vec<NodeId>,
+    compile: impl AsyncFn(NodeId) -> Option<Vec<u8>>,
+) -> Result<Vec<String>, PlaybookError> {
+    let deadline = Instant::now() + MAJORITY_TIMEOUT;
+    let mut compiled = BTreeSet::new();
+    loop {
+        let peers = running_peers();
+        let late = |compiled: &BTreeSet<NodeId>| {
+            Vec::from_iter(peers.iter().filter(|node| !compiled.contains(*node)).cloned())
+        };
+
+        let ask = async |node: NodeId| (node.clone(), compile(node).await);
+        let mut responses = FuturesUnordered::from_iter(late(&compiled).into_iter().map(ask));
+        let round_end = deadline.min(Instant::now() + COMPILE_TIMEOUT);
+        while let Ok(Some((node, response))) = timeout_at(round_end, responses.next()).await {
+            match response {
+                Some(error) if error.is_empty() => drop(compiled.insert(node)),
+                Some(error) => {
+                    let error = String::from_utf8_lossy(&error).into();
+                    return Err(PlaybookError::MemberFailed { node, error });
+                }
+                None => {}
             }
-            None => Ok(()),
         }
-    };
-    let all = try_join_all(running_peers(router).into_iter().map(compile));
-    timeout(COMPILE_TIMEOUT, all).await.map_or(Ok(()), |result| result.map(drop))
+
+        let late = Vec::from_iter(late(&compiled).iter().map(NodeId::to_string));
+        if late.len() * 2 <= peers.len() {
+            return Ok(late);
+        }
+        if Instant::now() + COMPILE_RETRY_PAUSE >= deadline {
+            return Err(PlaybookError::MembersLate(late));
+        }
+        sleep(COMPILE_RETRY_PAUSE).await;
+    }
 }
 
 /// Waits until every ready member knows of this node's latest activation. That takes one lease at most, because a lease that is granted
@@ -89,4 +131,44 @@ fn running_peers(router: &Router) -> Vec<NodeId> {
     let running =
         view.state.members.iter().filter(|(node, member)| **node != view.node && member.phase.is_up());
     running.map(|(node, _)| node.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each peer `n0`, `n1`, … has compiled after so many seconds. Returns the outcome, and the seconds that it took.
+    async fn publish(ready_after_s: &[u64]) -> (String, u64) {
+        let began = Instant::now();
+        let peers = Vec::from_iter((0..ready_after_s.len()).filter_map(|n| NodeId::new(&format!("n{n}"))));
+        let compile = async |node: NodeId| {
+            let number = peers.iter().position(|peer| *peer == node)?;
+            tokio::time::sleep_until(began + Duration::from_secs(ready_after_s[number])).await;
+            Some(Vec::new())
+        };
+
+        let outcome = match wait_for_majority(|| peers.clone(), compile).await {
+            Ok(late) => format!("late: {}", late.join(", ")),
+            Err(PlaybookError::MembersLate(late)) => format!("refused: {}", late.join(", ")),
+            Err(error) => panic!("{error}"),
+        };
+        (outcome, began.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_publication_waits_for_a_majority_and_names_the_others() {
+        for (ready_after_s, outcome, seconds) in [
+            (&[][..], "late: ", 0),
+            (&[1, 2], "late: ", 2),
+            (&[1, 999], "late: n1", 15),
+            (&[40, 40], "late: ", 40),
+            (&[999, 999], "refused: n0, n1", 120),
+            // Half is no majority.
+            (&[999], "refused: n0", 120),
+            (&[1, 999, 999], "refused: n1, n2", 120),
+            (&[1, 1, 999, 999], "late: n2, n3", 15),
+        ] {
+            assert_eq!(publish(ready_after_s).await, (outcome.to_owned(), seconds), "{ready_after_s:?}");
+        }
+    }
 }

@@ -161,7 +161,7 @@ impl Playbooks {
                 Err(PlaybookError::NotApproved { missing, .. }) => {
                     return Err(PlaybookError::NotApproved { id: draft.version.clone(), missing });
                 }
-                activated => break activated.map(|()| version)?,
+                activated => break activated.map(|_| version)?,
             }
         };
         self.unschedule(&draft.version).await?;

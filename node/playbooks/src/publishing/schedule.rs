@@ -206,6 +206,7 @@ fn is_transient(error: &PlaybookError) -> bool {
     matches!(
         error,
         PlaybookError::Refused(_)
+            | PlaybookError::MembersLate(_)
             | PlaybookError::NotAdmitted
             | PlaybookError::Unconfirmed(_)
             | PlaybookError::Store(_)

@@ -70,7 +70,10 @@ impl Router {
             return Some(report);
         }
 
-        self.node.check_ready().ok()?;
+        // A member may be unready because of the playbook that is being replaced.
+        if kind != WorkKind::Compile as u8 {
+            self.node.check_ready().ok()?;
+        }
         // The sender then parses the rows itself, with the right playbook.
         if kind == WorkKind::Import as u8 && self.node.fence.is_behind() {
             return None;
