@@ -110,6 +110,16 @@
 # A file from which `scylla_password` is read at startup. Default none.
 #scylla_password_file: null
 
+# The role of imports, campaigns and scans, with the same permissions as `scylla_user`. Give it a lower service level, so that
+# ScyllaDB serves live calls first. Default none: `scylla_user`.
+#scylla_bulk_user: null
+
+# The password of `scylla_bulk_user`. Default none.
+#scylla_bulk_password: null
+
+# A file from which `scylla_bulk_password` is read at startup. Default none.
+#scylla_bulk_password_file: null
+
 # The data centre whose servers are queried and whose quorum counts, the same for every node of a
 # keyspace. Default that of the first server.
 #scylla_datacenter: null
@@ -208,8 +218,8 @@
 # 16384: enough for hundreds of nodes to share evenly.
 #shard_count: 16384
 
-# Threads that serve HTTP requests; the same number again serves other nodes, loads and timers. Default
-# 0: one for each CPU that the process may use, from 2 to 64.
+# Threads that serve HTTP requests; the same number again runs the turns of other nodes, loads and timers. The node's other
+# threads and its concurrency follow this number. Default 0: one for each CPU that the process may use, from 2 to 64.
 #thread_count: 0
 
 # Maximum concurrent turns of imports, campaigns and their timers while other requests arrive. Fewer lower the latency of
@@ -252,12 +262,12 @@
 
 # Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
 # events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
-# time. Default 4096: room for the calls that wait during a failover.
-#in_flight_max: 4096
+# time. Default 0: 512 for each of `thread_count`, and at least 4096, for the calls that wait during a failover.
+#in_flight_max: 0
 
-# Maximum customer timers fired per second, such as journey steps and message retries. Default 2000, so
-# that the backlog after a day of downtime leaves capacity for requests.
-#wakes_per_second_max: 2000
+# Maximum customer timers fired per second, such as journey steps and message retries. Default 0: 1000 for each of
+# `thread_count`, and at least 2000, so that the backlog after a day of downtime leaves capacity for requests.
+#wakes_per_second_max: 0
 
 # The timeout of a call, in milliseconds. Default 5000: about as long as a customer in a shop will wait.
 #deadline_ms: 5000

@@ -49,7 +49,7 @@ pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};
 pub use learned_table_store::LearnedTableStore;
 #[cfg(feature = "test-util")]
 pub use memory::Memory;
-pub use options::{EmbeddedOptions, ScyllaOptions, ScyllaTls, Tablets};
+pub use options::{BulkSession, EmbeddedOptions, ScyllaOptions, ScyllaTls, Tablets};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};
 pub use quota_store::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore, grantable};
 pub use retention::{PurgeProgress, RetentionCutoffs};

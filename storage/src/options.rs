@@ -92,6 +92,10 @@ pub struct ScyllaOptions {
     /// The role to log in as, if the servers require authentication.
     pub user: Option<String>,
     pub password: Option<String>,
+    /// The session of bulk work and scans. Default: shared.
+    pub bulk_session: BulkSession,
+    /// The driver's I/O threads. Default 1.
+    pub thread_count: usize,
     /// The local data centre for requests and quorums. Must be the same on all nodes of a keyspace. Defaults to that of the first host.
     pub datacenter: Option<String>,
     /// `None`: the connections are not encrypted.
@@ -129,6 +133,18 @@ pub struct ScyllaOptions {
     pub fact_row_ttl_s: i32,
 }
 
+/// The session of bulk work. One of its own keeps large responses out of the connections of live calls.
+#[derive(Clone, PartialEq, Eq)]
+pub enum BulkSession {
+    Shared,
+    SameRole,
+    /// ScyllaDB attaches a service level to a role.
+    Role {
+        user: String,
+        password: Option<String>,
+    },
+}
+
 /// Whether a new keyspace uses ScyllaDB's tablets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tablets {
@@ -156,6 +172,8 @@ impl Default for ScyllaOptions {
             keyspace: "rapport".into(),
             user: None,
             password: None,
+            bulk_session: BulkSession::Shared,
+            thread_count: 1,
             datacenter: None,
             tls: None,
             is_compressed: false,
@@ -212,6 +230,7 @@ impl ScyllaOptions {
             ("request_timeout_ms", self.request_timeout_ms),
             ("connect_timeout_ms", self.connect_timeout_ms),
             ("keepalive_ms", self.keepalive_ms),
+            ("thread_count", self.thread_count as u64),
             ("in_flight_max", self.in_flight_max as u64),
             ("write_bytes_max", self.write_bytes_max as u64),
             ("contact_row_ttl_s", u64::try_from(self.contact_row_ttl_s).unwrap_or(0)),

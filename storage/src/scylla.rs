@@ -72,6 +72,8 @@ const CONNECT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct Scylla {
     client: CqlClient,
+    /// Only in a handle for bulk work: the handle for live calls.
+    live: Option<Arc<Scylla>>,
     statements: Arc<Statements>,
     write_clock: Arc<WriteClock>,
     hour_locks: Arc<HourLocks>,
@@ -101,6 +103,7 @@ impl Scylla {
         let clock = ServerClock::new(server_clock_ms(&client, &statements).await?);
         Ok(Scylla {
             client,
+            live: None,
             statements: statements.into(),
             write_clock: Arc::new(WriteClock::new()),
             hour_locks: Arc::new(HourLocks::new()),

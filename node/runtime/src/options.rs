@@ -8,6 +8,7 @@ pub mod endpoints;
 mod file;
 mod keys;
 mod secrets;
+mod threads;
 
 use crate::error::NodeError;
 use endpoints::Endpoints;
@@ -100,6 +101,13 @@ pub struct NodeOptions {
     pub scylla_password: Option<String>,
     /// A file from which `scylla_password` is read at startup. Default none.
     pub scylla_password_file: Option<PathBuf>,
+    /// The role of imports, campaigns and scans, with the same permissions as `scylla_user`. Give it a lower service level, so that
+    /// ScyllaDB serves live calls first. Default none: `scylla_user`.
+    pub scylla_bulk_user: Option<String>,
+    /// The password of `scylla_bulk_user`. Default none.
+    pub scylla_bulk_password: Option<String>,
+    /// A file from which `scylla_bulk_password` is read at startup. Default none.
+    pub scylla_bulk_password_file: Option<PathBuf>,
     /// The data centre whose servers are queried and whose quorum counts, the same for every node of a
     /// keyspace. Default that of the first server.
     pub scylla_datacenter: Option<String>,
@@ -173,8 +181,8 @@ pub struct NodeOptions {
     /// The number of shards, a power of two up to 65,536, fixed when the data directory is created. Default
     /// 16384: enough for hundreds of nodes to share evenly.
     pub shard_count: u32,
-    /// Threads that serve HTTP requests; the same number again serves other nodes, loads and timers. Default
-    /// 0: one for each CPU that the process may use, from 2 to 64.
+    /// Threads that serve HTTP requests; the same number again runs the turns of other nodes, loads and timers. The node's other
+    /// threads and its concurrency follow this number. Default 0: one for each CPU that the process may use, from 2 to 64.
     pub thread_count: usize,
     /// Maximum concurrent turns of imports, campaigns and their timers while other requests arrive. Fewer lower the latency of
     /// decisions, and slow that work. Default 0: eight for each of `thread_count`.
@@ -207,10 +215,10 @@ pub struct NodeOptions {
     pub waiting_bytes_max: usize,
     /// Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
     /// events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
-    /// time. Default 4096: room for the calls that wait during a failover.
+    /// time. Default 0: 512 for each of `thread_count`, and at least 4096, for the calls that wait during a failover.
     pub in_flight_max: usize,
-    /// Maximum customer timers fired per second, such as journey steps and message retries. Default 2000, so
-    /// that the backlog after a day of downtime leaves capacity for requests.
+    /// Maximum customer timers fired per second, such as journey steps and message retries. Default 0: 1000 for each of
+    /// `thread_count`, and at least 2000, so that the backlog after a day of downtime leaves capacity for requests.
     pub wakes_per_second_max: u32,
     /// The timeout of a call, in milliseconds. Default 5000: about as long as a customer in a shop will wait.
     pub deadline_ms: u64,
@@ -326,6 +334,9 @@ impl Default for NodeOptions {
             scylla_user: None,
             scylla_password: None,
             scylla_password_file: None,
+            scylla_bulk_user: None,
+            scylla_bulk_password: None,
+            scylla_bulk_password_file: None,
             scylla_datacenter: None,
             scylla_tls_authority: None,
             scylla_tls_certificate: None,
@@ -362,8 +373,8 @@ impl Default for NodeOptions {
             body_ms_max: 600_000,
             stall_ms: 30_000,
             waiting_bytes_max: 256 << 20,
-            in_flight_max: 4096,
-            wakes_per_second_max: 2_000,
+            in_flight_max: 0,
+            wakes_per_second_max: 0,
             deadline_ms: 5000,
             drain_ms: 15_000,
             start_wait_s: 600,
@@ -438,20 +449,6 @@ impl NodeOptions {
         ))
     }
 
-    /// Resolves the defaults that depend on the machine. The number of CPUs respects a container's limit.
-    #[must_use]
-    pub fn with_machine_defaults(self) -> NodeOptions {
-        let thread_count = match self.thread_count {
-            0 => std::thread::available_parallelism().map_or(0, usize::from).clamp(2, 64),
-            count => count,
-        };
-        let bulk_turns_max = match self.bulk_turns_max {
-            0 => thread_count.saturating_mul(8),
-            count => count,
-        };
-        NodeOptions { thread_count, bulk_turns_max, ..self }
-    }
-
     /// A config file with every key described and commented out at its default.
     pub fn sample() -> String {
         include_str!("../../../docs/rapport.sample.yaml").to_owned()
@@ -486,7 +483,8 @@ impl NodeOptions {
         let secrets = [&self.journal_key_file, &self.journal_old_keys_file, &self.scylla_password_file];
         let channel = [&self.channel_authorities, &self.channel_tls_certificate, &self.channel_tls_key];
         let store = [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key];
-        [http, peer, store, channel, others, secrets].into_iter().flatten().filter_map(Option::as_deref)
+        let files = [http, peer, store, channel, others, secrets].into_iter().flatten();
+        files.chain([&self.scylla_bulk_password_file]).filter_map(Option::as_deref)
     }
 
     /// The connection and retention options of the CQL store.
@@ -589,14 +587,6 @@ mod tests {
         let variables = [("RAPPORT_THREAD_COUNT".to_string(), "two".to_string())];
         let error = NodeOptions::default().with_environment(variables).unwrap_err().to_string();
         assert!(error.contains("RAPPORT_THREAD_COUNT"), "{error}");
-    }
-
-    #[test]
-    fn thread_counts_follow_the_machine_unless_they_are_set() {
-        let cpu_count = std::thread::available_parallelism().unwrap().get();
-        assert_eq!(NodeOptions::default().with_machine_defaults().thread_count, cpu_count.clamp(2, 64));
-        let options = NodeOptions { thread_count: 5, ..NodeOptions::default() }.with_machine_defaults();
-        assert_eq!((options.thread_count, options.bulk_turns_max), (5, 40));
     }
 
     #[test]

@@ -87,7 +87,8 @@ impl NodeStore {
                     };
                     wait.report(&format!("the servers of the scylla store do not answer: {reason}"));
                 };
-                let store = Scylla::connect_with_retry(options.scylla_options(), start_timeout, report_wait);
+                let store =
+                    Scylla::connect_with_retry(options.serving_scylla_options(), start_timeout, report_wait);
                 let store = store.await.map_err(NodeError::Scylla)?;
                 store.retry_for(start_timeout);
                 compare_clocks(&store).await;

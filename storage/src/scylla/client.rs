@@ -1,4 +1,4 @@
-//! The CQL session, with its own threads.
+//! The CQL sessions, with their own threads.
 //!
 //! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
@@ -7,7 +7,7 @@ use super::replication::DatacenterCounts;
 use super::request_limit::{RequestLimit, RequestPermit};
 use super::rows::Rows;
 use super::{datacenter, driver, outcome, tls};
-use crate::{ScyllaOptions, StoreError, metrics};
+use crate::{BulkSession, ScyllaOptions, StoreError, metrics};
 use futures_util::future::{BoxFuture, select_ok};
 use parking_lot::Mutex;
 use scylla::client::execution_profile::ExecutionProfile;
@@ -33,8 +33,6 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
 
-/// I/O threads. Socket work is light, and a second thread would only add context switches.
-const THREADS: usize = 1;
 /// The timeout for administrative statements. Servers wait for schema agreement before they respond.
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause before a failed request is repeated.
@@ -44,6 +42,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(super) struct CqlClient {
     session: Arc<Session>,
+    /// It may be the same one. A prepared statement is valid in both.
+    bulk_session: Arc<Session>,
     pub keyspace: String,
     /// The contact points, formatted for `--scylla`.
     pub hosts: String,
@@ -55,14 +55,14 @@ pub(super) struct CqlClient {
     pub retry_for_ms: Arc<AtomicU64>,
     /// Once it is set, the tables that are written are added to it.
     pub written_tables: OnceLock<Arc<Mutex<BTreeSet<String>>>>,
-    _threads: Arc<DriverThreads>,
+    pub threads: Arc<DriverThreads>,
 }
 
 impl CqlClient {
     /// Connects. Waits as long as `connect_timeout_ms` for each server.
     pub async fn connect(options: &ScyllaOptions) -> Result<CqlClient, StoreError> {
         options.check()?;
-        let threads = DriverThreads::start()?;
+        let threads = DriverThreads::start(options.thread_count)?;
         let profile = ExecutionProfile::builder()
             .consistency(Consistency::LocalQuorum)
             .serial_consistency(Some(SerialConsistency::LocalSerial))
@@ -86,10 +86,18 @@ impl CqlClient {
         if let Some(user) = &options.user {
             builder = builder.user(user, options.password.as_deref().unwrap_or_default());
         }
-        let session = threads.run(driver::connect(builder)).await?;
+
         let hosts = options.hosts.join(",");
-        let session = session
-            .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::describe(&error))))?;
+        let session = threads.connect(builder.clone(), &hosts).await?;
+        let bulk_session = match &options.bulk_session {
+            BulkSession::Shared => Arc::clone(&session),
+            BulkSession::SameRole => threads.connect(builder, &hosts).await?,
+            BulkSession::Role { user, password } => {
+                let builder = builder.user(user, password.as_deref().unwrap_or_default());
+                threads.connect(builder, &format!("{hosts}, as scylla_bulk_user")).await?
+            }
+        };
+
         // By default, the driver would use a replica in any data centre, and that data centre's quorum.
         let configured = options.datacenter.as_deref();
         let datacenter =
@@ -103,7 +111,8 @@ impl CqlClient {
         );
 
         Ok(CqlClient {
-            session: Arc::new(session),
+            session,
+            bulk_session,
             keyspace: options.keyspace.clone(),
             hosts,
             datacenter,
@@ -111,13 +120,13 @@ impl CqlClient {
             hedging: Hedging::new(policy, options),
             retry_for_ms: Arc::default(),
             written_tables: OnceLock::new(),
-            _threads: Arc::new(threads),
+            threads: Arc::new(threads),
         })
     }
 
-    /// The same session, for bulk requests.
+    /// The client for bulk requests.
     pub fn for_bulk(&self) -> CqlClient {
-        CqlClient { limit: self.limit.for_bulk(), ..self.clone() }
+        CqlClient { session: Arc::clone(&self.bulk_session), limit: self.limit.for_bulk(), ..self.clone() }
     }
 
     /// All servers of the cluster.
@@ -410,13 +419,13 @@ fn count_request(statement: &PreparedStatement, kind: &'static str) {
 }
 
 /// A dedicated runtime for the driver, so that a busy shard cannot delay reading responses.
-struct DriverThreads(Option<Runtime>);
+pub(super) struct DriverThreads(Option<Runtime>);
 
 impl DriverThreads {
-    fn start() -> Result<DriverThreads, StoreError> {
+    fn start(count: usize) -> Result<DriverThreads, StoreError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(THREADS)
-            .thread_name("storage-scylla")
+            .worker_threads(count)
+            .thread_name("cql")
             .enable_all()
             .build();
         let start_error =
@@ -424,13 +433,22 @@ impl DriverThreads {
         Ok(DriverThreads(Some(runtime.map_err(start_error)?)))
     }
 
-    async fn run<T: Send + 'static>(
+    /// Runs `work` to its end, even if the caller stops waiting.
+    pub async fn run<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, StoreError> {
         let stopped_error = || StoreError::Unavailable("the CQL client's threads have stopped".into());
         let runtime = self.0.as_ref().ok_or_else(stopped_error)?;
         runtime.spawn(work).await.map_err(|_| stopped_error())
+    }
+
+    /// Opens a session whose tasks run on these threads. An error begins with `target`.
+    async fn connect(&self, builder: SessionBuilder, target: &str) -> Result<Arc<Session>, StoreError> {
+        match self.run(driver::connect(builder)).await? {
+            Ok(session) => Ok(Arc::new(session)),
+            Err(error) => Err(StoreError::Unavailable(format!("{target}: {}", outcome::describe(&error)))),
+        }
     }
 }
 

@@ -532,7 +532,8 @@ fn clock_key(customer: &CustomerKey) -> u64 {
 #[async_trait]
 impl CustomerStore for Scylla {
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {
-        Some(Arc::new(Scylla { client: self.client.for_bulk(), ..self.clone() }))
+        let live = self.live.clone().unwrap_or_else(|| Arc::new(self.clone()));
+        Some(Arc::new(Scylla { client: self.client.for_bulk(), live: Some(live), ..self.clone() }))
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {

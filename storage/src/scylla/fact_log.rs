@@ -42,7 +42,9 @@ impl Scylla {
             let last = self.rows_below(&save.customer, RowKind::Facts, i64::MIN, &end, 1).await?;
             after_us = last.first().map_or(0, |marker| marker.at_ms);
         }
-        self.log().append(Arc::clone(&save.customer.id), after_us, facts.clone()).await
+        // An append carries the facts of all waiting turns, so a bulk turn must not give it its own priority.
+        let live = self.live.as_deref().unwrap_or(self);
+        live.log().append(Arc::clone(&save.customer.id), after_us, facts.clone()).await
     }
 
     /// Removes the personal data from a customer's facts. Must run before its markers are deleted.

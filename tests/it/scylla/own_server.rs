@@ -12,6 +12,7 @@ use serde_json::json;
 
 const KEYSPACE: &str = "guarded";
 const OF_A_CLUSTER: &str = "guarded_together";
+const OF_BULK_WORK: &str = "guarded_bulk";
 const AHEAD_S: &str = "172800";
 
 #[test]
@@ -26,6 +27,8 @@ fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
     let server = OwnServer::start("own", &settings);
     let root = Cql::logged_in(&server.address, "cassandra", "cassandra");
     nobody_gets_in_without_a_password_or_rights(&server, &root);
+
+    bulk_work_and_scans_use_their_own_role(&server, &root);
 
     let home = home_of(&server, KEYSPACE, &[]);
     let node = home.start();
@@ -44,7 +47,6 @@ fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
         "as the server has it, whatever its clock says"
     );
 
-    // A member of a cluster renews nothing at the server: it has to notice all the same. Our own session ended with the kill.
     // Our own session ended with the kill. A member of a cluster renews nothing at the server: it has to notice all the same.
     let root = Cql::logged_in(&server.address, "cassandra", "cassandra");
     let home = home_of(&server, OF_A_CLUSTER, &[("RAPPORT_PEER", "127.0.0.1:0")]);
@@ -100,7 +102,7 @@ fn nobody_gets_in_without_a_password_or_rights(server: &OwnServer, root: &Cql) {
     }
     let (code, output) = migrate(KEYSPACE, Some(("stranger", "secret")));
     assert!(code == Some(1) && output.contains("grant the role"), "{output}");
-    for keyspace in [KEYSPACE, OF_A_CLUSTER] {
+    for keyspace in [KEYSPACE, OF_A_CLUSTER, OF_BULK_WORK] {
         let (code, output) = migrate(keyspace, Some(("cassandra", "cassandra")));
         assert_eq!(code, Some(0), "{output}");
         root.run(&format!("GRANT SELECT ON KEYSPACE {keyspace} TO rapport"));
@@ -124,6 +126,25 @@ fn nobody_gets_in_without_a_password_or_rights(server: &OwnServer, root: &Cql) {
         assert!(stderr.contains("grant the role SELECT and MODIFY"), "{role}: {stderr}");
         assert!(!stderr.contains("secret"), "a password is shown: {stderr}");
     }
+}
+
+/// The role `stranger` has no permissions, so its requests are the ones that fail.
+fn bulk_work_and_scans_use_their_own_role(server: &OwnServer, root: &Cql) {
+    let role = [("RAPPORT_SCYLLA_BULK_USER", "stranger"), ("RAPPORT_SCYLLA_BULK_PASSWORD", "secret")];
+    let home = home_of(server, OF_BULK_WORK, &role);
+    let node = home.start();
+    let client = node.client();
+    let import =
+        || client.lines("/v1/imports/tags", r#"{"customer": "bob", "source": "crm", "set": {"step": 1}}"#);
+
+    assert_eq!(client.send_event(&event("live", "ann", 1)).accepted, 1);
+    assert_eq!((import().status, client.get("/v1/customers").status), (503, 503));
+
+    for permission in ["SELECT", "MODIFY"] {
+        root.run(&format!("GRANT {permission} ON KEYSPACE {OF_BULK_WORK} TO stranger"));
+    }
+    until("the import to succeed", || (import().status == 200).then_some(()));
+    assert_eq!(client.get("/v1/customers").ok()["customers"].as_array().map(Vec::len), Some(2));
 }
 
 fn the_wrong_clock_is_reported(node: &Node) {

@@ -14,7 +14,7 @@ journalOldKeys: {journal_old_keys_file: /journal-old-keys/keys}
 
 {{- /* The secrets in a map of options, as JSON. They go into a Secret instead of the pod spec. */ -}}
 {{- define "rapport.inline-secrets" -}}
-{{ pick (. | default dict) "journal_key" "journal_old_keys" "oidc_client_secret" "scylla_password" | toJson }}
+{{ pick (. | default dict) "journal_key" "journal_old_keys" "oidc_client_secret" "scylla_password" "scylla_bulk_password" | toJson }}
 {{- end }}
 
 {{- /* An option as the text of its variable. */ -}}

@@ -25,6 +25,9 @@ impl NodeOptions {
         if self.journal_key.as_ref().is_some_and(|key| key.len() < 16) {
             return invalid("journal_key must have at least 16 bytes; `openssl rand -hex 32` generates one");
         }
+        if self.scylla_bulk_password.is_some() && self.scylla_bulk_user.is_none() {
+            return invalid("scylla_bulk_password needs scylla_bulk_user");
+        }
         self.check_cluster()?;
         self.check_web_origins()?;
         self.check_allowed_hosts()?;
@@ -58,8 +61,6 @@ impl NodeOptions {
             ("body_ms_max", self.body_ms_max),
             ("stall_ms", self.stall_ms),
             ("waiting_bytes_max", self.waiting_bytes_max as u64),
-            ("in_flight_max", self.in_flight_max as u64),
-            ("wakes_per_second_max", self.wakes_per_second_max.into()),
             ("deadline_ms", self.deadline_ms),
         ];
         match counts.iter().find(|(_, value)| *value == 0) {
@@ -198,7 +199,8 @@ mod tests {
             (NodeOptions { http_tls_key: Some("k".into()), ..defaults() }, "http_tls_certificate"),
             (NodeOptions { allowed_hosts: "https://a.example".into(), ..defaults() }, "allowed_hosts"),
             (NodeOptions { scylla_tls_key: Some("k".into()), ..defaults() }, "scylla_tls_authority"),
-            (NodeOptions { in_flight_max: 0, ..defaults() }, "in_flight_max"),
+            (NodeOptions { deadline_ms: 0, ..defaults() }, "deadline_ms"),
+            (NodeOptions { scylla_bulk_password: Some("p".into()), ..defaults() }, "scylla_bulk_user"),
             (NodeOptions { log: "verbose".into(), ..defaults() }, "no level verbose"),
         ] {
             let error = options.check().unwrap_err().to_string();
