@@ -153,6 +153,16 @@ impl ScanCursor {
         self.0.parse().ok()
     }
 
+    /// The tokens of a range that follow a cursor; `None` if none is left.
+    pub fn remaining(tokens: TokenRange, after: Option<&Self>) -> Result<Option<TokenRange>, StoreError> {
+        let (first, last) = tokens.into_inner();
+        match after.map(ScanCursor::token) {
+            None => Ok(Some(first..=last)),
+            Some(Some(token)) => Ok((token < last).then(|| first.max(token + 1)..=last)),
+            Some(None) => Err(StoreError::Unavailable("invalid scan cursor".into())),
+        }
+    }
+
     /// The fraction of the token space before the cursor, from 0 to 1.
     pub fn progress(&self) -> Option<f64> {
         Some((self.token()? as f64 - i64::MIN as f64) / 2f64.powi(64))
@@ -173,6 +183,21 @@ pub struct CustomerPage {
     pub customers: Vec<(Arc<str>, StoredCustomer)>,
     /// The cursor of the next page; `None` after the last.
     pub next: Option<ScanCursor>,
+}
+
+/// A page whose states may not be assembled yet. That is most of a scan's work, so the caller chooses its thread.
+pub struct RawCustomerPage {
+    pub customers: RawCustomers,
+    pub next: Option<ScanCursor>,
+}
+
+/// Assembles the [customers of a page](CustomerPage::customers).
+pub type RawCustomers = Box<dyn FnOnce() -> Result<Vec<(Arc<str>, StoredCustomer)>, StoreError> + Send>;
+
+impl From<CustomerPage> for RawCustomerPage {
+    fn from(CustomerPage { customers, next }: CustomerPage) -> Self {
+        RawCustomerPage { customers: Box::new(|| Ok(customers)), next }
+    }
 }
 
 #[async_trait]
@@ -230,6 +255,11 @@ pub trait CustomerStore: Send + Sync {
         Err(StoreError::Unavailable("this store can't be scanned".into()))
     }
 
+    /// Like [`scan`](Self::scan).
+    async fn scan_raw(&self, tokens: TokenRange, rows_max: usize) -> Result<RawCustomerPage, StoreError> {
+        self.scan(tokens, rows_max).await.map(RawCustomerPage::from)
+    }
+
     /// Scans all tokens after a cursor, or from the start if it is `None`.
     async fn scan_all(&self, after: Option<ScanCursor>, rows_max: usize) -> Result<CustomerPage, StoreError> {
         self.scan_range(i64::MIN..=i64::MAX, after, rows_max).await
@@ -242,12 +272,9 @@ pub trait CustomerStore: Send + Sync {
         after: Option<ScanCursor>,
         rows_max: usize,
     ) -> Result<CustomerPage, StoreError> {
-        let (first, last) = tokens.into_inner();
-        match after.map(|cursor| cursor.token()) {
-            None => self.scan(first..=last, rows_max).await,
-            Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max).await,
-            Some(Some(_)) => Ok(CustomerPage { customers: Vec::new(), next: None }),
-            Some(None) => Err(StoreError::Unavailable("invalid scan cursor".into())),
+        match ScanCursor::remaining(tokens, after.as_ref())? {
+            Some(tokens) => self.scan(tokens, rows_max).await,
+            None => Ok(CustomerPage { customers: Vec::new(), next: None }),
         }
     }
 }

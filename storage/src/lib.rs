@@ -35,8 +35,8 @@ pub mod metrics;
 pub mod check;
 
 pub use customer_store::{
-    ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save,
-    ScanCursor, StoredCustomer, TokenRange, token_range,
+    ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, Fence, PlanRow,
+    RawCustomerPage, RawCustomers, Save, ScanCursor, StoredCustomer, TokenRange, token_range,
 };
 pub use decision_log::{DecisionLog, Page, RawPage};
 pub use due_index::{BULK_TIMERS_OFFSET, PARKED_OFFSET, TimerIndex, TimerRow};

@@ -8,7 +8,7 @@
 //! Materialized views and features that only one of the two servers has are not needed.
 //!
 //! Reading order: encoding (`write_timestamp`, `dead_spans`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `hedging`,
-//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
+//! `statements`, `outcome`), customers (`customer_row`, `customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
 //! `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
@@ -25,6 +25,7 @@ mod hedging;
 mod driver;
 mod rows;
 mod statements;
+mod customer_row;
 mod customer_store;
 mod decision_log;
 mod scan;

@@ -4,6 +4,7 @@
 //! and a [dead span](super::dead_spans), which supersede the writes in flight. The turn's rows share its timestamp.
 
 use super::cell;
+use super::customer_row::CustomerRow;
 use super::dead_spans::DeadSpans;
 use super::statements::{RowStatements, SLOTS};
 use super::write_timestamp::WriteTimestamp;
@@ -11,14 +12,13 @@ use super::{ScannedCustomer, Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
-    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactOffset, Fence, Save, Store,
-    StoreError, StoredCustomer, TokenRange,
+    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactOffset, Fence, RawCustomerPage, Save,
+    Store, StoreError, StoredCustomer, TokenRange,
 };
 use async_trait::async_trait;
 use futures_util::future::join;
 use scylla::serialize::value::SerializeValue;
 use scylla::statement::prepared::PreparedStatement;
-use scylla::value::{CqlValue, Row};
 use std::sync::Arc;
 
 /// The values of the `kind` column in a customer's partition.
@@ -102,10 +102,9 @@ impl Scylla {
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
         let rows = self.client.read(&self.statements.load, (&*customer.id,)).await?;
-        let row = rows.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
-        let Some(row) = row else { return Ok(None) };
+        let Some(row) = CustomerRow::last(&rows)? else { return Ok(None) };
 
-        let loaded = customer_from_cells(&row.columns[1..])?;
+        let loaded = row.assemble()?;
         if let Some((_, timestamp)) = &loaded {
             self.write_clock.record_read(clock_key(customer), *timestamp);
         }
@@ -510,20 +509,6 @@ fn known_base(save: &Save) -> Option<WriteBase<'_>> {
     }
 }
 
-/// Rebuilds a customer from a row's cells. Returns `None` for a row without a state, which is left over from an uncommitted write.
-pub(super) fn customer_from_cells(
-    cells: &[Option<CqlValue>],
-) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
-    match &blobs(cells)[..] {
-        [Some(state), changes @ ..] => cell::assemble(state, changes).map(Some),
-        _ => Ok(None),
-    }
-}
-
-pub(super) fn blobs(cells: &[Option<CqlValue>]) -> Vec<Option<&[u8]>> {
-    cells.iter().map(|cell| Some(cell.as_ref()?.as_blob()?.as_slice())).collect()
-}
-
 /// The customer's key in the write clock. Hashed separately, so that customers with the same `hash` get different keys.
 fn clock_key(customer: &CustomerKey) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(customer.id.as_bytes(), 0x6d61_726b)
@@ -549,6 +534,11 @@ impl CustomerStore for Scylla {
     }
 
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
+        let RawCustomerPage { customers, next } = self.scan_page(tokens, rows_max).await?;
+        Ok(CustomerPage { customers: customers()?, next })
+    }
+
+    async fn scan_raw(&self, tokens: TokenRange, rows_max: usize) -> Result<RawCustomerPage, StoreError> {
         self.scan_page(tokens, rows_max).await
     }
 

@@ -1,10 +1,10 @@
 //! Reads a customer's contacts and decisions, newest first, skipping those of uncommitted turns.
 
-use super::customer_store::{RowKind, customer_from_cells};
+use super::customer_store::RowKind;
 use super::dead_spans::DeadSpans;
 use super::statements::RowStatements;
 use super::write_timestamp::WriteTimestamp;
-use super::{Scylla, outcome};
+use super::{Scylla, cell, outcome};
 use crate::decision_chain::ChainLink;
 use crate::{
     ContactRow, CustomerKey, DecisionLog, DecisionRow, Page, PlanRow, PurgeProgress, RawPage,
@@ -193,7 +193,11 @@ impl Scylla {
         let response = self.client.read(&self.statements.load_with_dead_spans, (&*customer.id,)).await?;
         let row = response.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         let columns = row.map(|row| row.columns).unwrap_or_default();
-        let saved = customer_from_cells(columns.get(2..).unwrap_or_default())?;
+        let blobs = Vec::from_iter(columns.iter().map(|column| Some(&column.as_ref()?.as_blob()?[..])));
+        let saved = match &blobs[..] {
+            [_id, _spans, Some(state), deltas @ ..] => Some(cell::assemble(state, deltas)?),
+            _ => None,
+        };
         let last = saved.map_or(WriteTimestamp::NEVER, |(_, timestamp)| timestamp);
 
         let recorded = columns.get(1).and_then(|column| column.as_ref()?.as_map());

@@ -2,12 +2,12 @@
 //!
 //! Two ids with the same token would be seen as one, which is very unlikely with 64 bits.
 
-use super::customer_store::{blobs, customer_from_cells};
+use super::customer_row::CustomerRow;
+use super::rows::Rows;
 use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, cell, outcome};
-use crate::{CustomerPage, ScanCursor, StoreError, StoredCustomer, TokenRange};
+use crate::{RawCustomerPage, ScanCursor, StoreError, StoredCustomer, TokenRange};
 use scylla::response::{PagingState, PagingStateResponse};
-use scylla::value::{CqlValue, Row};
 use std::sync::Arc;
 
 /// Rows of one response. At the limit of 1 MiB for a customer this stays below the frame size of Cassandra; ScyllaDB also cuts
@@ -25,83 +25,76 @@ pub struct ScannedCustomer {
     pub(super) timestamp: WriteTimestamp,
 }
 
-/// Called with each customer's id and cells.
-type Visitor<'a> = &'a mut (dyn FnMut(&str, &[Option<CqlValue>]) -> Result<(), StoreError> + Send);
-
 impl Scylla {
     /// Scans one page, tolerating corrupt customers, which are returned as `Err(id)`.
     pub async fn scan_restored(
         &self,
         tokens: TokenRange,
     ) -> Result<(Vec<Result<ScannedCustomer, Arc<str>>>, Option<ScanCursor>), StoreError> {
-        let mut customers = Vec::new();
-        let visit: Visitor<'_> = &mut |id, cells| {
-            if let [Some(state), changes @ ..] = &blobs(cells)[..] {
-                let assembled = cell::assemble(state, changes).ok();
-                let id = Arc::<str>::from(id);
-                let is_rolled_back = assembled.is_none();
-                customers.push(match assembled.or_else(|| cell::roll_back(state, changes)) {
-                    Some((stored, timestamp)) => {
-                        Ok(ScannedCustomer { id, stored, is_rolled_back, timestamp })
-                    }
-                    None => Err(id),
-                });
-            }
-            Ok(())
+        let (rows, next) = self.read_customer_rows(tokens, ROWS_PER_RESPONSE as usize).await?;
+        let scanned = |row: CustomerRow<'_>| {
+            let state = row.state?;
+            let assembled = cell::assemble(state, &row.deltas).ok();
+            let id = Arc::<str>::from(row.id);
+            let is_rolled_back = assembled.is_none();
+            Some(match assembled.or_else(|| cell::roll_back(state, &row.deltas)) {
+                Some((stored, timestamp)) => Ok(ScannedCustomer { id, stored, is_rolled_back, timestamp }),
+                None => Err(id),
+            })
         };
-        let next = self.visit_page(tokens, ROWS_PER_RESPONSE as usize, visit).await?;
-        Ok((customers, next))
+        Ok((CustomerRow::all(&rows)?.into_iter().filter_map(scanned).collect(), next))
     }
 
     pub(super) async fn scan_page(
         &self,
         tokens: TokenRange,
         rows_max: usize,
-    ) -> Result<CustomerPage, StoreError> {
-        let mut customers = Vec::new();
-        let visit: Visitor<'_> = &mut |id, cells| {
-            customers.extend(customer_from_cells(cells)?.map(|(stored, _)| (Arc::<str>::from(id), stored)));
-            Ok(())
+    ) -> Result<RawCustomerPage, StoreError> {
+        // All scans of a node call from one thread, and finding a page's last row takes a pass over it.
+        let store = self.clone();
+        let read = async move { store.read_customer_rows(tokens, rows_max).await };
+        let (rows, next) = self.client.threads.run(read).await??;
+
+        let assemble = move || {
+            let mut customers = Vec::new();
+            for row in CustomerRow::all(&rows)? {
+                customers.extend(row.assemble()?.map(|(stored, _)| (row.id.into(), stored)));
+            }
+            Ok(customers)
         };
-        let next = self.visit_page(tokens, rows_max, visit).await?;
-        Ok(CustomerPage { customers, next })
+        Ok(RawCustomerPage { customers: Box::new(assemble), next })
     }
 
-    async fn visit_page(
+    async fn read_customer_rows(
         &self,
         tokens: TokenRange,
         rows_max: usize,
-        visit: Visitor<'_>,
-    ) -> Result<Option<ScanCursor>, StoreError> {
+    ) -> Result<(Rows, Option<ScanCursor>), StoreError> {
+        let client = self.client.for_bulk();
         let limit = i32::try_from(rows_max.max(1)).unwrap_or(i32::MAX);
         // No row has the smallest token, and servers read it as the wrap-around of the ring.
         let values = ((*tokens.start()).max(i64::MIN + 1), *tokens.end(), limit);
-        let mut count = 0;
-        let mut bytes = 0;
-        let mut last = String::new();
-        let mut paging = PagingState::start();
+
+        let (page, mut paging) =
+            client.read_page(&self.statements.scan, &values, PagingState::start()).await?;
+        let mut bytes = page.rows_bytes_size();
+        let mut rows = Rows::new(page);
         let has_more = loop {
-            let (response, paging_response) =
-                self.client.read_page(&self.statements.scan, &values, paging).await?;
-            bytes += response.rows_bytes_size();
-            for row in response.rows::<Row>().map_err(|error| outcome::decode_error(&error))? {
-                let row = row.map_err(|error| outcome::decode_error(&error))?;
-                let (Some(Some(CqlValue::Text(id))), cells) = (row.columns.first(), &row.columns[1..]) else {
-                    return Err(outcome::decode_error(&"a customer without an id"));
-                };
-                count += 1;
-                last.clone_from(id);
-                visit(id, cells)?;
-            }
-            match paging_response {
-                _ if count == limit => break true,
+            let state = match paging {
+                _ if rows.rows_num() == limit as usize => break true,
                 PagingStateResponse::NoMorePages => break false,
                 PagingStateResponse::HasMorePages { .. } if bytes >= PAGE_BYTES_MAX => break true,
-                PagingStateResponse::HasMorePages { state } => paging = state,
-            }
+                PagingStateResponse::HasMorePages { state } => state,
+            };
+            let (page, next) = client.read_page(&self.statements.scan, &values, state).await?;
+            bytes += page.rows_bytes_size();
+            rows.push(page);
+            paging = next;
         };
-        let next = has_more.then(|| self.token(&last)).transpose()?;
-        Ok(next.map(|token| ScanCursor(token.to_string())))
+
+        let last = CustomerRow::last(&rows)?.filter(|_| has_more);
+        let next = last.map(|last| self.token(last.id)).transpose()?;
+        Ok((rows, next.map(|token| ScanCursor(token.to_string()))))
     }
 
     pub(super) fn token(&self, id: &str) -> Result<i64, StoreError> {

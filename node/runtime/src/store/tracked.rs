@@ -9,9 +9,9 @@ use storage::shared_log::SharedLog;
 use storage::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, Erasure,
     FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, LogInfo, Page, PlanRow,
-    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, RawPage, Record, RecordWrite,
-    RetentionCutoffs, Row, RowRange, RowStore, Save, Store, StoreError, StoredCustomer, StoredDictionary,
-    StoredFacts, TimerIndex, TimerRow, TokenRange,
+    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, RawCustomerPage, RawPage, Record,
+    RecordWrite, RetentionCutoffs, Row, RowRange, RowStore, Save, Store, StoreError, StoredCustomer,
+    StoredDictionary, StoredFacts, TimerIndex, TimerRow, TokenRange,
 };
 
 /// Wraps a store.
@@ -103,6 +103,7 @@ forward! {
         fn restore(save: Save) -> ();
         fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure;
         fn scan(tokens: TokenRange, rows_max: usize) -> CustomerPage;
+        fn scan_raw(tokens: TokenRange, rows_max: usize) -> RawCustomerPage;
     }
 
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {

@@ -7,7 +7,7 @@ use crate::Core;
 use actors::serving::shard::list_index::{self, FORMER_MEMBER_MS};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use node_api::scan::{ListFilter, ScanPage};
+use node_api::scan::ListFilter;
 use node_runtime::store::kv::{Document, unreadable};
 use playbook::base::customer_id::CustomerId;
 use playbook::rules::expr::Expr;
@@ -74,17 +74,16 @@ pub(super) async fn is_usable(core: &Core, filter: &ListFilter) -> Result<bool, 
     Ok(state(&*core.store).peek().await?.is_some_and(|state| state.is_complete && state.store == fingerprint))
 }
 
-/// Like [`scan_range`](storage::CustomerStore::scan_range), but skips most customers who are on none of the page's lists.
-pub(super) async fn read(core: &Core, page: &ScanPage, rows_max: usize) -> Result<CustomerPage, StoreError> {
+/// Like [`scan`](storage::CustomerStore::scan), but skips most customers who are on none of the filter's lists.
+pub(super) async fn read(
+    core: &Core,
+    filter: &ListFilter,
+    tokens: TokenRange,
+    rows_max: usize,
+) -> Result<CustomerPage, StoreError> {
     let bulk_store = core.store.for_bulk();
     let store = bulk_store.as_deref().unwrap_or(&*core.store);
-    let first = match page.after.as_ref().map(ScanCursor::token) {
-        None => *page.tokens.start(),
-        Some(Some(token)) if token < *page.tokens.end() => (token + 1).max(*page.tokens.start()),
-        Some(Some(_)) => return Ok(CustomerPage { customers: Vec::new(), next: None }),
-        Some(None) => return Err(StoreError::Unavailable("invalid scan cursor".into())),
-    };
-    let entries = read_entries(store, &page.filter, first..=*page.tokens.end(), rows_max).await?;
+    let entries = read_entries(store, filter, tokens, rows_max).await?;
     let last = entries.last().filter(|_| entries.len() == rows_max);
     let next = last.map(|(token, _)| ScanCursor::from(token.to_string()));
     let loads = entries.into_iter().map(|(token, id)| async move {

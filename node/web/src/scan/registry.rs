@@ -29,6 +29,8 @@ const ENDED_LISTED_MAX: usize = 20;
 const PARTS_MAX: usize = 1_024;
 /// The minimum and maximum parts per node. A node needs several, so that a lost node's work is spread over the others.
 const PARTS_PER_NODE: (usize, usize) = (4, 16);
+/// A part has one read in flight, so a large node may have this many for each thread instead.
+const PARTS_PER_THREAD: usize = 2;
 
 /// Maximum concurrent counts of one kind in a cluster. They share one throttle, so more would only be slower.
 const COUNTS_MAX: usize = 8;
@@ -124,6 +126,7 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
         parts_done: 0,
         shards: assign_shards(
             core.node.ownership().placement().owners().map(|(shard, node, _)| (shard, node)),
+            core.options.thread_count,
         ),
         after,
         rotation,
@@ -329,10 +332,11 @@ fn shard_id(core: &Core, stored: u32) -> ShardId {
 }
 
 /// Chooses a shard for each part, so that all nodes get the same number of parts. Hashing would not achieve that for so few.
-fn assign_shards<'a>(owners: impl Iterator<Item = (ShardId, &'a NodeId)>) -> Vec<u32> {
+fn assign_shards<'a>(owners: impl Iterator<Item = (ShardId, &'a NodeId)>, thread_count: usize) -> Vec<u32> {
     let mut by_node: BTreeMap<&NodeId, Vec<u32>> = BTreeMap::new();
     owners.for_each(|(shard, node)| by_node.entry(node).or_default().push(shard.0));
     let (min, max) = PARTS_PER_NODE;
+    let max = max.max(thread_count.saturating_mul(PARTS_PER_THREAD));
     let per_node = if by_node.len() > 1 { (PARTS_MAX / by_node.len()).clamp(min, max) } else { min };
     let round = |index: usize| by_node.values().map(move |shards| shards[index * shards.len() / per_node]);
     (0..per_node).flat_map(round).collect()

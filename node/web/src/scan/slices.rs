@@ -7,7 +7,7 @@ use crate::error::Problem;
 use actix_web::web;
 use node_api::scan::ScanPage;
 use std::sync::Arc;
-use storage::{CustomerPage, ScanCursor, StoreError, StoredCustomer};
+use storage::{RawCustomerPage, RawCustomers, ScanCursor, StoreError, StoredCustomer};
 
 pub(super) struct SliceReader<'a> {
     core: &'a Core,
@@ -17,7 +17,7 @@ pub(super) struct SliceReader<'a> {
 }
 
 pub(super) struct Slice {
-    customers: Vec<(Arc<str>, StoredCustomer)>,
+    customers: RawCustomers,
     slot: Slot,
 }
 
@@ -33,11 +33,17 @@ impl<'a> SliceReader<'a> {
         if rows == 0 {
             return Ok(None);
         }
+        let after = self.rest.after.take();
+        let Some(tokens) = ScanCursor::remaining(self.rest.tokens.clone(), after.as_ref())? else {
+            self.rest.rows_max = 0;
+            return Ok(None);
+        };
+
         let slot = core.read_throttle.take_slot().await;
-        let CustomerPage { customers, next } = if self.uses_index {
-            lists::read(core, &self.rest, rows).await?
+        let RawCustomerPage { customers, next } = if self.uses_index {
+            lists::read(core, &self.rest.filter, tokens, rows).await?.into()
         } else {
-            core.store.scan_range(self.rest.tokens.clone(), self.rest.after.take(), rows).await?
+            core.store.scan_raw(tokens, rows).await?
         };
         self.rest.rows_max = if next.is_some() { self.rest.rows_max - rows } else { 0 };
         self.rest.after = next;
@@ -51,15 +57,16 @@ impl<'a> SliceReader<'a> {
 }
 
 impl Slice {
-    /// Runs `work` on a blocking thread.
+    /// Assembles the states and runs `work`, on a blocking thread.
     pub async fn process<R: Send + 'static>(
         self,
         core: &Core,
         work: impl FnOnce(&[(Arc<str>, StoredCustomer)]) -> R + Send + 'static,
     ) -> Result<R, Problem> {
         let Slice { customers, slot } = self;
-        let result = throttled(core, async { web::block(move || work(&customers)).await }).await;
+        let assemble_and_work = move || customers().map(|customers| work(&customers));
+        let result = throttled(core, async { web::block(assemble_and_work).await }).await;
         core.read_throttle.release(slot, core.router.live_call_total());
-        result.map_err(|error| Problem::internal("internal", error.to_string()))
+        Ok(result.map_err(|error| Problem::internal("internal", error.to_string()))??)
     }
 }

@@ -18,15 +18,17 @@ const LIVE_TRAFFIC_WINDOW: Duration = Duration::from_secs(1);
 
 /// Customers per slice: one response of a CQL server.
 pub(super) const SLICE_ROWS: usize = 200;
-/// Under live traffic slices are small, since a concurrent decision may have to wait for a whole one.
-const LIVE_SLICE_ROWS: usize = 25;
+/// Under live traffic slices are small, since a concurrent decision may have to wait for a whole one. The more cores, the less likely that is.
+const LIVE_SLICE_ROWS: (usize, usize) = (25, 100);
+const LIVE_SLICE_ROWS_PER_THREAD: usize = 6;
 
-/// A read of a CQL server mostly waits for the network, so even a small node has this many in flight.
-const REMOTE_READS_MIN: usize = 8;
+/// A read of a CQL server mostly waits for the network.
+const REMOTE_READS_PER_THREAD: usize = 4;
 
 pub(crate) struct ScanThrottle {
     slots: Arc<Semaphore>,
     slot_count: usize,
+    live_slice_rows: usize,
     /// The router's total of live calls, and when it last changed.
     traffic: Mutex<(usize, Option<Instant>)>,
 }
@@ -40,12 +42,20 @@ pub(super) struct Slot {
 impl ScanThrottle {
     pub(crate) fn new(slot_count: usize) -> ScanThrottle {
         let slot_count = slot_count.clamp(1, Semaphore::MAX_PERMITS);
-        ScanThrottle { slots: Arc::new(Semaphore::new(slot_count)), slot_count, traffic: Mutex::default() }
+        let slots = Arc::new(Semaphore::new(slot_count));
+        ScanThrottle { slots, slot_count, live_slice_rows: LIVE_SLICE_ROWS.0, traffic: Mutex::default() }
     }
 
     pub(crate) fn for_reads(options: &NodeOptions) -> ScanThrottle {
-        let minimum = if options.store == StoreKind::Scylla { REMOTE_READS_MIN } else { 1 };
-        ScanThrottle::new(options.thread_count.max(minimum))
+        let threads = options.thread_count;
+        if options.store != StoreKind::Scylla {
+            return ScanThrottle::new(threads);
+        }
+
+        let (min, max) = LIVE_SLICE_ROWS;
+        let live_slice_rows = threads.saturating_mul(LIVE_SLICE_ROWS_PER_THREAD).clamp(min, max);
+        let slot_count = threads.max(2).saturating_mul(REMOTE_READS_PER_THREAD);
+        ScanThrottle { live_slice_rows, ..ScanThrottle::new(slot_count) }
     }
 
     pub(super) async fn take_slot(&self) -> Slot {
@@ -59,7 +69,7 @@ impl ScanThrottle {
 
     /// How many rows to read at once.
     pub(super) fn slice_rows(&self) -> usize {
-        if is_live(self.traffic.lock().1) { LIVE_SLICE_ROWS } else { SLICE_ROWS }
+        if is_live(self.traffic.lock().1) { self.live_slice_rows } else { SLICE_ROWS }
     }
 
     /// Releases a slot. The cooldown delays the next slice, not the caller.
