@@ -1,8 +1,8 @@
 //! The peer protocol: calls forwarded to a shard's owner, their replies, and cluster messages (opaque bytes).
 //!
-//! Length-delimited MessagePack over TCP, with one connection from a node to each peer that it calls. Calls are multiplexed by
-//! number; each carries its deadline and routing epoch. Every queue is bounded, and rejects instead of blocking when full. All
-//! sockets run on a dedicated thread, so that leases are renewed regardless of HTTP load.
+//! Length-delimited MessagePack over TCP. A node opens up to two connections to a peer, one for each [`Plane`], so that no lease waits
+//! behind calls. Calls are multiplexed by number; each carries its deadline and routing epoch. Every queue is bounded, and rejects
+//! instead of blocking when full.
 //!
 //! Reading order: [`frame`], [`handshake`], outbound connections (`link`), `inbound` connections, [`tls`], certificate expiry
 //! (`certificate`) and rotation ([`renewal`]). For shard ownership, see [`crate::routing`].
@@ -23,7 +23,6 @@ mod tls_tests;
 use crate::error::NodeError;
 use cluster::NodeId;
 use frame::{CallOutcome, Frame, RoutedCall};
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use handshake::Handshake;
 use in_process::InProcessNetwork;
@@ -35,14 +34,16 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tls::Tls;
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 /// How long to wait for a response beyond the call's deadline: a late response is better than an unknown outcome.
 const RESPONSE_GRACE: Duration = Duration::from_secs(1);
-/// Maximum number of outbound links; larger than any cluster.
-const LINKS_MAX: usize = 1_024;
+/// Maximum number of outbound links; more than any cluster needs.
+const LINKS_MAX: usize = 2_048;
+/// Capacity of a link's queue of cluster messages; excess messages are dropped.
+const MESSAGES_MAX: usize = 256;
 
 /// Handles calls and messages from other nodes.
 pub trait PeerHandler: Send + Sync {
@@ -76,21 +77,36 @@ pub struct PeerLimits {
     pub in_flight_max: usize,
     /// The largest frame, in bytes.
     pub frame_bytes_max: usize,
+    /// The threads that carry calls.
+    pub thread_count: usize,
 }
+
+/// A class of traffic. Each has its own connections and threads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Plane {
+    /// Cluster messages and notifications.
+    Control,
+    /// Calls and relayed work.
+    Data,
+}
+
+const PLANES: [Plane; 2] = [Plane::Control, Plane::Data];
 
 /// The peer listener and the outbound links to other nodes.
 pub struct Peers {
     context: Arc<PeerContext>,
-    runtime: Handle,
-    links: Mutex<HashMap<String, Arc<Link>>>,
+    links: Mutex<HashMap<(String, Plane), Arc<Link>>>,
     address: Option<SocketAddr>,
-    stop: Mutex<Option<oneshot::Sender<()>>>,
+    /// Empty once stopped.
+    runtimes: Mutex<Vec<Runtime>>,
 }
 
 /// State shared by all connections.
 struct PeerContext {
     handshake: Handshake,
     limits: PeerLimits,
+    control_thread: Handle,
+    data_threads: Handle,
     handler: OnceLock<Arc<dyn PeerHandler>>,
     next_call_id: AtomicU64,
     connection_count: AtomicUsize,
@@ -101,7 +117,7 @@ struct PeerContext {
 }
 
 impl Peers {
-    /// Listens for other nodes on a dedicated thread. Calls are rejected until [`Peers::set_handler`] is called.
+    /// Listens for other nodes on dedicated threads. Calls are rejected until [`Peers::set_handler`] is called.
     pub fn start(
         listen: &str,
         handshake: Handshake,
@@ -109,10 +125,24 @@ impl Peers {
         tls: Option<Tls>,
         network: Option<InProcessNetwork>,
     ) -> Result<Arc<Peers>, NodeError> {
-        let (stop, stopped) = oneshot::channel::<()>();
+        let listen_error = |error: std::io::Error| NodeError::not_listening("--peer", listen, &error);
+        let listener = network.is_none().then(|| bind(listen)).transpose().map_err(listen_error)?;
+        let address = listener.as_ref().map(TcpListener::local_addr).transpose().map_err(listen_error)?;
+
+        let control = start_threads("peers-control", 1)?;
+        let data = match start_threads("peers", limits.thread_count) {
+            Ok(data) => data,
+            Err(error) => {
+                // Dropping it would panic inside the caller's runtime.
+                control.shutdown_background();
+                return Err(error);
+            }
+        };
         let context = Arc::new(PeerContext {
             handshake,
             limits,
+            control_thread: control.handle().clone(),
+            data_threads: data.handle().clone(),
             handler: OnceLock::new(),
             next_call_id: AtomicU64::new(1),
             connection_count: AtomicUsize::new(0),
@@ -121,42 +151,15 @@ impl Peers {
             in_process: network.map(|network| (network, listen.to_owned())),
         });
 
-        let (address, accept_loop) = match &context.in_process {
-            Some((network, _)) => {
-                (None, inbound::accept_in_process(Arc::clone(&context), network.listen(listen)).boxed())
-            }
-            None => {
-                let listen_error = |error: std::io::Error| NodeError::not_listening("--peer", listen, &error);
-                let listener = TcpListener::bind(listen).map_err(listen_error)?;
-                listener.set_nonblocking(true).map_err(listen_error)?;
-                let address = listener.local_addr().map_err(listen_error)?;
-                (Some(address), inbound::accept(Arc::clone(&context), listener).boxed())
-            }
-        };
+        if let Some(listener) = listener {
+            control.spawn(inbound::accept(Arc::clone(&context), listener));
+        }
+        if let Some((network, _)) = &context.in_process {
+            control.spawn(inbound::accept_in_process(Arc::clone(&context), network.listen(listen)));
+        }
 
-        // Built last: dropping a runtime on an early return would panic inside the caller's runtime.
-        let thread_error = |error: std::io::Error| NodeError::system("a thread", &error);
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(thread_error)?;
-        let handle = runtime.handle().clone();
-
-        let serve = move || {
-            runtime.block_on(async move {
-                tokio::select! {
-                    () = accept_loop => {}
-                    // An error means that `Peers` was dropped, which also stops the thread.
-                    _ = stopped => {}
-                }
-            });
-        };
-        std::thread::Builder::new().name("peers".into()).spawn(serve).map_err(thread_error)?;
-
-        Ok(Arc::new(Peers {
-            context,
-            runtime: handle,
-            links: Mutex::default(),
-            address,
-            stop: Mutex::new(Some(stop)),
-        }))
+        let runtimes = Mutex::new(vec![control, data]);
+        Ok(Arc::new(Peers { context, links: Mutex::default(), address, runtimes }))
     }
 
     /// Sets the handler for inbound calls. Only the first call has an effect.
@@ -228,7 +231,7 @@ impl Peers {
         deadline: Instant,
         frame: impl FnOnce(u64) -> Frame,
     ) -> Result<Vec<CallOutcome>, PeerError> {
-        let link = self.link(address).ok_or(PeerError::Full)?;
+        let link = self.link(address, Plane::Data).ok_or(PeerError::Full)?;
         let _in_flight = link.reserve(count, self.context.limits.in_flight_max).ok_or(PeerError::Full)?;
 
         let id = self.context.next_call_id.fetch_add(1, Ordering::Relaxed);
@@ -262,9 +265,7 @@ impl Peers {
             tracing::warn!(bytes = message.len(), "dropped a cluster message that is too large for a frame");
             return;
         }
-        if let Some(link) = self.link(address) {
-            link.send_cluster_message(frame::encode(&Frame::Cluster(message)));
-        }
+        self.notify(address, &Frame::Cluster(message));
     }
 
     /// Notifies a node that a key-value record has changed.
@@ -274,20 +275,22 @@ impl Peers {
 
     /// Sends a frame that has no response. Best effort.
     pub(crate) fn notify(&self, address: &str, frame: &Frame) {
-        if let Some(link) = self.link(address) {
-            link.send_cluster_message(frame::encode(frame));
+        if let Some(link) = self.link(address, Plane::Control) {
+            link.send_message(frame::encode(frame));
         }
     }
 
-    /// How long the address has been unreachable. Starts connecting if there is no link yet.
+    /// How long either link to the address has been down. Opens those that don't exist yet.
     pub fn unreachable_for(&self, address: &str) -> Duration {
-        self.link(address).map_or(Duration::ZERO, |link| link.disconnected_for())
+        let links = PLANES.into_iter().filter_map(|plane| self.link(address, plane));
+        links.map(|link| link.disconnected_for()).max().unwrap_or_default()
     }
 
-    /// The latest connection error for an address, if its link is down.
+    /// The latest connection error for an address, if one of its links is down.
     pub fn connection_error(&self, address: &str) -> Option<String> {
         let links = self.links.lock();
-        links.get(address).filter(|link| !link.is_closed())?.connection_error()
+        let existing = PLANES.into_iter().filter_map(|plane| links.get(&(address.to_owned(), plane)));
+        existing.filter(|link| !link.is_closed()).find_map(|link| link.connection_error())
     }
 
     /// The TLS configuration for peer connections, or `None` for plaintext.
@@ -297,16 +300,15 @@ impl Peers {
 
     /// Closes all connections.
     pub fn stop(&self) {
-        if let Some(stop) = self.stop.lock().take() {
-            // An error means that the thread has ended.
-            let _ = stop.send(());
-        }
+        let runtimes = std::mem::take(&mut *self.runtimes.lock());
+        runtimes.into_iter().for_each(Runtime::shutdown_background);
     }
 
     /// The link to an address, opened on first use. `None` when there are too many.
-    fn link(&self, address: &str) -> Option<Arc<Link>> {
+    fn link(&self, address: &str, plane: Plane) -> Option<Arc<Link>> {
+        let key = (address.to_owned(), plane);
         let mut links = self.links.lock();
-        if let Some(link) = links.get(address).filter(|link| !link.is_closed()) {
+        if let Some(link) = links.get(&key).filter(|link| !link.is_closed()) {
             return Some(Arc::clone(link));
         }
 
@@ -315,9 +317,13 @@ impl Peers {
             return None;
         }
 
-        let (link, task) = Link::new(address.to_owned(), Arc::clone(&self.context));
-        self.runtime.spawn(task);
-        links.insert(address.to_owned(), Arc::clone(&link));
+        let (threads, capacity) = match plane {
+            Plane::Control => (&self.context.control_thread, MESSAGES_MAX),
+            Plane::Data => (&self.context.data_threads, self.context.limits.in_flight_max.max(1)),
+        };
+        let (link, task) = Link::new(address.to_owned(), Arc::clone(&self.context), capacity);
+        threads.spawn(task);
+        links.insert(key, Arc::clone(&link));
         Some(link)
     }
 }
@@ -326,4 +332,15 @@ impl Drop for Peers {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+fn bind(address: &str) -> std::io::Result<TcpListener> {
+    let listener = TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+fn start_threads(name: &str, count: usize) -> Result<Runtime, NodeError> {
+    let runtime = Builder::new_multi_thread().worker_threads(count).thread_name(name).enable_all().build();
+    runtime.map_err(|error| NodeError::system("a thread", &error))
 }

@@ -110,6 +110,7 @@ impl Membership {
         let limits = PeerLimits {
             in_flight_max: options.in_flight_max,
             frame_bytes_max: options.body_bytes_max.saturating_mul(2).max(FRAME_BYTES_MIN),
+            thread_count: options.io_thread_count(),
         };
         let handshake = Handshake::new(node.clone()).with_endpoints(options.endpoints_hash());
         let peers = Peers::start(listen, handshake, limits, tls(options)?, network.clone())?;

@@ -77,6 +77,41 @@ fn a_link_that_fails_every_other_second_moves_no_shard_more_than_twice() {
     traffic.end().audit(fleet.node(follower).client());
 }
 
+#[test]
+#[ignore = "long"]
+fn links_that_calls_saturate_for_a_minute_cost_no_lease() {
+    tests::needs!("cql");
+    const BYTES_PER_SECOND: usize = 100_000;
+    const SENDERS: usize = 90;
+    let fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
+    let before = epochs(fleet.node(0));
+    fleet.cuts.limit_bandwidth(BYTES_PER_SECOND);
+
+    // Each link has ten such events in flight, which is three seconds of its bandwidth.
+    let padding = "x".repeat(BYTES_PER_SECOND * 3 / 10);
+    let ends_at_ms = now_ms() + 60_000;
+    let clients = Vec::from_iter(fleet.running().map(Node::client));
+    let send_until_the_end = |sender: usize| {
+        let mut accepted = 0;
+        for number in (0..10_000).take_while(|_| now_ms() < ends_at_ms) {
+            let mut event = event(&format!("e{number}"), &format!("c{sender}"), 1);
+            event["data"]["padding"] = padding.as_str().into();
+            accepted += usize::from(clients[sender % 3].json("POST", "/v1/events", &event).status == 200);
+            std::thread::sleep(Duration::from_millis(500));
+        }
+        accepted
+    };
+    let accepted: usize = std::thread::scope(|scope| {
+        let senders =
+            Vec::from_iter((0..SENDERS).map(|sender| scope.spawn(move || send_until_the_end(sender))));
+        senders.into_iter().map(|sender| sender.join().unwrap()).sum()
+    });
+
+    println!("{accepted} events were accepted");
+    assert!(accepted > SENDERS, "the traffic proves too little");
+    assert_eq!(epochs(fleet.node(0)), before, "{}", fleet.node(0).log());
+}
+
 /// Waits until the other nodes serve all customers, and every node names the cause.
 fn until_served_without(fleet: &Fleet, sick: usize, cause: &str) {
     let cut_at_ms = now_ms();

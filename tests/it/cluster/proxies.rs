@@ -6,8 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::spawn;
+use std::thread::{sleep, spawn};
+use std::time::Duration;
 
 /// A node's first frame is far shorter.
 const HELLO_BYTES_MAX: usize = 4_096;
@@ -17,6 +19,8 @@ const HELLO_BYTES_MAX: usize = 4_096;
 pub struct Cuts {
     groups: Mutex<BTreeMap<String, u32>>,
     links: Mutex<Vec<BTreeSet<String>>>,
+    /// The bytes a second of each connection; 0 is unlimited.
+    bandwidth: AtomicUsize,
 }
 
 impl Cuts {
@@ -30,6 +34,16 @@ impl Cuts {
     /// From now on these two do not reach each other.
     pub fn cut_link(&self, left: &str, right: &str) {
         self.links.lock().unwrap().push([left.to_owned(), right.to_owned()].into());
+    }
+
+    /// Limits each connection in each direction, as its fair share of a congested network would.
+    pub fn limit_bandwidth(&self, bytes_per_second: usize) {
+        self.bandwidth.store(bytes_per_second, Ordering::Release);
+    }
+
+    fn transmission_time(&self, bytes: usize) -> Duration {
+        let micros = (bytes * 1_000_000).checked_div(self.bandwidth.load(Ordering::Acquire));
+        Duration::from_micros(micros.unwrap_or(0) as u64)
     }
 
     /// Everybody reaches everybody.
@@ -100,20 +114,22 @@ fn connect(mut caller: TcpStream, peer: &str, name: &'static str, cuts: &Arc<Cut
     };
     let other_way = spawn({
         let is_cut = is_cut.clone();
-        move || forward(back.0, back.1, is_cut)
+        let cuts = Arc::clone(&cuts);
+        move || forward(back.0, back.1, &cuts, is_cut)
     });
-    forward(forth.0, forth.1, is_cut);
+    forward(forth.0, forth.1, &cuts, is_cut);
     let _ = other_way.join();
     Ok(())
 }
 
 /// Carries bytes while the two reach each other; what was swallowed ends the connection as soon as they do again.
-fn forward(mut from: TcpStream, mut to: TcpStream, is_cut: impl Fn() -> bool) {
+fn forward(mut from: TcpStream, mut to: TcpStream, cuts: &Cuts, is_cut: impl Fn() -> bool) {
     let mut bytes = [0; 16 << 10];
     let mut swallowed = false;
     while let Ok(count) = from.read(&mut bytes)
         && count > 0
     {
+        sleep(cuts.transmission_time(count));
         match (is_cut(), swallowed) {
             (true, _) => swallowed = true,
             (false, true) => break,

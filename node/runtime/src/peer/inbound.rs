@@ -1,19 +1,25 @@
 //! Inbound peer connections.
 //!
-//! Reading never waits for replies, so a lease renewal is not blocked by a slow customer. Calls over the limit are rejected
-//! individually; an undecodable frame closes the connection with a reason.
+//! A connection starts on the control thread, and moves to the data threads with its first call. So its plane needs no announcement,
+//! and the single connection of an earlier release is served too.
+//!
+//! Reading never waits for replies. Calls over the limit are rejected individually; an undecodable frame closes the connection with a
+//! reason.
 
 use super::PeerContext;
 use super::frame::{self, CallOutcome, Frame, RoutedCall};
-use super::tls::{Socket, TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, begins_with_tls, describe_error, plain};
+use super::tls::{
+    Socket, TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, begins_with_tls, describe_error, move_to_current_runtime, plain,
+};
 use crate::call_error::CallError;
 use actors::serving::error::TurnError;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use futures_util::future::OptionFuture;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt, TryFutureExt};
 use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::io;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,8 +30,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 use tracing::{debug, warn};
 
-/// Maximum inbound connections: one per node of a large cluster, doubled to allow for connections that are closing.
-const CONNECTIONS_MAX: usize = 512;
+/// Maximum inbound connections: two per node of a large cluster, doubled to allow for connections that are closing.
+const CONNECTIONS_MAX: usize = 1_024;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that is silent for this long is considered dead: nodes ping each other twice a second.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
@@ -114,12 +120,50 @@ pub(super) async fn accept_in_process(context: Arc<PeerContext>, mut connections
 
 /// Serves a connection until it closes. An error is this node's reason for closing it.
 async fn serve_connection(context: &Arc<PeerContext>, socket: Socket) -> Result<(), String> {
-    let stream = open_stream(context, socket).await?;
+    let mut stream = open_stream(context, socket).await?;
+    // Notifications were lost while the other node had no connection.
+    context.handler.get().inspect(|handler| handler.on_record_changed(None));
+
+    match read_until_call(context, &mut stream).await {
+        Ok(Some(first_call)) => {
+            let served = context.data_threads.spawn(serve_data(Arc::clone(context), stream, first_call));
+            served.await.map_err(|error| error.to_string())?
+        }
+        Ok(None) => {
+            // The peer may already have closed the connection.
+            let _ = timeout(HANDSHAKE_TIMEOUT, SinkExt::<Bytes>::close(&mut stream)).await;
+            Ok(())
+        }
+        Err(reason) => {
+            reject(&mut stream, &reason).await;
+            Err(reason)
+        }
+    }
+}
+
+/// Serves the control plane. Returns the first call, or `None` when the connection is closed.
+async fn read_until_call(context: &PeerContext, stream: &mut Stream) -> Result<Option<Frame>, String> {
+    loop {
+        match next_frame(stream).await? {
+            Some(Frame::Ping) => {
+                let sent = timeout(READ_TIMEOUT, stream.send(frame::encode(&Frame::Pong))).await;
+                sent.map_err(|_| "the node did not read for too long")?.map_err(|error| error.to_string())?;
+            }
+            call @ (None | Some(Frame::Request { .. } | Frame::Relay { .. })) => return Ok(call),
+            Some(message) => receive_message(context, message)?,
+        }
+    }
+}
+
+/// Serves the rest of a connection on the current runtime.
+async fn serve_data(context: Arc<PeerContext>, mut stream: Stream, first_call: Frame) -> Result<(), String> {
+    move_to_current_runtime(stream.get_mut()).map_err(|error| error.to_string())?;
+
     let (sink, incoming) = stream.split();
     let (responses, queue) = mpsc::channel::<Bytes>(context.limits.in_flight_max.max(1));
     // The task ends after writing the last response, which may be after the read side has closed.
     drop(tokio::spawn(write_responses(sink, queue)));
-    let result = read_frames(context, incoming, &responses).await;
+    let result = read_frames(&context, first_call, incoming, &responses).await;
     if let Err(reason) = &result {
         let _ = responses.try_send(frame::encode(&Frame::Refused(reason.clone())));
     }
@@ -176,20 +220,14 @@ async fn write_responses(mut sink: SplitSink<Stream, Bytes>, mut queue: mpsc::Re
 /// Reads frames until the connection closes, spawning a task per request.
 async fn read_frames(
     context: &Arc<PeerContext>,
+    first: Frame,
     mut incoming: SplitStream<Stream>,
     responses: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
     let in_flight = Arc::new(Semaphore::new(context.limits.in_flight_max.max(1)));
-    // Notifications were lost while the other node had no connection.
-    context.handler.get().inspect(|handler| handler.on_record_changed(None));
-    loop {
-        let bytes = match timeout(READ_TIMEOUT, incoming.next()).await {
-            Err(_) => return Err("the node was silent for too long".to_owned()),
-            Ok(None) => return Ok(()),
-            Ok(Some(Err(error))) => return Err(error.to_string()),
-            Ok(Some(Ok(bytes))) => bytes,
-        };
-        match frame::decode(&bytes).map_err(|error| error.to_string())? {
+    let mut next = Some(first);
+    while let Some(frame) = next {
+        match frame {
             Frame::Request { id, timeout_ms, calls } => {
                 let deadline = Instant::now() + Duration::from_millis(timeout_ms).min(CALL_TIMEOUT_MAX);
                 let permit_count = u32::try_from(calls.len()).unwrap_or(u32::MAX);
@@ -223,23 +261,36 @@ async fn read_frames(
                     let _ = responses.send(response_frame(id, vec![outcome], bytes_max)).await;
                 });
             }
-            Frame::Cluster(message) => {
-                if let Some(handler) = context.handler.get() {
-                    handler.receive_cluster_message(message);
-                }
-            }
-            Frame::RecordChanged(key) => {
-                if let Some(handler) = context.handler.get() {
-                    handler.on_record_changed(Some(&key));
-                }
-            }
             Frame::Ping => {
                 // If the queue is full, the queued responses prove liveness instead.
                 let _ = responses.try_send(frame::encode(&Frame::Pong));
             }
-            _ => return Err("the node sent an unexpected frame".to_owned()),
+            message => receive_message(context, message)?,
         }
+        next = next_frame(&mut incoming).await?;
     }
+    Ok(())
+}
+
+/// `None` when the connection is closed.
+async fn next_frame(
+    incoming: &mut (impl futures_util::Stream<Item = io::Result<BytesMut>> + Unpin),
+) -> Result<Option<Frame>, String> {
+    let bytes =
+        timeout(READ_TIMEOUT, incoming.next()).await.map_err(|_| "the node was silent for too long")?;
+    let Some(bytes) = bytes.transpose().map_err(|error| error.to_string())? else { return Ok(None) };
+    frame::decode(&bytes).map(Some).map_err(|error| error.to_string())
+}
+
+/// Passes on a frame that has no response.
+fn receive_message(context: &PeerContext, frame: Frame) -> Result<(), String> {
+    match (frame, context.handler.get()) {
+        (Frame::Cluster(message), Some(handler)) => handler.receive_cluster_message(message),
+        (Frame::RecordChanged(key), Some(handler)) => handler.on_record_changed(Some(&key)),
+        (Frame::Cluster(_) | Frame::RecordChanged(_), None) => {}
+        _ => return Err("the node sent an unexpected frame".to_owned()),
+    }
+    Ok(())
 }
 
 async fn serve_calls(context: &PeerContext, id: u64, calls: Vec<RoutedCall>, deadline: Instant) -> Bytes {

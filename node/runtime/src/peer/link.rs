@@ -1,4 +1,4 @@
-//! The outbound connection to a peer, opened on demand and reopened after a failure.
+//! An outbound connection to a peer, opened on demand and reopened after a failure.
 //!
 //! While disconnected, calls fail immediately instead of queueing, since their owner may have changed. A connection that is
 //! silent for [`SILENCE_TIMEOUT`] counts as broken, so calls fail before their deadlines.
@@ -28,8 +28,6 @@ const PING_INTERVAL: Duration = Duration::from_millis(500);
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The initial and maximum delay before reconnecting.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
-/// Capacity of the queue of cluster messages; excess messages are dropped.
-const MESSAGES_MAX: usize = 256;
 /// Frames written before the socket is flushed.
 const BATCH_MAX: usize = 64;
 /// A link that is unused for this long is closed, since its node has left.
@@ -37,8 +35,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The handle to an outbound connection.
 pub(super) struct Link {
-    calls: mpsc::Sender<OutgoingCalls>,
-    messages: mpsc::Sender<Bytes>,
+    queue: mpsc::Sender<Outgoing>,
     in_flight: AtomicUsize,
     outage: Arc<Mutex<Option<Outage>>>,
 }
@@ -49,7 +46,13 @@ struct Outage {
     reason: String,
 }
 
-/// An encoded frame of calls, queued for sending.
+/// An encoded frame that is queued for sending.
+enum Outgoing {
+    Calls(OutgoingCalls),
+    /// It has no response.
+    Message(Bytes),
+}
+
 pub(super) struct OutgoingCalls {
     pub id: u64,
     pub to: NodeId,
@@ -58,35 +61,33 @@ pub(super) struct OutgoingCalls {
     pub reply: oneshot::Sender<Result<Vec<CallOutcome>, PeerError>>,
 }
 
-impl OutgoingCalls {
+impl Outgoing {
+    /// A message is dropped: it would be stale after reconnecting.
     fn reject(self, reason: &str) {
-        // The caller may have stopped waiting.
-        let _ = self.reply.send(Err(PeerError::NotSent(reason.to_owned())));
+        if let Outgoing::Calls(calls) = self {
+            // The caller may have stopped waiting.
+            let _ = calls.reply.send(Err(PeerError::NotSent(reason.to_owned())));
+        }
     }
 }
 
 impl Link {
     /// Returns the link and its background task, which the caller must spawn.
-    pub fn new(address: String, context: Arc<PeerContext>) -> (Arc<Link>, impl Future<Output = ()> + Send) {
-        let (calls, call_queue) = mpsc::channel(context.limits.in_flight_max.max(1));
-        let (messages, message_queue) = mpsc::channel(MESSAGES_MAX);
+    pub fn new(
+        address: String,
+        context: Arc<PeerContext>,
+        capacity: usize,
+    ) -> (Arc<Link>, impl Future<Output = ()> + Send) {
+        let (sender, queue) = mpsc::channel(capacity);
         let outage = Arc::default();
-        let link =
-            Arc::new(Link { calls, messages, in_flight: AtomicUsize::new(0), outage: Arc::clone(&outage) });
-        let task = LinkTask {
-            address,
-            context,
-            calls: call_queue,
-            messages: message_queue,
-            used_at: Instant::now(),
-            outage,
-        };
-        (link, task.run())
+        let link = Link { queue: sender, in_flight: AtomicUsize::new(0), outage: Arc::clone(&outage) };
+        let task = LinkTask { address, context, queue, used_at: Instant::now(), outage };
+        (Arc::new(link), task.run())
     }
 
     /// Whether the background task has ended.
     pub fn is_closed(&self) -> bool {
-        self.calls.is_closed()
+        self.queue.is_closed()
     }
 
     /// How long the link has been down. Zero while connected, and before the first attempt has failed.
@@ -109,7 +110,7 @@ impl Link {
     }
 
     pub fn send_calls(&self, call: OutgoingCalls) -> Result<(), PeerError> {
-        self.calls.try_send(call).map_err(|error| match error {
+        self.queue.try_send(Outgoing::Calls(call)).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => PeerError::Full,
             mpsc::error::TrySendError::Closed(_) => {
                 PeerError::NotSent("the link has just been closed".to_owned())
@@ -117,9 +118,9 @@ impl Link {
         })
     }
 
-    pub fn send_cluster_message(&self, message: Bytes) {
+    pub fn send_message(&self, message: Bytes) {
         // Dropped if the queue is full or closed; the cluster protocol tolerates loss.
-        let _ = self.messages.try_send(message);
+        let _ = self.queue.try_send(Outgoing::Message(message));
     }
 }
 
@@ -139,8 +140,7 @@ impl Drop for InFlight<'_> {
 struct LinkTask {
     address: String,
     context: Arc<PeerContext>,
-    calls: mpsc::Receiver<OutgoingCalls>,
-    messages: mpsc::Receiver<Bytes>,
+    queue: mpsc::Receiver<Outgoing>,
     used_at: Instant,
     outage: Arc<Mutex<Option<Outage>>>,
 }
@@ -171,9 +171,9 @@ impl LinkTask {
             }
             backoff = (backoff * 2).min(BACKOFF.1);
         }
-        self.calls.close();
-        while let Ok(call) = self.calls.try_recv() {
-            call.reject("the link was not used and is closed");
+        self.queue.close();
+        while let Ok(outgoing) = self.queue.try_recv() {
+            outgoing.reject("the link was not used and is closed");
         }
     }
 
@@ -217,17 +217,10 @@ impl LinkTask {
         loop {
             tokio::select! {
                 () = sleep_until(deadline) => return true,
-                call = self.calls.recv() => match call {
-                    Some(call) => {
-                        self.used_at = Instant::now();
-                        call.reject(reason);
-                    }
-                    None => return false,
-                },
-                // Dropped: the message would be stale after reconnecting.
-                message = self.messages.recv() => {
+                outgoing = self.queue.recv() => {
+                    let Some(outgoing) = outgoing else { return false };
                     self.used_at = Instant::now();
-                    if message.is_none() { return false; }
+                    outgoing.reject(reason);
                 }
             }
         }
@@ -265,15 +258,10 @@ impl LinkTask {
                         Err(error) => break error.to_string(),
                     }
                 }
-                message = self.messages.recv() => {
-                    let Some(message) = message else { break "this node is stopping".to_owned() };
+                outgoing = self.queue.recv() => {
+                    let Some(outgoing) = outgoing else { break "this node is stopping".to_owned() };
                     self.used_at = Instant::now();
-                    batch.push(message);
-                }
-                call = self.calls.recv() => {
-                    let Some(call) = call else { break "this node is stopping".to_owned() };
-                    self.used_at = Instant::now();
-                    add_to_batch(call, node, &mut pending, &mut batch);
+                    add_to_batch(outgoing, node, &mut pending, &mut batch);
                 }
                 _ = pings.tick() => {
                     if last_frame_at.elapsed() >= SILENCE_TIMEOUT {
@@ -287,15 +275,11 @@ impl LinkTask {
                 }
             }
 
-            // Whatever else is queued shares this write. Cluster messages go first, because leases depend on them.
-            while batch.len() < BATCH_MAX {
-                if let Ok(message) = self.messages.try_recv() {
-                    batch.push(message);
-                } else if let Ok(call) = self.calls.try_recv() {
-                    add_to_batch(call, node, &mut pending, &mut batch);
-                } else {
-                    break;
-                }
+            // Whatever else is queued shares this write.
+            while batch.len() < BATCH_MAX
+                && let Ok(outgoing) = self.queue.try_recv()
+            {
+                add_to_batch(outgoing, node, &mut pending, &mut batch);
             }
 
             let write_batch = async {
@@ -322,20 +306,25 @@ impl LinkTask {
     }
 }
 
-/// Adds a call to the next batch, unless it has expired or been cancelled, or a different node now has the address.
+/// Adds a frame to the next batch. Rejects a call that has expired or been cancelled, or whose address a different node now has.
 fn add_to_batch(
-    call: OutgoingCalls,
+    outgoing: Outgoing,
     node: &NodeId,
     pending: &mut HashMap<u64, oneshot::Sender<Result<Vec<CallOutcome>, PeerError>>>,
     batch: &mut Vec<Bytes>,
 ) {
-    if call.to != *node {
-        let reason = format!("node {node} now has the address of node {}", call.to);
-        return call.reject(&reason);
+    match outgoing {
+        Outgoing::Message(frame) => batch.push(frame),
+        Outgoing::Calls(ref call) if call.to != *node => {
+            let reason = format!("node {node} now has the address of node {}", call.to);
+            outgoing.reject(&reason);
+        }
+        Outgoing::Calls(ref call) if call.reply.is_closed() || Instant::now() >= call.deadline => {
+            outgoing.reject("the deadline passed before it was sent");
+        }
+        Outgoing::Calls(call) => {
+            pending.insert(call.id, call.reply);
+            batch.push(call.frame);
+        }
     }
-    if call.reply.is_closed() || Instant::now() >= call.deadline {
-        return call.reject("the deadline passed before it was sent");
-    }
-    pending.insert(call.id, call.reply);
-    batch.push(call.frame);
 }

@@ -19,6 +19,7 @@ use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use futures_util::future::BoxFuture;
 use futures_util::{SinkExt, StreamExt};
+use parking_lot::RwLock;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Timestamp, Value};
@@ -29,11 +30,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout};
 
 const PATIENCE: Duration = Duration::from_secs(20);
-const BOUNDS: PeerLimits = PeerLimits { in_flight_max: 8, frame_bytes_max: 64 << 10 };
+const BOUNDS: PeerLimits = PeerLimits { in_flight_max: 8, frame_bytes_max: 64 << 10, thread_count: 2 };
 
 fn node(name: &str) -> NodeId {
     NodeId::new(name).expect("a name")
@@ -435,6 +436,87 @@ async fn missing_reply_is_lost_and_unreachable_peer_is_not_sent() {
         "a call on its way when the connection breaks: {lost:?}"
     );
     assert_not_sent(&call_peer_at(&a, &address, "b", call("x")).await, "");
+}
+
+/// Reports the thread of each message, and blocks that of each call until the test ends.
+struct Blocking {
+    threads: mpsc::UnboundedSender<String>,
+    gate: Arc<RwLock<()>>,
+}
+
+impl Blocking {
+    fn report_thread(&self) {
+        let _ = self.threads.send(std::thread::current().name().unwrap_or_default().to_owned());
+    }
+}
+
+impl PeerHandler for Blocking {
+    fn on_record_changed(&self, _: Option<&str>) {}
+
+    fn serve_calls(&self, _: Vec<RoutedCall>, _: Instant) -> BoxFuture<'static, Vec<CallOutcome>> {
+        self.report_thread();
+        drop(self.gate.read());
+        Box::pin(async { Vec::new() })
+    }
+
+    fn receive_cluster_message(&self, _: Vec<u8>) {
+        self.report_thread();
+    }
+}
+
+#[tokio::test]
+#[expect(clippy::await_holding_lock, reason = "it blocks the peer's threads")]
+async fn blocked_data_threads_delay_no_cluster_message_but_make_the_peer_unreachable() {
+    let (a, b) = (peers("a"), peers("b"));
+    let address = b.address().expect("TCP").to_string();
+    let (threads, mut reported) = mpsc::unbounded_channel();
+    let gate = Arc::new(RwLock::new(()));
+    let _closed = gate.write();
+    b.set_handler(Arc::new(Blocking { threads, gate: Arc::clone(&gate) }));
+    let mut next_thread =
+        async || timeout(PATIENCE, reported.recv()).await.expect("in time").expect("a name");
+
+    for _ in 0..BOUNDS.thread_count {
+        let (a, address) = (Arc::clone(&a), address.clone());
+        tokio::spawn(async move { call_peer_at(&a, &address, "b", call("x")).await });
+    }
+    assert_eq!(next_thread().await, "peers");
+
+    a.send_cluster_message(&address, vec![1]);
+    while next_thread().await != "peers-control" {}
+
+    let becomes_unreachable = async {
+        while a.unreachable_for(&address).is_zero() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    timeout(PATIENCE, becomes_unreachable).await.expect("the data link is stuck");
+}
+
+#[tokio::test]
+async fn one_connection_may_carry_messages_and_calls_as_in_earlier_releases() {
+    let b = peers("b");
+    let echo = Echo::default();
+    let received = Arc::clone(&echo.received);
+    b.set_handler(Arc::new(echo));
+    let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
+    let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);
+
+    let calls = vec![RoutedCall::new(call("x"), Epoch(1), Priority::Event)];
+    let request = Frame::Request { id: 9, timeout_ms: 10_000, calls };
+    let hello = Frame::Hello(handshake("a", 7).hello());
+    // In one write, so that the later frames are already buffered when the connection moves.
+    for frame in [hello, Frame::Cluster(vec![1]), Frame::Ping, request, Frame::Cluster(vec![2]), Frame::Ping]
+    {
+        stream.feed(frame::encode(&frame)).await.expect("buffered");
+    }
+    SinkExt::<Bytes>::flush(&mut stream).await.expect("sent");
+
+    let responses = stream.take(4).map(|bytes| frame::decode(&bytes.expect("whole")).expect("readable"));
+    let responses: Vec<Frame> = timeout(PATIENCE, responses.collect()).await.expect("it answers");
+    assert_eq!(responses.iter().filter(|frame| **frame == Frame::Pong).count(), 2, "{responses:?}");
+    assert!(responses.iter().any(|frame| matches!(frame, Frame::Response { id: 9, .. })), "{responses:?}");
+    assert_eq!(*received.lock().expect("not poisoned"), [vec![1], vec![2]]);
 }
 
 /// Somebody who is no node at all.

@@ -7,10 +7,11 @@ use super::certificate::expires_at;
 use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -20,7 +21,7 @@ use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{
     AlertDescription, CertificateError, ClientConfig, Error, InvalidMessage, RootCertStore, ServerConfig,
 };
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 /// The error when only this node uses TLS.
 pub(super) const TLS_ONLY_LOCAL: &str = "this node uses TLS and the other one does not: give all nodes the three \
@@ -36,9 +37,35 @@ const TLS_HANDSHAKE: u8 = 0x16;
 pub(super) type Socket = Box<dyn Duplex>;
 
 /// A bidirectional byte stream.
-pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {
+    fn tcp(&mut self) -> Option<&mut TcpStream>;
+}
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
+impl Duplex for TcpStream {
+    fn tcp(&mut self) -> Option<&mut TcpStream> {
+        Some(self)
+    }
+}
+
+impl Duplex for TlsStream<TcpStream> {
+    fn tcp(&mut self) -> Option<&mut TcpStream> {
+        Some(self.get_mut().0)
+    }
+}
+
+impl Duplex for DuplexStream {
+    fn tcp(&mut self) -> Option<&mut TcpStream> {
+        None
+    }
+}
+
+/// Makes the current runtime poll a socket. Otherwise the one that opened it would, wherever its task runs.
+pub(super) fn move_to_current_runtime(socket: &mut Socket) -> io::Result<()> {
+    if let Some(tcp) = socket.tcp() {
+        *tcp = TcpStream::from_std(tcp.as_fd().try_clone_to_owned()?.into())?;
+    }
+    Ok(())
+}
 
 pub(super) fn plain(socket: TcpStream) -> Socket {
     Box::new(socket)
@@ -131,7 +158,8 @@ impl Tls {
     /// Performs the server handshake, which requires a client certificate.
     pub(super) async fn accept(&self, socket: TcpStream) -> Result<Socket, String> {
         let acceptor = self.credentials().acceptor.clone();
-        Ok(Box::new(acceptor.accept(socket).await.map_err(|error| handshake_error(&error))?))
+        let stream = acceptor.accept(socket).await.map_err(|error| handshake_error(&error))?;
+        Ok(Box::new(TlsStream::from(stream)))
     }
 
     /// Performs the client handshake, verifying the peer's certificate against the host in `address`.
@@ -140,7 +168,8 @@ impl Tls {
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
         let connector = self.credentials().connector.clone();
-        Ok(Box::new(connector.connect(name, socket).await.map_err(|error| handshake_error(&error))?))
+        let stream = connector.connect(name, socket).await.map_err(|error| handshake_error(&error))?;
+        Ok(Box::new(TlsStream::from(stream)))
     }
 
     fn credentials(&self) -> Arc<Credentials> {
