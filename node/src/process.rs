@@ -62,6 +62,8 @@ use tracing::{info, warn};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a node without a playbook checks whether it can start firing timers.
 const TIMER_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// Enough for the default rate of timers at 30 ms a turn.
+const TIMERS_IN_FLIGHT_PER_THREAD: usize = 32;
 /// How often histogram samples are aggregated. Otherwise they would grow without bound between scrapes.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a stopping node waits for the store to release its shards. After that, their lease runs out by itself.
@@ -361,6 +363,7 @@ fn node_state(
         in_flight_max: options.in_flight_max,
         bulk_turns_max: options.bulk_turns_max,
         timers_per_second_max: options.wakes_per_second_max,
+        timers_in_flight_max: options.thread_count.max(2).saturating_mul(TIMERS_IN_FLIGHT_PER_THREAD),
         uptime: uptime.clone(),
         dispatcher: states.get::<Gateway>().sink.clone(),
         addresses: Some(states.get::<Arc<Addresses>>().clone()),
@@ -391,6 +394,10 @@ fn start_core_jobs(core: &Arc<Core>) {
         core.state::<PrometheusHandle>().run_upkeep();
         Ok(())
     });
+    core.start_busy_jobs("timers", start_timers);
+}
+
+fn start_timers(core: &Arc<Core>) {
     core.on_every_node(Job::continuous("timers"), async |core, _| {
         loop {
             // Returns at once until the first playbook is active.

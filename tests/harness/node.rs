@@ -116,6 +116,7 @@ impl Home {
         self.spawn_command(
             binary::command_for(program.map_or_else(binary::path, |(_, path)| path.into()))
                 .envs([("RAPPORT_DEADLINE_MS", DEADLINE_MS), (LEASE, "patient")])
+                .envs(requested_threads().map(|count| ("RAPPORT_THREAD_COUNT", count.to_string())))
                 .args(["node", "--node-id", self.name, "--http", &self.http, "--data-dir"])
                 .arg(self.dir.path().join("data"))
                 .args(
@@ -279,4 +280,9 @@ pub fn free_ports(count: u16) -> u16 {
         is_free
     };
     ports.find(|first| (*first..first + count).all(reserve)).expect("a free port")
+}
+
+/// `RAPPORT_TEST_THREADS`: the `thread_count` of nodes whose test chooses none.
+pub fn requested_threads() -> Option<usize> {
+    Some(std::env::var("RAPPORT_TEST_THREADS").ok()?.parse().expect("RAPPORT_TEST_THREADS is a number"))
 }

@@ -12,6 +12,7 @@ mod traffic;
 mod owners;
 mod timeline;
 mod together;
+mod threads;
 mod outage;
 mod eviction;
 mod health_check;

@@ -50,6 +50,11 @@ pub fn run_turns_on_current_thread() {
     RUNS_TURNS.set(true);
 }
 
+/// Names one of actix's threads for `top` and profilers, which would show them all alike. Has an effect only on Linux.
+pub fn name_current_thread(name: &str) {
+    let _best_effort = std::fs::write("/proc/thread-self/comm", name);
+}
+
 /// The shards of one node.
 pub struct Region {
     pub(crate) shared: Arc<SharedState>,
@@ -82,6 +87,9 @@ impl Region {
         ownership: cluster::Handle,
     ) -> Region {
         let arbiters: Vec<Arbiter> = (0..options.thread_count).map(|_| Arbiter::new()).collect();
+        for arbiter in &arbiters {
+            arbiter.spawn_fn(|| name_current_thread("turns"));
+        }
         let threads: Vec<ArbiterHandle> = if arbiters.is_empty() {
             vec![Arbiter::current()]
         } else {

@@ -17,7 +17,9 @@ mod reconcile;
 mod http;
 pub mod metrics;
 
+use node_web::Core;
 use node_web::feature::Feature;
+use std::sync::Arc;
 
 /// Reports and learning.
 pub const FEATURE: Feature = Feature {
@@ -26,16 +28,18 @@ pub const FEATURE: Feature = Feature {
         setup.states.insert(http::learning::discoveries::DiscoveryPermit::default());
         Ok(())
     },
-    start_jobs: |core| {
-        counting::start_jobs(core);
-        results::watch::start_jobs(core);
-        results::enrolment::start_job(core);
-        learner::start_jobs(core);
-        learner::history_runs::start_job(core);
-        learner::model_retention::start_job(core);
-    },
+    start_jobs: |core| core.start_busy_jobs("analytics", start_jobs),
     scans: &[results::enrolment::SCAN],
     describe_metrics: metrics::describe,
     reconcile: Some(|store, _| Box::pin(reconcile::reconcile(&**store))),
     ..Feature::NONE
 };
+
+fn start_jobs(core: &Arc<Core>) {
+    counting::start_jobs(core);
+    results::watch::start_jobs(core);
+    results::enrolment::start_job(core);
+    learner::start_jobs(core);
+    learner::history_runs::start_job(core);
+    learner::model_retention::start_job(core);
+}

@@ -43,7 +43,7 @@ pub const FEATURE: Feature = Feature {
         Ok(())
     },
     start_jobs: |core| {
-        gateway::start_jobs(core);
+        core.start_busy_jobs("delivery", gateway::start_jobs);
         gateway::holds::start_job(core);
         addresses::lists::start_job(core);
         vouchers::jobs::start(core);

@@ -8,8 +8,8 @@ use playbook::base::customer_id::CustomerId;
 
 /// Customers per batch, who share one store commit.
 const CUSTOMERS_PER_BATCH: usize = 256;
-/// Batches in flight per stream: one runs its turns while the previous one is written to disk.
-const BATCHES_IN_PARALLEL: usize = 2;
+/// A stream has a batch in flight for every two threads, and at least this many: one runs its turns while the previous one is written.
+const BATCHES_IN_FLIGHT_MIN: usize = 2;
 
 /// An ordered queue of commands for one customer.
 pub trait CommandQueue {
@@ -33,7 +33,8 @@ pub async fn run_queues<Q: CommandQueue>(
         (!batch.is_empty()).then_some(batch)
     });
     let batches: Vec<_> = batches.map(|batch| run_batch(core, batch, earlier)).collect();
-    let mut results = stream::iter(batches).buffer_unordered(BATCHES_IN_PARALLEL);
+    let in_flight_max = (core.options.thread_count / 2).max(BATCHES_IN_FLIGHT_MIN);
+    let mut results = stream::iter(batches).buffer_unordered(in_flight_max);
     let mut created = 0;
     while let Some((batch, batch_created)) = results.next().await {
         created += batch_created;

@@ -40,8 +40,8 @@ pub const FEATURE: Feature = Feature {
     start_jobs: |core| {
         recent_events::start_job(core);
         sources::start_job(core);
-        sources::folder::start_job(core);
-        import_relay::start_job(core);
+        core.start_busy_jobs("folders", sources::folder::start_job);
+        core.start_busy_jobs("imports", import_relay::start_job);
         import_history::start_job(core);
         list_backfill::start_job(core);
     },

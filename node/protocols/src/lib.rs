@@ -21,7 +21,7 @@ pub const FEATURE: Feature = Feature {
         setup.states.insert(smpp::binds::Binds::default());
         Ok(())
     },
-    start_jobs: smpp::binds::start_jobs,
+    start_jobs: |core| core.start_busy_jobs("smpp", smpp::binds::start_jobs),
     describe_metrics: metrics::describe,
     ..Feature::NONE
 };

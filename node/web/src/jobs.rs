@@ -24,7 +24,7 @@ pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
         SignOn::start_jobs(core);
     }
     core.serve_reports(WorkKind::ShardLoad, LoadReport::new);
-    crate::scan::start_job(core);
+    core.start_busy_jobs("scans", crate::scan::start_job);
     crate::file_erasure::pending::start_jobs(core);
     let audit_writer = Mutex::new(audit_writer);
     core.jobs.on_every_node(Job::continuous("audit").stops(StopPhase::AfterRequests), async move |_| {

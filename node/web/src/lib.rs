@@ -220,6 +220,16 @@ impl Core {
         self.requests_in_flight.load(Ordering::Acquire)
     }
 
+    /// Calls `start`, whose jobs do work for every message, fact or customer. Unless the node is small, they get a thread of their own.
+    pub fn start_busy_jobs(self: &Arc<Self>, thread_name: &str, start: fn(&Arc<Core>)) {
+        if self.options.is_small_node() {
+            return start(self);
+        }
+
+        let core = Arc::clone(self);
+        self.jobs.start_on_new_thread(thread_name, move || start(&core));
+    }
+
     /// Runs a job on every node, with this core.
     pub fn on_every_node(
         self: &Arc<Self>,

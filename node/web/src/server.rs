@@ -11,7 +11,7 @@ use actix_service::{IntoServiceFactory, ServiceFactoryExt, fn_service, map_confi
 use actix_web::dev::{AppConfig, Server, ServerHandle};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, middleware, rt};
-use actors::serving::region::run_turns_on_current_thread;
+use actors::serving::region::{name_current_thread, run_turns_on_current_thread};
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use std::net::TcpListener;
@@ -44,6 +44,7 @@ pub fn serve_http(
         .shutdown_timeout(CONNECTIONS_LINGER_S);
     let stopping = server.graceful_shutdown_signal();
     let service_factory = move || {
+        name_current_thread("http");
         run_turns_on_current_thread();
         let node = gate.node();
         let stopping = stopping.clone();

@@ -33,7 +33,7 @@ impl Deployment {
         let endpoints = json!({"channels": channels, "sources": {"shop": {"path": folder}}});
         site.options = NodeOptions {
             shard_count: SHARDS as u32,
-            thread_count: 2,
+            thread_count: crate::harness::node::requested_threads().unwrap_or(2),
             links_url: Some(LINKS_URL.to_owned()),
             allowed_paths: folder.display().to_string(),
             staging: true,
