@@ -11,6 +11,7 @@ mod reader;
 mod recovery;
 mod writer;
 
+pub use reader::ReadAhead;
 pub use writer::PendingFacts;
 
 use crate::{FactOffset, StoreError, StoredFacts};

@@ -12,8 +12,8 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::shared_log::{LogCluster, LogStage, PUBLISH_EVERY, SETTLE_EVERY};
-use storage::{FactOffset, FactRow, Fence, OwnerCheck, StoreError};
+use storage::shared_log::{LogCluster, LogStage, PUBLISH_EVERY, ReadAhead, SETTLE_EVERY};
+use storage::{FactOffset, FactRow, Fence, OwnerCheck, StoreError, StoredFacts};
 use store::{Count, Process, SharedWorld};
 use tokio::task::{JoinSet, LocalSet};
 use tokio::time::sleep;
@@ -94,6 +94,51 @@ fn an_export_from_four_nodes_reads_at_most_a_fifth_more_rows_than_it_returns() {
             );
         }
     });
+}
+
+#[test]
+fn a_feed_that_catches_up_reads_each_row_once_and_a_hundred_in_a_request() {
+    for logs in [1, 5, 200] {
+        simulate(7, 0, async |cluster| {
+            cluster.follower.abort_all();
+            let reader = Process::start("feed", &cluster.world, 0);
+
+            // The busiest logs get ten times as many rows as the quietest.
+            let spacing_us = |log: u32| 1_000 * i64::from(1 + log % 10);
+            let times = |log| (1..=3_000_000 / spacing_us(log)).map(move |n| n * spacing_us(log));
+            let mut offsets = Vec::from_iter(
+                (0..logs).flat_map(|log| times(log).map(move |at_us| FactOffset { at_us, log })),
+            );
+            offsets.sort();
+            let turn = |offset: &FactOffset| StoredFacts {
+                offset: *offset,
+                customer: None,
+                personal: [].into(),
+                body: [].into(),
+            };
+            reader.log().restore(&Vec::from_iter(offsets.iter().map(turn))).await.unwrap();
+
+            let totals = || {
+                let world = cluster.world.get();
+                (world.rows_read, world.requests as usize)
+            };
+            let before = totals();
+            let (mut after, mut ahead, mut read) = (None, ReadAhead::default(), Vec::new());
+            for _ in 0..offsets.len() {
+                let page = reader.log().read_all_ahead(after, 1_000, &mut ahead).await.unwrap();
+                if page.turns.is_empty() {
+                    break;
+                }
+                read.extend(page.turns.iter().map(|turn| turn.offset));
+                after = Some(page.next);
+            }
+
+            let (rows, requests) = (totals().0 - before.0, totals().1 - before.1);
+            let summary = format!("{logs} logs: {rows} rows in {requests} requests for {} turns", read.len());
+            println!("{summary}");
+            assert!(read == offsets && rows * 10 <= read.len() * 11 && rows >= requests * 100, "{summary}");
+        });
+    }
 }
 
 #[test]
@@ -378,11 +423,15 @@ async fn count(process: &Process, cached: &mut BTreeMap<u32, Count>) -> Result<(
 
 /// Reads all logs in order, as a feed does.
 async fn follow(process: Arc<Process>, followed: Arc<Mutex<Vec<(FactOffset, u8)>>>) {
-    let mut after = None;
+    let (mut after, mut ahead) = (None, ReadAhead::default());
     loop {
-        if let Ok(page) = process.log().read_all(after, 2_000).await {
+        // Small pages, so that most come from what was read ahead.
+        while let Ok(page) = process.log().read_all_ahead(after, 20, &mut ahead).await {
             followed.lock().unwrap().extend(page.turns.iter().map(|turn| (turn.offset, turn.body[0])));
             after = Some(page.next);
+            if page.turns.is_empty() {
+                break;
+            }
         }
         sleep(SECOND).await;
     }

@@ -5,7 +5,7 @@ use crate::enums::EnumStr;
 use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
-use engine::state::fact::{DecodedFact, FactKind, decode};
+use engine::state::fact::{DecodedFact, FactKind, decode, has_kind};
 use playbook::base::unreadable::Unreadable;
 use playbook::feeds::JOURNAL_KINDS;
 use playbook::{Name, Timestamp};
@@ -180,6 +180,10 @@ pub fn fact_lines(
     filter: &FactFilter,
     lines_max: usize,
 ) -> Result<Vec<FactAnswer>, Unreadable> {
+    if !filter.is_all() && !has_kind(&turn.body, |kind| filter.includes(kind))? {
+        return Ok(Vec::new());
+    }
+
     let facts: Vec<DecodedFact<serde_json::Map<String, Json>>> = decode(&turn.body, &turn.personal)?;
     let facts_read = from.filter(|from| from.turn == turn.offset).map_or(0, |from| from.facts_read);
     let count = facts.len();

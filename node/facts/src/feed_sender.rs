@@ -1,7 +1,7 @@
 //! Sends facts to one receiver in order, and advances the feed's position when they are acknowledged.
 //!
 //! An unavailable receiver is retried with backoff. After a permanent rejection the batch shrinks until the first rejected fact
-//! is isolated; the feed then stops for an operator. Only one batch is in memory. If another writer moves the position, the
+//! is isolated; the feed then stops for an operator. The next turns are read while a batch is sent. If another writer moves the position, the
 //! sender restarts from there.
 
 mod parquet_files;
@@ -30,7 +30,7 @@ use storage::{Store, StoreError};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-const TURNS_PER_READ: usize = 250;
+const TURNS_PER_READ: usize = 1_000;
 /// The maximum number of facts in a read, and so in most batches.
 const FACTS_MAX: usize = 500;
 /// The maximum size of a batch, unless a single fact is larger. Many servers reject bodies of more than a megabyte.
@@ -145,9 +145,13 @@ impl FeedSender {
     }
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
-        FactReader::new(Arc::clone(&self.store), position, FactFilter::from_names(&self.feed.kinds()))
-            .with_log(self.log)
-            .reporting_to(&self.job, &self.clock)
+        FactReader::new(
+            Arc::clone(&self.store),
+            position,
+            FactFilter::from_names(&self.feed.kinds()),
+            self.log,
+        )
+        .for_job(&self.job, &self.clock)
     }
 
     /// Makes one attempt, and marks the facts that the receiver accepted.
@@ -190,14 +194,15 @@ struct FeedRun<'a> {
 impl FeedRun<'_> {
     async fn send_loop(&mut self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
         self.seek_to_stored_position()?;
+        let mut erasure_passes = 0;
         loop {
             let file_guard = match self.sender.feed.destination {
                 Destination::File { .. } => Some(FILE_WRITE_LOCK.lock().await),
                 _ => None,
             };
-            if file_guard.is_some() && !self.batch.is_empty() {
-                // A customer may have been erased since these were read.
-                self.seek_to_stored_position()?;
+            if let Some(passes) = file_guard.as_deref().filter(|passes| **passes != erasure_passes) {
+                erasure_passes = *passes;
+                self.discard_unsent()?;
             }
             if self.batch.is_empty() {
                 self.fill_batch().await?;
@@ -215,6 +220,7 @@ impl FeedRun<'_> {
                 DeliveryOutcome::Acknowledged => {
                     self.facts_max = (self.facts_max * 2).min(self.sender.reads_per_batch() * FACTS_MAX);
                     *backoff = self.sender.new_backoff();
+                    self.attempts = 0;
                     // Let facts accumulate, because each batch costs a compare-and-set of the position.
                     if self.batch.is_empty() && self.reader.is_at_end() {
                         self.idle().await?;
@@ -225,6 +231,10 @@ impl FeedRun<'_> {
                     return Err(Interruption::Stopped(self.rejection_message(&reason)));
                 }
                 DeliveryOutcome::RetryLater { reason, not_before } => {
+                    // The outage may be long, and customers may be erased meanwhile.
+                    if let Some(last) = self.batch.last() {
+                        self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
+                    }
                     self.record_failure(reason, false).await?;
                     let retry_after_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
                     let retry_after = Duration::from_millis(u64::try_from(retry_after_ms).unwrap_or(0));
@@ -241,7 +251,17 @@ impl FeedRun<'_> {
         Ok(())
     }
 
-    /// Reads the next facts that fit into a batch.
+    /// Makes the reader read again what it has not sent, since a customer may have been erased.
+    fn discard_unsent(&mut self) -> Result<(), Interruption> {
+        if !self.batch.is_empty() {
+            return self.seek_to_stored_position();
+        }
+
+        self.reader = self.sender.reader(self.reader.position());
+        Ok(())
+    }
+
+    /// Reads the next facts, which are about a batch.
     async fn fill_batch(&mut self) -> Result<(), Interruption> {
         self.attempts = 0;
         let reads = self.sender.reads_per_batch();
@@ -260,15 +280,9 @@ impl FeedRun<'_> {
                     self.sender.hub.as_ref().map_or_else(|| FactLine::from_fact(fact), |hub| hub.line(fact));
                 let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
                 bytes += line.json.len();
-                if bytes > reads * BYTES_MAX
-                    && let Some(last) = self.batch.last()
-                {
-                    self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
-                    return Ok(());
-                }
                 self.batch.push(line);
             }
-            if self.is_at_end {
+            if self.is_at_end || bytes > reads * BYTES_MAX {
                 break;
             }
         }
@@ -290,11 +304,19 @@ impl FeedRun<'_> {
         Ok(())
     }
 
-    /// Attempts to deliver the first `facts_max` facts of the batch.
+    /// Attempts to deliver as many facts of the batch as its limits allow.
     async fn deliver(&mut self) -> DeliveryOutcome {
         self.attempts += 1;
-        let count = self.batch.len().min(self.facts_max);
-        self.sender.deliver(&mut self.batch[..count], self.attempts).await
+        let bytes_max = self.sender.reads_per_batch() * BYTES_MAX;
+        let mut bytes = 0;
+        let fitting = self.batch.iter().take(self.facts_max).take_while(|fact| {
+            bytes += fact.json.len();
+            bytes <= bytes_max
+        });
+        let count = fitting.count().max(1);
+
+        let delivery = self.sender.deliver(&mut self.batch[..count], self.attempts);
+        tokio::join!(delivery, self.reader.prefetch(TURNS_PER_READ)).0
     }
 
     /// Advances the stored position past the acknowledged prefix of the batch.

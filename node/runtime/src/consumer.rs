@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::shared_log::ReadAhead;
 use storage::{FactOffset, LogInfo, Store, StoreError, StoredFacts};
 use tracing::warn;
 
@@ -141,12 +142,21 @@ pub struct Consumer {
     /// The watermark at the last poll.
     watermark_us: Option<i64>,
     reporting: Option<(JobContext, Clock)>,
+    ahead: Option<ReadAhead>,
 }
 
 impl Consumer {
     /// A consumer that resumes after a checkpoint.
     pub fn new(name: &'static str, checkpoint: Checkpoint) -> Self {
-        Consumer { name, log: None, checkpoint, has_gap: false, watermark_us: None, reporting: None }
+        Consumer {
+            name,
+            log: None,
+            checkpoint,
+            has_gap: false,
+            watermark_us: None,
+            reporting: None,
+            ahead: None,
+        }
     }
 
     /// A consumer of one log that resumes after `after_us`, or starts at the oldest retained fact.
@@ -159,6 +169,12 @@ impl Consumer {
     #[must_use]
     pub fn reporting_to(self, job: &JobContext, clock: &Clock) -> Self {
         Consumer { reporting: Some((job.clone(), Arc::clone(clock))), ..self }
+    }
+
+    /// For a long-lived consumer of all logs: see [`ReadAhead`].
+    #[must_use]
+    pub fn reading_ahead(self) -> Self {
+        Consumer { ahead: Some(ReadAhead::default()), ..self }
     }
 
     /// The checkpoint of a [single-log](Consumer::for_log) consumer. It does not advance while no facts are written.
@@ -209,9 +225,11 @@ impl Consumer {
 
     async fn read(&mut self, store: &dyn Store, turns_max: usize) -> Result<Vec<StoredFacts>, StoreError> {
         loop {
-            let mut page = match self.log {
-                Some(log) => store.facts_of_log(log, self.position_us(), turns_max).await?,
-                None => store.facts(self.checkpoint.offset(), turns_max).await?,
+            let after = self.checkpoint.offset();
+            let mut page = match (self.log, store.shared_log(), &mut self.ahead) {
+                (Some(log), ..) => store.facts_of_log(log, self.position_us(), turns_max).await?,
+                (None, Some(logs), Some(ahead)) => logs.read_all_ahead(after, turns_max, ahead).await?,
+                (None, ..) => store.facts(after, turns_max).await?,
             };
             let is_at_end = page.turns.is_empty();
             if let Some((job, clock)) = &self.reporting {

@@ -23,7 +23,9 @@ use tokio::sync::Mutex;
 
 /// Held from reading facts until they are appended to a file. An erasure waits for it once. Facts read before an erasure are
 /// thus in the file when it runs, and facts read later no longer name the customer.
-pub static FILE_WRITE_LOCK: Mutex<()> = Mutex::const_new(());
+///
+/// It counts these waits. A writer that finds another count than last time discards the facts that it has kept since.
+pub static FILE_WRITE_LOCK: Mutex<u64> = Mutex::const_new(0);
 
 /// An erasure from files. It runs before and after the customer's erasure from the store: a retry no longer finds the aliases, and
 /// lines are written in between.

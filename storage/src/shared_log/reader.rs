@@ -6,10 +6,32 @@ use crate::{FactOffset, FactPage, StoreError, StoredFacts};
 use futures_util::future::try_join_all;
 use std::collections::VecDeque;
 use std::time::Duration;
+use tokio::time::Instant;
 
 const SEGMENTS_PER_PAGE: usize = 8;
 /// The approximate number of read rounds per merged page. At most 1.5 rounds' worth of rows are read but not returned.
 const ROUNDS: usize = 12;
+/// The rows of one request of a reader that [reads ahead](ReadAhead). It holds up to 1.5 times as many for each log.
+const READ_AHEAD_ROWS: usize = 200;
+/// Older rows are read again, since their customers may have been erased.
+const READ_AHEAD_AGE_MAX: Duration = Duration::from_secs(60);
+
+/// What a reader of all logs has read beyond its position. Without it, requests must be small, or most of their rows would be wasted.
+#[derive(Default)]
+pub struct ReadAhead(Option<Merge>);
+
+/// A merge of all logs, up to an offset that was readable when it began.
+struct Merge {
+    began_at: Instant,
+    heads: Vec<Head>,
+    until_us: i64,
+    cursors: Vec<Cursor>,
+    /// The unreturned rows up to `through_us`, in order.
+    ready: VecDeque<StoredFacts>,
+    through_us: i64,
+    /// The offset after the last page.
+    position: Option<FactOffset>,
+}
 
 impl SharedLog<'_> {
     /// See [`FactLog::facts_of_log`](crate::FactLog::facts_of_log). The local log is read without waiting for its watermark to be
@@ -42,27 +64,79 @@ impl SharedLog<'_> {
 
     /// See [`FactLog::facts`](crate::FactLog::facts).
     pub async fn read_all(self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
+        self.next_page(&mut self.begin_merge(after).await?, turns_max, 1).await
+    }
+
+    /// Like [`SharedLog::read_all`], for a reader that goes on after each page.
+    pub async fn read_all_ahead(
+        self,
+        after: Option<FactOffset>,
+        turns_max: usize,
+        ahead: &mut ReadAhead,
+    ) -> Result<FactPage, StoreError> {
+        let is_usable =
+            |merge: &Merge| merge.position == after && merge.began_at.elapsed() < READ_AHEAD_AGE_MAX;
+        let mut merge = match ahead.0.take().filter(is_usable) {
+            Some(merge) => merge,
+            None => self.begin_merge(after).await?,
+        };
+
+        let page = self.next_page(&mut merge, turns_max, READ_AHEAD_ROWS).await?;
+        let has_more = !merge.ready.is_empty() || merge.cursors.iter().any(|cursor| !cursor.rows.is_empty());
+        ahead.0 = has_more.then_some(merge);
+        Ok(page)
+    }
+
+    async fn begin_merge(self, after: Option<FactOffset>) -> Result<Merge, StoreError> {
+        let began_at = Instant::now();
         let (heads, until_us) = self.readable_heads().await?;
-        let position_in_log = |head: &Head| after.map(|after| after.position_in(head.log));
-        let cursors = heads.iter().map(|head| self.cursor(head, position_in_log(head), until_us));
-        let mut cursors: Vec<Cursor> = cursors.filter(|cursor| !cursor.is_at_end()).collect();
-        let through_us = self.merge(&mut cursors, turns_max).await?.unwrap_or(until_us);
-        let rows = cursors.into_iter().flat_map(|cursor| cursor.rows).map(|(_, turn)| turn);
-        let mut turns: Vec<StoredFacts> = rows.filter(|turn| turn.offset.at_us <= through_us).collect();
-        turns.sort_by_key(|turn| turn.offset);
-        let is_truncated = turns.len() > turns_max;
-        turns.truncate(turns_max);
+        let cursor =
+            |head: &Head| self.cursor(head, after.map(|after| after.position_in(head.log)), until_us);
+        let cursors = heads.iter().map(cursor).filter(|cursor| !cursor.is_at_end()).collect();
+        Ok(Merge {
+            began_at,
+            heads,
+            until_us,
+            cursors,
+            ready: VecDeque::new(),
+            through_us: 0,
+            position: after,
+        })
+    }
+
+    async fn next_page(
+        self,
+        merge: &mut Merge,
+        turns_max: usize,
+        step_min: usize,
+    ) -> Result<FactPage, StoreError> {
+        if merge.ready.is_empty() {
+            let reached_us = self.fill_cursors(&mut merge.cursors, turns_max, step_min).await?;
+            merge.through_us = reached_us.unwrap_or(merge.until_us);
+            for cursor in &mut merge.cursors {
+                let count = cursor.count_up_to(merge.through_us);
+                merge.ready.extend(cursor.rows.drain(..count).map(|(_, turn)| turn));
+            }
+            merge.ready.make_contiguous().sort_by_key(|turn| turn.offset);
+        }
+
+        let turns = Vec::from_iter(merge.ready.drain(..turns_max.min(merge.ready.len())));
         let next = match turns.last() {
-            Some(last) if is_truncated => last.offset,
-            _ if through_us > 0 => FactOffset { at_us: through_us, log: u32::MAX },
+            Some(last) if !merge.ready.is_empty() => last.offset,
+            _ if merge.through_us > 0 => FactOffset { at_us: merge.through_us, log: u32::MAX },
             _ => FactOffset::default(),
         };
+
+        let after = merge.position;
         let mut has_gap = false;
-        for head in &heads {
-            has_gap = has_gap || self.has_gap(head, position_in_log(head)).await?;
+        for head in &merge.heads {
+            has_gap = has_gap || self.has_gap(head, after.map(|after| after.position_in(head.log))).await?;
         }
-        let watermark_us = heads.iter().filter_map(Head::delayed_from_us).min();
-        Ok(FactPage { turns, next: next.max(after.unwrap_or_default()), has_gap, watermark_us })
+
+        let next = next.max(after.unwrap_or_default());
+        merge.position = Some(next);
+        let watermark_us = merge.heads.iter().filter_map(Head::delayed_from_us).min();
+        Ok(FactPage { turns, next, has_gap, watermark_us })
     }
 
     /// Returns all heads, and the offset up to which no log will get another row.
@@ -86,9 +160,14 @@ impl SharedLog<'_> {
         Ok((directory.heads.values().map(|(head, _)| head.clone()).collect(), until_us))
     }
 
-    /// Reads in small steps until nearly a page is known to be in order. Returns the offset reached, or `None` if all cursors are
-    /// exhausted.
-    async fn merge(self, cursors: &mut [Cursor], turns_max: usize) -> Result<Option<i64>, StoreError> {
+    /// Reads in steps of at least `step_min` until nearly a page is known to be in order. Returns the offset reached, or `None` if all
+    /// cursors are exhausted.
+    async fn fill_cursors(
+        self,
+        cursors: &mut [Cursor],
+        turns_max: usize,
+        step_min: usize,
+    ) -> Result<Option<i64>, StoreError> {
         loop {
             let unfinished = || cursors.iter().filter(|cursor| !cursor.is_at_end());
             let Some(through_us) = unfinished().map(|cursor| cursor.through_us).min() else {
@@ -99,8 +178,9 @@ impl SharedLog<'_> {
             let is_reached = |cursor: &Cursor| cursor.through_us <= through_us + 1 || !cursor.rows.is_empty();
             let step = match unfinished().filter(|cursor| is_reached(cursor)).count() {
                 1 if unfinished().count() == 1 => turns_max.saturating_sub(ready),
-                count => (turns_max / ROUNDS / count).max(1),
+                count => turns_max / ROUNDS / count,
             };
+            let step = step.max(step_min);
             if ready >= turns_max - turns_max / ROUNDS {
                 return Ok(Some(through_us));
             }

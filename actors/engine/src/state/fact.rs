@@ -9,6 +9,7 @@ use learning::OutcomeChange;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Timestamp};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_bytes::Bytes;
 use std::borrow::Cow;
@@ -220,7 +221,7 @@ pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
 /// Reads the revision that [`append_revision`] added. `None` for an erased customer, or a turn saved by an early release.
 pub fn revision(personal: &[u8]) -> Option<u64> {
     let mut reader = msgpack::Reader::new(personal);
-    reader.read::<serde::de::IgnoredAny>().and_then(|_| reader.read()).ok()
+    reader.read::<IgnoredAny>().and_then(|_| reader.read()).ok()
 }
 
 /// Appends a turn's changes to the outcome counts after its encoded facts. [`decode`] ignores them.
@@ -234,7 +235,7 @@ pub fn append_outcome_changes(bodies: &mut Vec<u8>, changes: &[OutcomeChange]) {
 pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> {
     let unreadable = |error| Unreadable::new("facts", error);
     let mut input = msgpack::Reader::new(bodies);
-    input.read::<serde::de::IgnoredAny>().map_err(unreadable)?;
+    input.read::<IgnoredAny>().map_err(unreadable)?;
     if input.is_at_end() { Ok(Vec::new()) } else { input.read().map_err(unreadable) }
 }
 
@@ -264,6 +265,14 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     personal.resize_with(bodies.len(), || None);
     let facts = bodies.into_iter().zip(personal);
     Ok(facts.map(|((kind, at, body), personal)| DecodedFact { kind, at, body, personal }).collect())
+}
+
+/// Whether a turn has a fact of a wanted kind. Much cheaper than [`decode`].
+pub fn has_kind(bodies: &[u8], is_wanted: impl Fn(&str) -> bool) -> Result<bool, Unreadable> {
+    let bodies = unpacked(bodies, packed::unpack_bodies)?;
+    let facts: Vec<(&str, IgnoredAny, IgnoredAny)> =
+        msgpack::from_slice(&bodies).map_err(|error| Unreadable::new("facts", error))?;
+    Ok(facts.iter().any(|(kind, ..)| is_wanted(kind)))
 }
 
 fn unpacked(

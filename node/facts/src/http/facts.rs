@@ -37,7 +37,7 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
     let position = params.position()?;
     let filter = params.filter()?;
     let lines_max = params.lines_max()?;
-    let reader = FactReader::new(Arc::clone(&core.store), position, filter);
+    let reader = FactReader::new(Arc::clone(&core.store), position, filter, None);
     let mut lines = FactLines { core, reader };
     if params.follow != Some(true) {
         let lines_max = lines_max.unwrap_or(FACTS_PAGE);

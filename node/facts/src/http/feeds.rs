@@ -145,8 +145,7 @@ async fn oldest_pending_at(
     core: &Core,
 ) -> Result<Option<Timestamp>, Problem> {
     let mut reader =
-        FactReader::new(Arc::clone(&core.store), position, FactFilter::from_names(&feed.kinds()))
-            .with_log(log);
+        FactReader::new(Arc::clone(&core.store), position, FactFilter::from_names(&feed.kinds()), log);
     for _ in 0..READS_MAX {
         let facts = reader.read_next(TURNS_PER_READ, 1).await;
         let facts = facts.map_err(|error| read_problem(error, core.options.facts_days))?;

@@ -57,7 +57,7 @@ pub(super) async fn erase_matching(
     erased_until: impl Fn(&str) -> Option<Timestamp> + Send + 'static,
 ) -> PassResult {
     let pass = Pass::acquire(core).await;
-    drop(FILE_WRITE_LOCK.lock().await);
+    *FILE_WRITE_LOCK.lock().await += 1;
     web::block(move || pass.run(&erased_until)).await.map_err(|error| error.to_string())?
 }
 
@@ -69,7 +69,8 @@ impl Pass {
 
     /// Once it has taken the waiting erasures, it serves them even if the caller is dropped.
     async fn serve_waiting(self, core: &Core) {
-        let no_facts_in_flight = FILE_WRITE_LOCK.lock().await;
+        let mut no_facts_in_flight = FILE_WRITE_LOCK.lock().await;
+        *no_facts_in_flight += 1;
         let mut batch = std::mem::take(&mut *core.file_passes.waiting.lock());
         drop(no_facts_in_flight);
         batch.retain(|erasure| !erasure.reply.is_closed());

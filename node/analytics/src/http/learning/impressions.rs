@@ -24,7 +24,8 @@ const TURNS_PER_PAGE: usize = 500;
 pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> ApiResult<ShowingsPage> {
     let ShowingsQuery { after, with_control } = query.into_inner();
     let facts_query = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
-    let mut reader = FactReader::new(Arc::clone(&core.store), facts_query.position()?, facts_query.filter()?);
+    let mut reader =
+        FactReader::new(Arc::clone(&core.store), facts_query.position()?, facts_query.filter()?, None);
     let active = core.node.require_playbook()?.playbook;
     let facts = reader.read_next(TURNS_PER_PAGE, TURNS_PER_PAGE).await;
     let mut impressions = Vec::new();
