@@ -18,7 +18,7 @@ offers:
   - {id: sale, value: {clv: 1}, channels: [sms], content: {sms: {text: Sale}}}
   - {id: film, title: A film, purpose: service, value: {clv: 1}, channels: [app], order: ticket}
 channels: {app: {kind: inbound}, sms: {kind: webhook, url: "GATEWAY", to: t.msisdn}}
-feeds: [{id: journal, kind: file, path: "JOURNAL", types: [consent, blocklist, erasure, revocation, voucher]}]
+feeds: [{id: journal, kind: file, path: "JOURNAL", parallel: true, types: [consent, blocklist, erasure, revocation, voucher]}]
 "#;
 
 #[test]
@@ -70,6 +70,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     fs::create_dir(&playbook).unwrap();
     let source = PLAYBOOK.replace("GATEWAY", &gateway.url("sms")).replace("JOURNAL", text(&journal));
     fs::write(playbook.join("all.yaml"), source).unwrap();
+    let journal = journal.with_extension("n1.ndjson");
     let settings = [
         ("RAPPORT_JOURNAL_KEY", KEY),
         ("RAPPORT_ALLOWED_PATHS", text(home.path())),

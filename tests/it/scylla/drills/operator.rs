@@ -61,14 +61,15 @@ impl Operator {
             .replace("http://127.0.0.1:9/sms", &self.gateway.url("sms"))
             .replace("content: {app:", "content: {sms: {text: More data}, app:")
             .replace("learning: {enabled: false}", "");
-        let feed = json!({"id": "journal", "kind": "file", "path": self.path("journal"), "types": ["consent", "erasure"]});
+        let feed = json!({"id": "journal", "kind": "file", "path": self.path("journal"), "parallel": true,
+            "types": ["consent", "erasure"]});
         publish(client, &format!("{playbook}feeds: [{feed}]\n"));
     }
 
     pub fn start_load(&self, fleet: &Fleet) -> Load {
         until("the journal to begin", || {
             fleet.node(0).client().json("PUT", &consents_path("before"), &withdrawal()).ok();
-            fs::metadata(self.path("journal")).ok()
+            self.journal_files().pop()
         });
         let client = fleet.node(0).client().clone();
         let (sender, rounds) = channel();
@@ -95,16 +96,22 @@ impl Operator {
 
     /// Starts new nodes on the recovered keyspace, replays the journal, releases sending, and checks the result.
     pub fn resume(&self, server: &OwnServer, outage: &Outage) -> Fleet {
-        let copy = self.path("copy");
         let opted_out = self.journaled_opt_outs();
-        fs::copy(self.path("journal"), &copy).unwrap();
+        let copy = |file: String| {
+            let copy = file.replace("journal.", "copy.");
+            fs::copy(file, &copy).unwrap();
+            copy
+        };
+        let copies = Vec::from_iter(self.journal_files().into_iter().map(copy));
+        assert!(copies.len() > 1, "the journal is not parallel");
+
         let fleet = self.start_nodes(server);
         let client = fleet.node(0).client();
         outage.log("three nodes are ready");
         assert_eq!(client.get("/v1/holds").ok()["holds"][0]["by"], "recovery");
-        let replayed = rapport(&["store", "replay", &copy, "--json", "--server", client.server()])
-            .assert_success()
-            .json();
+        let mut replay = vec!["store", "replay", "--json", "--server", client.server()];
+        replay.extend(copies.iter().map(String::as_str));
+        let replayed = rapport(&replay).assert_success().json();
         client.send("DELETE", "/v1/holds/all", &[], b"").ok();
         outage.log(&format!("RTO: sending is released, after the replay of {replayed}"));
 
@@ -158,8 +165,16 @@ impl Operator {
         }
     }
 
+    /// One for each node that has written to the journal.
+    fn journal_files(&self) -> Vec<String> {
+        let paths = fs::read_dir(self.offsite.path()).unwrap().map(|file| file.unwrap().path());
+        let journals = paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "journal"));
+        journals.map(|path| path.to_str().unwrap().to_owned()).collect()
+    }
+
     fn journaled_opt_outs(&self) -> BTreeSet<String> {
-        let journal = fs::read_to_string(self.path("journal")).unwrap();
+        let journal =
+            String::from_iter(self.journal_files().iter().map(|file| fs::read_to_string(file).unwrap()));
         let facts = journal.lines().filter_map(|line| serde_json::from_str::<Json>(line).ok());
         let withdrawals = facts.filter(|fact| fact["data"]["state"] == "withdrawn");
         withdrawals.map(|fact| fact["subject"].as_str().unwrap().to_owned()).collect()
