@@ -9,6 +9,7 @@ mod replays;
 mod mixed_cluster;
 mod opt_outs;
 mod backlogs;
+mod sources;
 mod health;
 
 use super::campaigns;

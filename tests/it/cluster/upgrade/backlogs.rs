@@ -85,7 +85,7 @@ fn messages_that_either_release_has_parked_leave_after_finalising() {
 }
 
 /// Returns once both nodes have it.
-fn publish(fleet: &Fleet, dir: &Path) {
+pub fn publish(fleet: &Fleet, dir: &Path) {
     let server = fleet.node(NEW).server();
     rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", server])
         .assert_success();
