@@ -29,7 +29,7 @@ def arguments(description: str) -> argparse.ArgumentParser:
     return parser
 
 
-def wait_until(what: str, holds: Callable[[], object]) -> float:
+def wait_until(what: str, holds: Callable[[], object], pause_s: float = 0.1) -> float:
     """The seconds until it holds. A node that does not answer counts as not yet."""
     began = time.monotonic()
     while time.monotonic() - began < PATIENCE_S:
@@ -38,7 +38,7 @@ def wait_until(what: str, holds: Callable[[], object]) -> float:
                 return time.monotonic() - began
         except (http.client.HTTPException, OSError, RuntimeError):
             pass
-        time.sleep(0.1)
+        time.sleep(pause_s)
     sys.exit(f"timed out waiting until {what}")
 
 
@@ -54,8 +54,9 @@ class Member(Node):
         words = ["node", "--node-id", self.name, "--data-dir", f"{self.work}/{self.name}", "--http", f"127.0.0.1:{self.port}",
                  "--store", "scylla", "--scylla", args.cql, "--keyspace", cluster.keyspace, "--peer", self.peer, "--join", join,
                  "--playbook", str(cluster.playbook)]
+        options = {f"RAPPORT_{name.upper()}": str(value) for name, value in cluster.options.items()}
         with open(f"{self.work}/{self.name}.log", "ab") as log:
-            self.process = subprocess.Popen([self.rapport, *words], stderr=log, env=os.environ | {"RAPPORT_SHARD_COUNT": str(args.shards)})
+            self.process = subprocess.Popen([self.rapport, *words], stderr=log, env=os.environ | options)
 
     def metrics(self) -> Counter[str]:
         """Its counters, by name with labels."""
@@ -77,6 +78,7 @@ class Cluster:
         self.args, self.keyspace, self.directory = args, f"bench_{time.time_ns()}", tempfile.TemporaryDirectory(prefix="cluster.")
         self.work = Path(self.directory.name)
         self.playbook = self.work / "playbook"
+        self.options: dict[str, object] = {"shard_count": args.shards}
         self.nodes: list[Member] = []
         self.started: list[Member] = []
 
