@@ -100,6 +100,7 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
     check(&["--set", "secrets.peers=,secrets.scylla="], &[], &["PEER_TLS", "SCYLLA_USER"]);
     template(&["--set", "options.server=https://localhost:8080,options.THREAD_COUNT=4"]);
     check(&["--set", "replicas=0"], &[], &["prepare-rollout"]);
+    check(&["--values=helm/large.yaml"], &["FACTS_DAYS, value: \"35\"", "value: \"64000000000\""], &[]);
     check(
         &["--set", "options.auto_rejoin=false,options.zone=a"],
         &["REJOIN, value: \"false\""],
