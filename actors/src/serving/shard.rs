@@ -13,6 +13,7 @@ pub mod definitions;
 pub mod passivation;
 pub(crate) mod memory_budget;
 pub(crate) mod turn;
+mod refusals;
 mod commit;
 mod channels;
 mod in_doubt;

@@ -4,7 +4,6 @@
 //! owner or a late write could replace.
 
 use crate::serving::call::{CallResponse, CustomerCall};
-use crate::serving::creation::Creation;
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
@@ -15,7 +14,6 @@ use engine::effects::outbound::OutboundMessage;
 use engine::inputs::addresses::AddressLookups;
 use engine::inputs::{Turn, UnitsLeft};
 use engine::policy::holds::active_for;
-use engine::sending::campaign::CHANNEL_BUSY;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
@@ -24,7 +22,6 @@ use engine::turn::timer::TimerChanges;
 use engine::turn::{Command, Reply};
 use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::version::ClusterVersion;
 use std::borrow::Cow;
@@ -286,7 +283,7 @@ impl Shard {
         }
     }
 
-    /// Applies the command and returns its outcome and the new state. A panic fails only this turn.
+    /// Applies the command and returns its outcome and the new state, or a [refusal](super::refusals). A panic fails only this turn.
     pub(super) fn apply(
         &self,
         call: &CustomerCall,
@@ -325,31 +322,11 @@ impl Shard {
         }));
         let (outcome, update) = result.map_err(|_| self.explain_panic(call, before))?;
 
-        if active.stored.is_none() && matches!(update, EntryUpdate::Save(_)) {
-            match call.creation {
-                Creation::Allowed => {}
-                Creation::Never => {
-                    return Ok((
-                        Outcome::refused("unknown_customer", "no customer has this id"),
-                        EntryUpdate::Unchanged,
-                    ));
-                }
-                Creation::UnlessErasedSince(seen) => {
-                    self.erasures.lock().check_none_since(seen).map_err(TurnError::MaybeErased)?;
-                }
-            }
-        }
-        if let EntryUpdate::Save(snapshot) = &update
-            && snapshot.len() > bytes_max(&call.command)
-        {
-            let refusal = Outcome::refused("customer_too_large", too_large_message(snapshot.len()));
-            return Ok((refusal, EntryUpdate::Unchanged));
-        }
-        if let Some(congestion) = channels.find_wait(&outcome, &playbook.playbook) {
-            let refusal = Outcome::refused(CHANNEL_BUSY, congestion.as_str());
-            return Ok((refusal, EntryUpdate::Unchanged));
-        }
-        Ok((outcome, update))
+        let wait = channels.find_wait(&outcome, &playbook.playbook);
+        Ok(match self.find_refusal(call, active, &update, wait)? {
+            Some(refusal) => (refusal, EntryUpdate::Unchanged),
+            None => (outcome, update),
+        })
     }
 
     /// Checks the lease, on the monotonic clock, to confirm that this node still owns the shard under the same epoch.
@@ -413,22 +390,4 @@ pub(super) fn as_not_applied(error: TurnError) -> TurnError {
         TurnError::MaybeApplied(detail) => TurnError::Unavailable(detail),
         error => error,
     }
-}
-
-/// The snapshot size limit. Consent changes get a reserve, so that a full customer can still opt out. So do identity changes,
-/// whose entries wrap a customer's state.
-fn bytes_max(command: &Command) -> usize {
-    match command {
-        Command::PutConsents(_) | Command::ReceiveText(_) | Command::Identity(_) => {
-            SNAPSHOT_BYTES_MAX + CONSENT_RESERVE_BYTES
-        }
-        _ => SNAPSHOT_BYTES_MAX,
-    }
-}
-
-fn too_large_message(bytes: usize) -> String {
-    format!(
-        "the customer would take {bytes} bytes, at most {SNAPSHOT_BYTES_MAX} are kept; nothing was changed. \
-         Unset tags or send shorter texts"
-    )
 }
