@@ -175,6 +175,11 @@ pub(super) async fn warnings(client: &CqlClient) -> Result<Vec<String>, StoreErr
 
 /// Each drawback of a table's settings, with the better setting.
 fn drawbacks(name: &str, table: &Table, dialect: Dialect) -> Vec<(&'static str, String)> {
+    // ScyllaDB keeps tables of its own in the keyspace, and refuses to alter them.
+    if !migrate::tables().iter().any(|own| own == name) {
+        return Vec::new();
+    }
+
     let uses = |strategy: &str| table.compaction.get("class").is_some_and(|class| class.contains(strategy));
     let compaction = dialect.compaction(name);
     let mut drawbacks = Vec::new();
@@ -312,5 +317,7 @@ mod tests {
         check("customers", "LZ4", None);
         check("customers", "LZ4WithDicts", Some("LZ4Compressor"));
         check("due", "LZ4WithDicts", Some("LZ4Compressor"));
+        check("ownership", "LZ4WithDicts", Some("LZ4Compressor"));
+        check("ownership$paxos", "LZ4WithDicts", None);
     }
 }
