@@ -16,7 +16,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::Reentry;
-use playbook::{Journey, Name, Scalar};
+use playbook::{Journey, Name, Playbook, Scalar};
 use std::sync::Arc;
 
 /// Limits cascades of steps whose tags trigger further entries. More indicates a configuration error.
@@ -146,7 +146,9 @@ impl JourneysMut<'_> {
             if verdict.is_err() {
                 let is_historical =
                     event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now));
-                if !is_historical && self.consents_to_purpose(journey, turn) {
+                if !is_historical
+                    && self.consents_to_purpose(&journey.purpose, &turn.active.playbook, turn.now)
+                {
                     record_missed_entry(journey, PROFILING, turn.now, effects);
                 }
                 continue;
@@ -255,11 +257,10 @@ impl Customer {
         running.chain(past).any(|(journey, at)| *journey == entry.journey && is_in_round(at))
     }
 
-    /// Whether the customer consents to the journey's purpose in some channel. Consent to profiling would not help the others.
-    fn consents_to_purpose(&self, journey: &Journey, turn: Turn<'_>) -> bool {
-        let playbook = &*turn.active.playbook;
+    /// Whether the customer consents to a journey's purpose in some channel. Consent to profiling would not help the others.
+    pub fn consents_to_purpose(&self, purpose: &str, playbook: &Playbook, now: Timestamp) -> bool {
         let mut channels = std::iter::once("any").chain(playbook.channels.keys().map(|channel| &**channel));
-        channels.any(|channel| self.consents.permits(&journey.purpose, channel, playbook, turn.now))
+        channels.any(|channel| self.consents.permits(purpose, channel, playbook, now))
     }
 
     fn is_running(&self, journey: &Journey, key: Option<&Name>, now: Timestamp) -> bool {

@@ -1,4 +1,4 @@
-//! Finds silent programmes and failing orders in the daily counts. It reads no customers.
+//! Finds silent programmes and failing orders in the daily counts. Only missing consent is confirmed on a sample of customers.
 
 use crate::results::counts::{Activity, ENTERED};
 use crate::results::rows::read_activity;
@@ -7,6 +7,7 @@ use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::regulatory::CANCELLATION_CODES;
 use engine::sending::at_most_once::DOUBTFUL;
 use engine::sending::deferral::EXPIRED;
+use engine::state::Customer;
 use futures_util::future::try_join_all;
 use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER, UNDELIVERED};
 use node_delivery::gateway::holds::run_key;
@@ -14,12 +15,14 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
+use node_web::sample::{SAMPLE_TIME, fold_for};
 use node_web::{Core, dependents, missed_entries, origin_totals};
 use playbook::base::day::Day;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::journeys::Action;
-use playbook::{Name, Playbook};
+use playbook::{Name, Playbook, Timestamp};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Including today.
 const DAYS: i32 = 7;
@@ -29,6 +32,10 @@ const SENT_PERCENT_MIN: u64 = 5;
 const FAILED_ORDERS_PERCENT_MAX: u64 = 20;
 /// Missing consent is no matter of chance, so fewer triggers suffice.
 const MISSED_ENTRIES_MIN: u64 = 10;
+/// If fewer lack consent to profiling, the others' triggers show that the entry rule rarely holds.
+const UNPROFILED_PERCENT_MIN: u64 = 25;
+/// So many customers tell a tenth from a quarter.
+const CONSENT_SAMPLE_MIN: u64 = 100;
 /// Some acceptances always come too late.
 const REFUSED_MIN: u64 = 10;
 const REFUSED_PERCENT_MAX: u64 = 10;
@@ -51,7 +58,11 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     items.extend(week.refused.keys().filter_map(|offer| refused_offer(offer, &week)));
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
-        items.extend(entries_without_consent(&journey.id, &week));
+        if let Some(item) = entries_without_consent(&journey.id, &week)
+            && many_lack_profiling(&core, &playbook, &journey.purpose).await?
+        {
+            items.push(item);
+        }
     }
     for (journey, count) in missed_entries::by_journey(&core).await? {
         items.push(entries_out_of_time(&journey, count, &week));
@@ -193,6 +204,38 @@ fn entries_without_consent(journey: &Name, week: &Activity) -> Option<AttentionI
         failed,
         reason: PROFILING.to_owned(),
     })
+}
+
+/// The sampled customers who consent to a purpose.
+struct ConsentSample {
+    playbook: Arc<Playbook>,
+    purpose: Name,
+    customers: u64,
+    without_profiling: u64,
+}
+
+impl ConsentSample {
+    fn add(&mut self, customer: &Customer, now: Timestamp) {
+        if customer.consents_to_purpose(&self.purpose, &self.playbook, now) {
+            let has_profiling = customer.consents.permits_profiling("any", &self.playbook.default_bases, now);
+            self.customers += 1;
+            self.without_profiling += u64::from(!has_profiling);
+        }
+    }
+}
+
+/// A trigger without consent counts as missed whatever the tags are, and one whose rule is false does not count at all. So the counts
+/// can't tell missing consent from a rule that rarely holds.
+async fn many_lack_profiling(core: &Core, playbook: &Arc<Playbook>, purpose: &Name) -> Result<bool, Problem> {
+    let empty = ConsentSample {
+        playbook: Arc::clone(playbook),
+        purpose: Name::clone(purpose),
+        customers: 0,
+        without_profiling: 0,
+    };
+    let is_full = |sample: &ConsentSample| sample.customers >= CONSENT_SAMPLE_MIN;
+    let (sample, _) = fold_for(core, SAMPLE_TIME, playbook, empty, ConsentSample::add, is_full).await?;
+    Ok(sample.without_profiling * 100 >= sample.customers * UNPROFILED_PERCENT_MIN)
 }
 
 fn entries_out_of_time(journey: &str, failed: u64, week: &Activity) -> AttentionItem {

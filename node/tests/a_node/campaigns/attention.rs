@@ -72,6 +72,28 @@ fn a_journey_that_nobody_enters_without_consent_to_profiling_says_so_everywhere(
 }
 
 #[test]
+fn a_rule_that_rarely_holds_needs_no_attention_while_most_customers_consent_to_profiling() {
+    let tenant = with_customers(DAY, 0);
+    tenant.publish_with(&[(r#"on: renewal.due, when: "t.score >= 3""#, r#"when: "t.score < 1""#)]);
+    let grant = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
+    let high = json!({"source": "crm", "set": {"score": 5}});
+    for number in 0..10 {
+        ok(&tenant.client().json("PUT", &format!("/v1/customers/private{number}/consents"), &grant));
+        ok(&tenant.client().json("PATCH", &format!("/v1/customers/private{number}/tags"), &high));
+    }
+
+    for (consenting, item_count) in [(30, 1), (31, 0)] {
+        tenant.import(consenting);
+        tenant.catch_up();
+        let missed = tenant.client().get("/v1/journeys/renewal/messages").ok()["missed"].take();
+        assert_eq!(missed, json!({"profiling": 10}));
+        let items = tenant.client().get("/v1/attention").ok()["items"].take();
+        assert_eq!(items.as_array().unwrap().len(), item_count, "{consenting}: {items}");
+    }
+    tenant.stop();
+}
+
+#[test]
 fn refused_acceptances_are_counted_and_need_attention() {
     let orders = "orders: [{id: bundle, to: sms, cost: '2', budget: {amount: 1}}]";
     let tenant = Tenant::start(1, DAY, orders);
