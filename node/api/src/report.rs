@@ -781,6 +781,9 @@ pub struct PeriodAnswer {
     pub from: String,
     /// Its last day.
     pub to: String,
+    /// Whether the period began before the first playbook was activated. Its figures then lack some days, and are no basis for a comparison.
+    #[serde(default)]
+    pub is_partial: bool,
     /// The activity between `from` and `to`.
     pub activity: KpiAnswer,
     /// The effect in the whole period; null: the universal holdout or the rest has no customers.

@@ -139,7 +139,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     browser.see("may be chance");
     browser.screenshot("home-undecided");
     browser.press("Last month");
-    browser.see("February 2031, compared with January 2031");
+    browser.see("February 2031");
     browser.see("more than they would have without it");
     let whole = site.net_value.round() as u64;
     browser.see(&format!("{},{:03}", whole / 1_000, whole % 1_000));

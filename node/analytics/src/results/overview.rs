@@ -16,7 +16,7 @@ use node_web::error::Problem;
 use playbook::base::day::{Day, Period};
 use playbook::outcomes::OutcomeDefinition;
 use playbook::statistics::difference::{Analysis, DesiredDirection};
-use playbook::{Name, Playbook};
+use playbook::{Name, Playbook, Timestamp};
 use storage::{Store, StoreError};
 
 /// The length of the trend.
@@ -84,10 +84,14 @@ pub async fn build_overview(
     let days_before = read_days(store, before.first(), last_before.since(before.first()) + 1).await?;
     let (activity, by_day) = compute_kpis(&days, KpisBy::Day, playbook);
     let (activity_before, _) = compute_kpis(&days_before, KpisBy::Day, playbook);
+    let first_day = store.activations().await?.first().zip(playbook).map(|(activation, playbook)| {
+        Day::from_timestamp(Timestamp::from_ms(activation.at_ms), &playbook.tenant.zone)
+    });
     let period_response = |period: Period, to: Day, activity, programme| PeriodAnswer {
         period: period.to_string(),
         from: period.first().to_string(),
         to: to.to_string(),
+        is_partial: first_day.is_none_or(|day| day > period.first()),
         activity,
         programme,
     };

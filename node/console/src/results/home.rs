@@ -57,9 +57,14 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         Ok(overview) => {
             let [current, previous] =
                 [&overview.current, &overview.previous].map(|period| period_label(overview, period));
+            let description = if overview.previous.is_partial {
+                current
+            } else {
+                format!("{current}, compared with {previous}")
+            };
             let export = ui::link_button(&format!("?period={}&csv=summary", period.key), "Export CSV", "");
             html! {
-                (Header::new("Home").description(format!("{current}, compared with {previous}")).actions(export))
+                (Header::new("Home").description(description).actions(export))
                 (tour::overview(&context))
                 (setup)
                 (attention)
@@ -128,7 +133,9 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
 
 /// Compares decided net values. The programme is counted by whole periods, so no difference is shown for a period in progress.
 fn compare_with_previous(context: &PageContext, overview: &OverviewAnswer) -> Markup {
-    let Some(previous) = decided_total(&overview.previous) else { return html! {} };
+    let Some(previous) = decided_total(&overview.previous).filter(|_| !overview.previous.is_partial) else {
+        return html! {};
+    };
     let name = period_name(&overview.previous.period);
     html! {
         p {
@@ -202,10 +209,11 @@ fn churn(overview: &OverviewAnswer) -> Markup {
 }
 
 /// How a figure compares with that of the previous period.
-fn comparison(previous: &KpiAnswer, change: Option<(String, Tone)>, previous_text: &str) -> Markup {
+fn comparison(previous: &PeriodAnswer, change: Option<(String, Tone)>, previous_text: &str) -> Markup {
     match change {
+        _ if previous.is_partial => html! {},
         Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
-        None if previous.decisions + previous.sent == 0 => html! {},
+        None if previous.activity.decisions + previous.activity.sent == 0 => html! {},
         None => html! { (previous_text) " in the previous period" },
     }
 }
@@ -219,21 +227,21 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     };
     let tile = |label: &str, select: fn(&KpiAnswer) -> u64, note: &str| {
         let change = relative(select(current) as f64, select(previous) as f64);
-        let change = comparison(previous, change, &format_count(select(previous)));
+        let change = comparison(&overview.previous, change, &format_count(select(previous)));
         ui::figure(label, format_count(select(current)), html! { div { (change) } div { (note) } })
     };
     let [cost, earlier_cost] = [current, previous].map(|totals| totals.cost.unwrap_or(0.0));
     // Cents would not fit into the tile.
     let cost_text = if cost < 100.0 { context.formatter.money(cost) } else { money(context, cost) };
     let cost_note = html! {
-        div { (comparison(previous, relative(cost, earlier_cost), &money(context, earlier_cost))) }
+        div { (comparison(&overview.previous, relative(cost, earlier_cost), &money(context, earlier_cost))) }
         div { "Messages, offers and orders" }
     };
     let outcomes = revenue::outcomes(context);
     let [earned, earlier_earned] = [current, previous].map(|totals| revenue::total(&outcomes, totals));
     let counted = outcomes.iter().filter(|outcome| current.outcomes.contains_key(&*outcome.id));
     let revenue_note = html! {
-        div { (comparison(previous, relative(earned, earlier_earned), &money(context, earlier_earned))) }
+        div { (comparison(&overview.previous, relative(earned, earlier_earned), &money(context, earlier_earned))) }
         div { @for outcome in counted { (label(&outcome.id)) ", " } "with or without marketing" }
     };
 
@@ -263,7 +271,7 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
         _ => Tone::Neutral,
     };
     let points = format!("{}\u{a0}pp", signed((share.rate - earlier.rate) * 100.0, 1));
-    let change = (previous.funnel.impressions > 0).then_some((points, tone));
+    let change = (previous.funnel.impressions > 0 && !overview.previous.is_partial).then_some((points, tone));
     let steps = [
         ("Impressions", total.impressions),
         ("Answered", total.accepted + total.rejected),
@@ -273,7 +281,7 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
         (chart::funnel(&steps))
         p {
             "Acceptance rate: " strong { (rate(share.rate)) }
-            @if change.is_some() { ", " (comparison(previous, change, &rate(earlier.rate))) }
+            @if change.is_some() { ", " (comparison(&overview.previous, change, &rate(earlier.rate))) }
         }
         p.quiet.small { "95 % interval: " (rate(share.low)) " to " (rate(share.high)) ". Responses count on the day of their impression." }
     };

@@ -491,3 +491,21 @@ fn drafts_lists_campaigns_an_experiment_shows_its_price_and_old_addresses_redire
     }
     tenant.stop();
 }
+
+#[test]
+fn home_compares_only_with_a_period_that_was_counted_from_its_first_day() {
+    let tenant = with_customers(DAY, 4);
+    let send_on = |day: &str| {
+        tenant.advance_to(&format!("{day}T12:00:00Z"));
+        tenant.begin(&format!("run-{day}"), &json!({}));
+        tenant.ended(&format!("run-{day}"));
+        tenant.settle(4);
+        tenant.catch_up();
+        visible(&tenant, "home")
+    };
+
+    check(&send_on("2031-03-11"), &["1 Mar to 11 Mar 2031", "Sent 4"], &["compared with"]);
+    check(&send_on("2031-04-15"), &["1 Apr to 15 Apr 2031", "Sent 4"], &["compared with", "from 4"]);
+    check(&send_on("2031-05-15"), &["compared with 1 Apr to 15 Apr 2031", "% from 4"], &[]);
+    tenant.stop();
+}
