@@ -101,6 +101,12 @@ fn adapt_recipe(text: &str) -> String {
         } else if line.contains("{id: after-purchase, wait: ") {
             // The insurance follows a purchase at once.
             String::new()
+        } else if line.contains("offer: phone-insurance, ") {
+            // Without its week of waiting, the survey would overtake the order's confirmation.
+            let offer = line.replace("on_accept: first-week", "on_accept: insure");
+            format!(
+                "{offer}\n      - {{id: insure, order: insure-phone, then: first-week, else: first-week}}\n"
+            )
         } else if SHORTENED_WAITS.iter().any(|step| line.contains(&format!("{{id: {step}, wait: "))) {
             let (step, rest) = line.split_once("wait: ").unwrap_or_default();
             format!("{step}wait: {{for: 2s{}\n", rest.trim_start_matches(|ch| ch != '}'))
@@ -117,6 +123,35 @@ fn adapt_recipe(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use node_simulator::scenario::read_scenarios;
+    use std::sync::Arc;
+
+    const SLOW_CRM: &str = r#"
+scenarios:
+  - name: the CRM takes a minute
+    start: 2025-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    timeline:
+      - {at: 0s, event: purchase.completed, data: {product: Nova 12, category: phone, amount: 599}}
+      - {at: 1m, reply: "YES"}
+      - {at: 2m, order_result: done}
+    until: 1h
+    expect:
+      - {at: 0s, message: sms, offer: phone-insurance}
+      - {at: 1m, order: insure-phone}
+      - {at: 2m, message: sms, contains: is insured}
+      - {at: 2m2s, message: sms, contains: recommend}
+"#;
+
+    #[test]
+    fn the_survey_follows_the_confirmation_of_the_insurance() {
+        let playbook = Arc::new(compiled(&Catalogue::new(0)).unwrap());
+        let scenarios =
+            read_scenarios(&[("crm.test.yaml".to_owned(), SLOW_CRM.to_owned())], &playbook).unwrap();
+        let failures = scenarios[0].run(&playbook).failures;
+        assert!(failures.is_empty(), "{failures:#?}");
+    }
 
     #[test]
     fn every_offer_has_a_value_in_both_kpis() {
