@@ -4,6 +4,7 @@
 
 mod search;
 mod offers;
+mod pauses;
 mod ranking;
 mod channels;
 mod plans;
@@ -97,6 +98,13 @@ async fn render(
     let whole_decision = Box::pin(ranking::section(context, preview.as_ref().ok(), decisions.first())).await;
     let by_channel = Box::pin(channels::section(context)).await;
     let plans = Box::pin(plans::section(context)).await;
+    let best_offers = match &preview {
+        Ok(preview) => {
+            let pauses = Box::pin(pauses::list(context, &dry_run_path, preview)).await;
+            offers::section(context, preview, customer, &pauses)
+        }
+        Err(error) => ui::card("Best offer", error_notice("The best offer", error)),
+    };
     let body = html! {
         (header(context, customer, &title))
         @if let Some(error) = failure {
@@ -107,10 +115,7 @@ async fn render(
         (by_channel)
         div.columns {
             div {
-                @match &preview {
-                    Ok(preview) => (offers::section(context, preview, customer)),
-                    Err(error) => (ui::card("Best offer", error_notice("The best offer", error))),
-                }
+                (best_offers)
                 (why_not)
                 (history)
                 div.halves { (status::upcoming(context, customer, preview.as_ref().ok())) (profile::products_and_orders(context, customer)) }

@@ -167,3 +167,37 @@ fn the_page_compares_channels_and_shows_a_personal_plan() {
     assert_eq!(String::from_utf8_lossy(&suggestions), r#"<option value="game">A game</option>"#);
     node.stop().unwrap();
 }
+
+/// The first offer, which the page's dry run explains, is withheld for another reason.
+const PAUSES_PLAYBOOK: &str = r#"
+tags: [{id: has_left, type: bool}, {id: debt, type: int, private: true}]
+purposes: {profiling: {default_basis: legitimate_interest}, marketing: {default_basis: legitimate_interest}}
+channels: {desk: {kind: inbound}, app: {kind: inbound}}
+pauses: [{id: former-customer, when: t.has_left}, {id: review, when: "t.debt > 4700"}]
+offers:
+  - {id: banner, channels: [app], value: {clv: 1}}
+  - {id: tv, value: {clv: 1}}
+"#;
+
+#[test]
+fn a_pause_is_named_with_its_cause_unless_that_is_private() {
+    let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), test_options());
+    let site = site.with_playbook(PAUSES_PLAYBOOK);
+    let cluster = site.start(1);
+    let client = RawClient(cluster.nodes[0].address());
+    let best_offer = |customer: &str, tags: Json| {
+        client
+            .json("PATCH", &format!("/v1/customers/{customer}/tags"), &json!({"source": "crm", "set": tags}))
+            .ok();
+        let page = client.get(&format!("/console/customers/{customer}")).page_text();
+        let (_, rest) = page.split_once("sales are paused for this customer. ").expect(&page);
+        rest.split_once(" Why not another offer?").expect(&page).0.to_owned()
+    };
+
+    assert_eq!(best_offer("ann", json!({"has_left": true})), "Paused by “ Former customer ”: Has left .");
+    assert_eq!(
+        best_offer("bob", json!({"debt": 4711})),
+        "Paused by “ Review ”: a condition on a private tag ."
+    );
+    cluster.stop().unwrap();
+}

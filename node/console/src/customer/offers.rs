@@ -13,11 +13,12 @@ use node_api::explanation::ExplanationAnswer;
 use node_web::access::rights::Right;
 use playbook::offer::OfferKind;
 
-/// Renders the best offer and its alternatives.
+/// Renders the best offer and its alternatives. Without any, it shows `pauses` below the main reason.
 pub(super) fn section(
     context: &PageContext,
     preview: &ExplanationAnswer,
     customer: &CustomerAnswer,
+    pauses: &Markup,
 ) -> Markup {
     let items = &preview.decision.items;
     let alternatives = items.get(1..).unwrap_or_default();
@@ -38,7 +39,7 @@ pub(super) fn section(
         section.card.best-offer {
             h2 { "Best offer" }
             @match items.first() {
-                None => (no_offer(context, preview)),
+                None => (no_offer(context, preview, pauses)),
                 Some(item) => (offer(context, preview, customer, item, true)),
             }
         }
@@ -63,9 +64,10 @@ pub(super) fn main_reason(decision: &DecisionAnswer) -> Option<String> {
     decision.withheld.iter().max_by_key(weight).map(|withheld| reason(&withheld.code))
 }
 
-fn no_offer(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+fn no_offer(context: &PageContext, preview: &ExplanationAnswer, pauses: &Markup) -> Markup {
     html! {
         p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason(&preview.decision) { " Main reason: " (main_reason) "." } }
+        (pauses)
         @if let Some(at) = preview.decision.next_free_at {
             p { "More offers become available " (context.formatter.relative_time(at)) ", " (context.formatter.timestamp(at)) "." }
         }
