@@ -34,6 +34,8 @@ fn a_hot_shard_comes_first_and_each_node_counts_what_it_served() {
     let cells = page.split(r#"data-label="Calls in the last minute">"#).skip(1);
     let shown = Vec::from_iter(cells.map(|cell| cell.split('<').next()?.parse::<u64>().ok()));
     assert_eq!(shown, [partial["nodes"][0]["calls"].as_u64(), None], "{page}");
+    let units = page.split("Latest: ").skip(1).filter_map(|rest| rest.split_once(' ')?.1.split('.').next());
+    assert_eq!(Vec::from_iter(units), ["calls per second", "ms"], "{page}");
 
     cluster.network.reconnect(&TestCluster::peer_address(1));
     cluster.stop().unwrap();

@@ -3,38 +3,44 @@
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, pluralize};
 use crate::page_context::PageContext;
-use crate::sample::scan;
+use crate::sample::{requested_search, scan};
 use crate::table::{Cell, Table};
 use crate::ui;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::CampaignsAnswer;
 use node_api::code_labels::waiting;
+use node_api::sample::SEARCH_SECONDS;
 use node_api::url::encode;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_web::access::rights::Right;
+use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long customers are scanned for one page.
-const SCAN_TIME_MAX: Duration = Duration::from_millis(1_500);
+/// How long customers are scanned at first. A script then repeats the count with the longer times of a search.
+const FIRST_SCAN_TIME: Duration = Duration::from_millis(1_500);
 const SCAN_PAGE_ROWS: i64 = 1_000;
+/// Further messages are only counted, which bounds the memory of a long scan.
+const LISTED_MAX: usize = 10_000;
 
 pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
+    let scan_time = requested_search(&context).search_time().map_err(Problem::from)?.max(FIRST_SCAN_TIME);
     let mut queued: Vec<WaitingDispatch> = Vec::new();
-    let (coverage, next_cursor) = scan(SCAN_TIME_MAX, None, async |cursor| {
+    let mut counts = BTreeMap::new();
+    let (coverage, next_cursor) = scan(scan_time, None, async |cursor| {
         let query = WaitingQuery { channel: None, limit: Some(SCAN_PAGE_ROWS), cursor };
         let page: WaitingPage = context.api.query("/v1/messages/waiting", &query).await?;
-        queued.extend(page.waiting);
+        for message in &page.waiting {
+            *counts.entry((message.reason.clone(), message.channel.clone())).or_insert(0_u64) += 1;
+        }
+        queued.extend(page.waiting.into_iter().take(LISTED_MAX - queued.len()));
         Ok((page.walked, page.next_cursor))
     })
     .await?;
-    let mut counts = BTreeMap::new();
-    for message in &queued {
-        *counts.entry((&*message.reason, &*message.channel)).or_insert(0) += 1;
-    }
-    let counts: Vec<((&str, &str), u64)> = counts.into_iter().collect();
+
+    let counts = Vec::from_iter(counts);
     let is_complete = next_cursor.is_none();
     let empty = if is_complete {
         ui::empty("No queued messages", "Deferred and retried messages are listed here.", "")
@@ -53,7 +59,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         .column(if is_complete { "Messages" } else { "Messages, at least" }, |(_, count)| Cell::count(*count))
         .empty(empty);
     let messages = Table::new("messages", &queued)
-        .title("Messages")
+        .title(if queued.len() < LISTED_MAX { "Messages" } else { "The first 10,000 messages" })
         .column("Customer", |message| {
             if context.may(Right::SeeCustomer) {
                 Cell::link(
@@ -68,16 +74,27 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))
         .column("Next attempt", |message| Cell::time(&context.formatter, message.next_at));
     let body = html! {
-        @if !is_complete {
-            (ui::notice(ui::Tone::Warn, html! {
-                "These counts are lower bounds, from the first " (pluralize(coverage.scanned, "customer")) " with scheduled work. "
-                code { "rapport message waiting" } " counts all."
-            }))
+        div data-sample="queued" {
+            @if !is_complete { (progress(&context, coverage.scanned, scan_time)) }
+            (reasons.render(&context))
+            @if !queued.is_empty() { (messages.render(&context)) }
         }
-        (reasons.render(&context))
-        @if !queued.is_empty() { (messages.render(&context)) }
     };
     Ok(super::page(&context, "Queued messages", &body))
+}
+
+/// Says how far an incomplete count has got, and links to a longer one if there is any.
+fn progress(context: &PageContext, scanned: u64, scan_time: Duration) -> Markup {
+    let next_seconds =
+        SEARCH_SECONDS.into_iter().find(|seconds| seconds.unsigned_abs() > 2 * scan_time.as_secs());
+    let text = html! {
+        "These counts are lower bounds, from the first " (pluralize(scanned, "customer")) " with scheduled work. "
+        @match next_seconds {
+            Some(seconds) => { a data-search href={ (context.request.path()) "?search_seconds=" (seconds) } { "Search further" } },
+            None => { code { "rapport message waiting" } " counts all." },
+        }
+    };
+    ui::notice(ui::Tone::Warn, text)
 }
 
 pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Markup {

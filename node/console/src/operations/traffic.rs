@@ -11,7 +11,7 @@ use node_web::traffic::{INTERVAL_S, Interval};
 
 pub fn charts(context: &PageContext) -> Markup {
     let intervals = context.core.traffic.intervals();
-    let card = |title: &str, value: fn(&Interval) -> f64| {
+    let card = |title: &str, unit: &str, value: fn(&Interval) -> f64| {
         let point = |(index, interval): (usize, &Interval)| {
             let age_s = (intervals.len() - index) as u64 * INTERVAL_S;
             Point {
@@ -25,15 +25,15 @@ pub fn charts(context: &PageContext) -> Markup {
 
         let body = html! {
             (chart::columns(title, &points, &format_number))
-            p.quiet.small { "The last five minutes on node " (context.core.options.node_id) ". Latest: " (format_number(latest)) "." }
+            p.quiet.small { "The last five minutes on node " (context.core.options.node_id) ". Latest: " (format_number(latest)) " " (unit) "." }
         };
         ui::card(title, body)
     };
 
     html! {
         div.halves {
-            (card("API calls per second", |interval| interval.calls as f64 / INTERVAL_S as f64))
-            (card("Latency, p99 (ms)", |interval| interval.p99.as_secs_f64() * 1_000.0))
+            (card("API calls per second", "calls per second", |interval| interval.calls as f64 / INTERVAL_S as f64))
+            (card("Latency, p99 (ms)", "ms", |interval| interval.p99.as_secs_f64() * 1_000.0))
         }
     }
 }

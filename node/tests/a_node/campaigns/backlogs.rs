@@ -192,12 +192,14 @@ fn refused_and_queued_messages_are_not_in_doubt_although_the_store_is_slow() {
 }
 
 #[test]
-fn the_console_says_when_it_has_not_counted_all_queued_messages() {
+fn the_console_says_when_it_has_not_counted_all_queued_messages_and_counts_on() {
     let tenant = start(1, "");
     let page = || String::from_utf8(tenant.client().get("/console/operations/messages").body).unwrap();
     assert!(page().contains("No queued messages"));
 
     send_events(&tenant, "overdue", 1_001);
+    tenant.hold("channel", "sms");
+    tenant.pass(60);
     let gate = Gate::new();
     tenant.nodes.store_of(0).queue(Operation::Load, Fault::HoldBefore(gate.clone()));
     let slow_page = std::thread::scope(|scope| {
@@ -208,6 +210,10 @@ fn the_console_says_when_it_has_not_counted_all_queued_messages() {
         response.join().unwrap()
     });
     assert!(slow_page.contains("lower bounds") && !slow_page.contains("No queued messages"));
+    assert!(slow_page.contains(r#"data-search href="/console/operations/messages?search_seconds=10""#));
+
+    let whole_page = tenant.client().get("/console/operations/messages?search_seconds=50").page_text();
+    assert!(whole_page.contains("SMS 1,001") && !whole_page.contains("lower bounds"), "{whole_page}");
     tenant.stop();
 }
 
