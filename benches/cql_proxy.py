@@ -1,4 +1,4 @@
-"""A proxy before a CQL server, in a process of its own. It counts bytes, and can delay responses."""
+"""A proxy before a CQL server, in a process of its own. It counts bytes."""
 
 import asyncio
 import multiprocessing
@@ -7,8 +7,8 @@ from contextlib import suppress
 
 
 class CqlProxy:
-    def __init__(self, port: int, upstream: str, delay_s: float = 0) -> None:
-        self.port, self.upstream, self.delay_s = port, upstream, delay_s
+    def __init__(self, port: int, upstream: str) -> None:
+        self.port, self.upstream = port, upstream
         self.address = f"127.0.0.1:{port}"
         self.bytes = multiprocessing.RawArray("q", 2)
         multiprocessing.Process(target=self.run, daemon=True).start()
@@ -29,11 +29,11 @@ class CqlProxy:
     async def connect(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         host, _, port = self.upstream.rpartition(":")
         responses, requests = await asyncio.open_connection(host, port)
-        await asyncio.gather(self.forward(reader, requests, 0, 0), self.forward(responses, writer, 1, self.delay_s))
+        await asyncio.gather(self.forward(reader, requests, 0), self.forward(responses, writer, 1))
 
-    async def forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, counter: int, delay_s: float) -> None:
+    async def forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, counter: int) -> None:
         with suppress(OSError):
             while data := await reader.read(1 << 20):
                 self.bytes[counter] += len(data)
-                asyncio.get_running_loop().call_later(delay_s, writer.write, data)
+                writer.write(data)
         writer.close()

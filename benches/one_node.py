@@ -81,13 +81,6 @@ class Node:
         report = json.loads(self.command("bench", "run", "--json", "--mix", "event=70,inbound=30", *words))
         return {row["operation"]: row for row in report["operations"]}
 
-    def half_load(self, *words: object) -> int:
-        """Half of the calls that it answers in a second, once it is warm."""
-        self.load("--seconds", 15, *words)
-        rate = int(sum(row["a_second"] for row in self.load("--seconds", 15, *words).values()) / 2)
-        print(f"half load: {rate} calls a second, 30 % of them decisions", flush=True)
-        return rate
-
 
 def run(*words: object) -> bytes:
     return subprocess.run(list(map(str, words)), check=True, stdout=subprocess.PIPE).stdout
