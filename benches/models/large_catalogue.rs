@@ -22,7 +22,7 @@ use playbook::base::splitmix::SplitMix64;
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use training::history::HistorySample;
+use training::history::{HistorySample, TrainingOptions};
 use training::interactions::accumulate;
 use training::regression::OnlineRegression;
 use training::round::{ChallengerChecks, Training};
@@ -43,7 +43,7 @@ fn main() {
     let started_at = now();
     let mut sample = HistorySample::new(Arc::clone(&earlier));
     (0..customers).for_each(|n| sample.add(world.history(n, &earlier)));
-    let (history, report) = sample.train(today(), &[]);
+    let (history, report) = sample.train(today(), TrainingOptions::default());
     let history = Arc::new(history.expect("purchases"));
     println!(
         "history: {} bytes, {:.0?} with its simulation\n{report:?}",

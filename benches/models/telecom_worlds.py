@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does `learning history` find the truth in simulated worlds: the revenue, the reasons, and the reaction to a purchase or a page view?
 
-    benches/models/telecom_worlds.py [operator] [usage] [browsing] [tasteless] [recipes] [--seed N] [--scale 0.1]
+    benches/models/telecom_worlds.py [operator] [upgrades] [unsold] [usage] [browsing] [tasteless] [recipes] [--seed N] [--scale 0.1]
 
 Each world is loaded through the CLI into a node of its own, and judged through the API, on decisions that do not explore.
 """
@@ -162,6 +162,60 @@ def operator(rng: random.Random, args: argparse.Namespace) -> None:
         print(f"operator: insurance leads for {mean(first_place(node, buyer)[0] == world.INSURANCE for buyer in buyers):.2f} of phone buyers")
 
 
+class Upgrades(Operator):
+    """The three dearest products are phones. The older a customer's phone, the likelier a purchase, which resets its age in the last tag."""
+
+    PHONES, AGE_TAG = (9, 10, 11), "t20"
+
+    def __init__(self, rng: random.Random, size: int) -> None:
+        self.first_ages = {f"c{n}": rng.randrange(24) for n in range(size)}
+        super().__init__(rng, size)
+        for customer in self.customers:
+            customer.tags.append(self.phone_age(customer, -1))
+
+    def phone_age(self, customer: Customer, month: int) -> int:
+        months = [customer.purchases[number] // 30 for number in self.PHONES if number in customer.purchases]
+        return min(months, default=18 + self.first_ages[customer.name]) - month - 1
+
+    def causes(self, customer: Customer, number: int, month: int = -1) -> dict[str, float]:
+        of_age = {self.AGE_TAG: 0.05 * (self.phone_age(customer, month) - 20)} if number in self.PHONES else {}
+        return super().causes(customer, number, month) | of_age
+
+
+def upgrades(rng: random.Random, args: argparse.Namespace) -> None:
+    world = Upgrades(rng, int(12_000 * args.scale))
+    with serve([product(n, value) for n, value in enumerate(world.values)], world.customers, args) as node:
+        for flags in (["--keep-tag", world.AGE_TAG], []):
+            found = json.loads(node.command("learning", "history", "--json", *flags))["report"]["purchase_age_tags"]
+            left_out = ", ".join(f"{tag['tag']} for {tag['offers']} offers" for tag in found) or "nothing"
+            print(f"upgrades, leaving out {left_out}: {world.judge(node)}")
+
+
+def unsold(rng: random.Random, args: argparse.Namespace) -> None:
+    """Nobody has bought 20 products at thrice the price of the 100 others, nor three that went on sale a week ago, today, or after the training."""
+    popularity = [1 / (n + 3) for n in range(100)]
+    customers = [Customer(f"c{n}", [rng.random()]) for n in range(int(3_000 * args.scale))]
+    for customer in customers:
+        customer.purchases = {number: rng.randrange(365) for number in rng.choices(range(100), popularity, k=2)}
+    offers = [product(n, 1 if n < 100 else 3) for n in range(120)]
+
+    with serve(offers, customers, args) as node:
+
+        def listed(customer: Customer) -> dict[int, float]:
+            items = node.call("POST", f"/v1/customers/{customer.name}/decisions", {"channel": "app", "look": True})["items"]
+            return {int(item["offer"][1:]): item["propensity"] for item in items}
+
+        node.command("learning", "history")
+        print(f"unsold: they take {mean(sum(n >= 100 for n in listed(customer)) for customer in customers[:JUDGED]):.2f} of 13 places")
+
+        offers += [product(120, 1_000) | {"valid": {"from": days_ago(7)}}, product(121, 1_000)]
+        node.command("playbook", "apply", write_playbook(node.work, offers, 1))
+        node.command("learning", "history")
+        node.command("playbook", "apply", write_playbook(node.work, [*offers, product(122, 1_000)], 1))
+        week_old, new, family_mean = map(listed(customers[0]).__getitem__, (120, 121, 122))
+        print(f"unsold: of the family's mean, a week-old offer keeps {week_old / family_mean:.2f}, and a new one {new / family_mean:.2f}")
+
+
 def usage(rng: random.Random, args: argparse.Namespace) -> None:
     """Thirteen add-ons depend on three of 93 tags and on a hidden appetite. Four more tags show the spend on an add-on, or nothing."""
     tastes = [(rng.gauss(-1, 0.5), rng.sample(range(93), 3)) for _ in range(13)]
@@ -264,7 +318,7 @@ def recipes(rng: random.Random, args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    worlds = {world.__name__: world for world in (operator, usage, browsing, tasteless, recipes)}
+    worlds = {world.__name__: world for world in (operator, upgrades, unsold, usage, browsing, tasteless, recipes)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("worlds", nargs="*", metavar="WORLD", help=f"of {', '.join(worlds)}; default: all")
     parser.add_argument("--seed", type=int, default=0, metavar="N")

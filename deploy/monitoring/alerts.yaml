@@ -460,6 +460,38 @@ groups:
             list`.
           runbook_url: docs/how-to/background-jobs.md#the-model-is-stale
 
+      - alert: RapportHistoryStale
+        expr: max by (namespace) (node_history_model_age_seconds{job="rapport"}) > 8 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The model from history was last replaced {{ $value | humanizeDuration }} ago"
+          description: >-
+            Its weekly training has failed, or was held back because its model was much worse. `GET /v1/learning/history` gives the reason.
+          runbook_url: docs/how-to/recommend-from-history.md#keep-the-model-current
+
+      - alert: RapportHistoryLacksPurchases
+        expr: >-
+          max by (namespace) (node_history_purchase_age_seconds{job="rapport"} - node_history_model_age_seconds{job="rapport"}) > 8 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "At the latest training, the newest reported purchase was {{ $value | humanizeDuration }} old"
+          description: >-
+            The model ignores recent sales. Check the feed of purchases, and then run `rapport learning history`.
+          runbook_url: docs/how-to/recommend-from-history.md#keep-the-model-current
+
+      - alert: RapportHistoryDegraded
+        expr: max by (namespace) (node_history_model_degraded{job="rapport"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "A much worse model from history is in use"
+          description: >-
+            Three weekly trainings lost over half of the lead over popularity, and the third was published. Check the imports of attributes
+            and purchases, and then run `rapport learning history`.
+          runbook_url: docs/how-to/recommend-from-history.md#keep-the-model-current
+
       - alert: RapportModelMiscalibrated
         expr: max by (namespace, rung) (node_learning_rung_miscalibrated{job="rapport"}) > 0
         for: 1h

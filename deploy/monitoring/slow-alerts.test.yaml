@@ -33,6 +33,25 @@ tests:
         exp_samples:
           - {labels: '{alertname="RapportModelStale",namespace="a"}', value: 1}
 
+  - name: a missed training, a stopped feed of purchases and a degraded model alert, and a weekly file does not
+    interval: 1m
+    input_series:
+      - {series: 'node_history_model_age_seconds{job="rapport",namespace="missed"}', values: '700000+60x70'}
+      - {series: 'node_history_purchase_age_seconds{job="rapport",namespace="missed"}', values: '800000+60x70'}
+      - {series: 'node_history_model_age_seconds{job="rapport",namespace="stopped"}', values: '0+60x70'}
+      - {series: 'node_history_purchase_age_seconds{job="rapport",namespace="stopped"}', values: '700000+60x70'}
+      - {series: 'node_history_model_age_seconds{job="rapport",namespace="weekly"}', values: '600000+60x70'}
+      - {series: 'node_history_purchase_age_seconds{job="rapport",namespace="weekly"}', values: '1250000+60x70'}
+      - {series: 'node_history_model_degraded{job="rapport",namespace="weekly"}', values: '0x70'}
+      - {series: 'node_history_model_degraded{job="rapport",namespace="worse"}', values: '1x70'}
+    promql_expr_test:
+      - expr: count by (alertname, namespace) (ALERTS{alertname=~"RapportHistory.*",alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="RapportHistoryStale",namespace="missed"}', value: 1}
+          - {labels: '{alertname="RapportHistoryLacksPurchases",namespace="stopped"}', value: 1}
+          - {labels: '{alertname="RapportHistoryDegraded",namespace="worse"}', value: 1}
+
   - name: only the miscalibrated tier alerts
     interval: 1m
     input_series:

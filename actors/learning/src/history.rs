@@ -7,7 +7,7 @@ mod weights;
 mod model;
 
 pub use model::{HistoryFeatures, HistoryModel, LatestPurchase};
-pub use pools::Pool;
+pub use pools::{Pool, family_means};
 
 use crate::binary_features::TagTest;
 use crate::{InteractionTable, content_id};
@@ -50,6 +50,18 @@ pub struct HistoryBody {
     /// follows only its own [`Pool`], and the log-odds of a repeat replace those of a first purchase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub feature_means: Option<Vec<f32>>,
+    /// Since `ClusterVersion::V5`: more about the offers in `unbought`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unsold: BTreeMap<Name, UnsoldOffer>,
+}
+
+/// Since `ClusterVersion::V5`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct UnsoldOffer {
+    /// When a training first saw it; `None` if that was the first training.
+    pub first_seen_at: Option<Timestamp>,
+    /// From its family's mean, in thousandths of log-odds. Never positive.
+    pub shift: i16,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -120,6 +132,38 @@ pub struct HistoryReport {
     /// Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub findings: Option<HistoryFindings>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<ReportDetails>,
+}
+
+/// Since `ClusterVersion::V5`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ReportDetails {
+    /// The cluster version at the training, which stands for the revision of its method.
+    pub version: u16,
+    /// The start of the latest day on which a sampled customer bought something, not counting acceptances.
+    pub newest_purchase_at: Option<Timestamp>,
+    pub purchase_age_tags: Vec<PurchaseAgeTag>,
+    /// Of a scheduled training: the previous model's [`Lead`], if this one has lost over half of it.
+    pub lost_lead: Option<f64>,
+}
+
+/// Since `ClusterVersion::V5`: a tag that follows the age of a purchase among the buyers of some offers, which therefore don't use it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PurchaseAgeTag {
+    pub tag: TagNumber,
+    /// The first of these offers.
+    pub offer: Name,
+    pub offer_count: u64,
+}
+
+/// The share of held-out customers by which a model's first places beat those of popularity.
+#[derive(Clone, Copy, Debug)]
+pub struct Lead {
+    pub share: f64,
+    /// Its standard error, as if the two rates were independent.
+    pub error: f64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -149,6 +193,39 @@ pub struct HitRates {
     pub first: f64,
     /// Over all places of the list.
     pub listed: f64,
+}
+
+impl HistoryFeature {
+    pub fn tag(&self) -> Option<TagNumber> {
+        match self {
+            HistoryFeature::Tag(tag, _) | HistoryFeature::Number { tag, .. } => Some(*tag),
+            HistoryFeature::Bought(_) | HistoryFeature::BoughtWithin(..) => None,
+        }
+    }
+}
+
+impl HistoryReport {
+    /// `None` if nothing was held out.
+    pub fn lead(&self) -> Option<Lead> {
+        let test = self.held_out.as_ref()?;
+        let variance = |rates: HitRates| (rates.first * (1.0 - rates.first)).max(0.0) / test.customers as f64;
+        Some(Lead {
+            share: if self.is_fallback { 0.0 } else { test.model.first - test.popularity.first },
+            error: (variance(test.model) + variance(test.popularity)).sqrt(),
+        })
+    }
+
+    /// See [`ReportDetails::lost_lead`].
+    pub fn lost_lead(&self) -> Option<f64> {
+        self.details.as_ref()?.lost_lead
+    }
+
+    /// Whether the weights from purchases leave a tag out, for any offer.
+    pub fn leaves_out(&self, tag: TagNumber) -> bool {
+        let of_owners = self.findings.iter().flat_map(|findings| &findings.ownership_tags);
+        let of_ages = self.details.iter().flat_map(|details| &details.purchase_age_tags);
+        of_owners.map(|(tag, _)| *tag).chain(of_ages.map(|found| found.tag)).any(|other| other == tag)
+    }
 }
 
 impl HistoryTable {
@@ -189,6 +266,11 @@ impl HistoryTable {
 
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
+    }
+
+    /// Without its `responses`.
+    pub fn body(&self) -> &HistoryBody {
+        &self.body
     }
 
     pub fn learned_at(&self) -> Timestamp {

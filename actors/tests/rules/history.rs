@@ -15,7 +15,7 @@ use playbook::base::value::Value;
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::fmt::Write;
 use std::sync::Arc;
-use training::history::{CustomerHistory, HistorySample};
+use training::history::{CustomerHistory, HistorySample, TrainingOptions};
 
 /// The day of every `Subject`.
 pub const TODAY: i32 = 20_767;
@@ -51,7 +51,8 @@ fn train(
     let mut rng = SplitMix64::new(1);
     let mut sample = HistorySample::new(Arc::clone(playbook));
     (0..customers).for_each(|hash| sample.add(CustomerHistory { hash, ..draw(&mut rng) }));
-    sample.train(at("2026-11-10T00:00:00Z"), kept)
+    sample
+        .train(at("2026-11-10T00:00:00Z"), TrainingOptions { kept_tags: kept, ..TrainingOptions::default() })
 }
 
 fn buyer(purchases: &[(u64, i32)]) -> CustomerHistory {

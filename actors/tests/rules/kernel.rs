@@ -27,7 +27,7 @@ use playbook::{Affinity, Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use training::history::{CustomerHistory, HistorySample};
+use training::history::{CustomerHistory, HistorySample, TrainingOptions};
 use training::uplift::with_effects;
 
 fn inputs(subject: &Subject) -> (Customer, DecisionEnv) {
@@ -144,10 +144,10 @@ fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> Option<HistoryTable
             tags,
             purchases,
             responses: vec![(offer, TODAY, accepted)],
-            eligible: None,
+            ..CustomerHistory::default()
         });
     }
-    let table = sample.train(Timestamp::from_ms(0), &[]).0?;
+    let table = sample.train(Timestamp::from_ms(0), TrainingOptions::default()).0?;
     Some(if is_earlier { to_release_0_4(&table) } else { table })
 }
 
@@ -155,6 +155,8 @@ fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> Option<HistoryTable
 fn to_release_0_4(table: &HistoryTable) -> HistoryTable {
     let mut body: HistoryBody = msgpack::from_slice(table.bytes()).expect("readable");
     body.report.findings = None;
+    body.report.details = None;
+    body.unsold.clear();
     body.feature_means = None;
     for offer in body.offers.values_mut() {
         offer.details = None;

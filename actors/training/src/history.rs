@@ -2,7 +2,7 @@
 //!
 //! A bounded `sample` of customers gives each offer its popularity, a few products that precede it (`neighbours`) and, with enough buyers,
 //! a regression (`first_purchases`). The latest purchases are held out to weigh these (`blend`), and priors set the `levels`. Imported
-//! `responses` add a regression on tags.
+//! `responses` add a regression on tags. Offers that nobody bought are lowered (`unsold`), and the result is compared with its predecessor (`lead`).
 
 mod newton;
 mod columns;
@@ -14,7 +14,9 @@ mod components;
 mod blend;
 mod levels;
 mod weights;
+mod unsold;
 mod responses;
+mod lead;
 
 pub use sample::{CustomerHistory, HistorySample};
 
@@ -23,22 +25,52 @@ use components::Components;
 use learning::InteractionTable;
 use learning::binary_features::CUSTOMERS_MIN;
 use learning::history::{
-    HeldOutReport, HistoryBody, HistoryFindings, HistoryModel, HistoryReport, HistoryTable,
-    PurchaseStrengths, WEIGHTS_MAX,
+    HeldOutReport, HistoryBody, HistoryFindings, HistoryModel, HistoryReport, HistoryTable, PurchaseAgeTag,
+    PurchaseStrengths, ReportDetails, WEIGHTS_MAX,
 };
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, TagNumber, Timestamp};
 use sample::JUDGED_MAX;
 use std::collections::{BTreeMap, BTreeSet};
+use unsold::Sales;
 
 /// The latest one in this many purchases is held out.
 const HELD_OUT_DIVISOR: usize = 5;
 
+/// The default is a first training, on request.
+#[derive(Clone, Copy, Debug)]
+pub struct TrainingOptions<'a> {
+    /// These are used even if they seem to follow from a purchase or a response.
+    pub kept_tags: &'a [TagNumber],
+    /// The table in use.
+    pub previous: Option<&'a HistoryTable>,
+    /// Whether nobody reads the report, so that the model is compared with `previous`.
+    pub is_scheduled: bool,
+    /// Selects the table's format, and the revision of the method.
+    pub version: ClusterVersion,
+}
+
+impl Default for TrainingOptions<'_> {
+    fn default() -> Self {
+        TrainingOptions {
+            kept_tags: &[],
+            previous: None,
+            is_scheduled: false,
+            version: ClusterVersion::LATEST,
+        }
+    }
+}
+
 impl HistorySample {
-    /// Returns no table if there is too little to learn from. `kept_tags` are used even if they predict suspiciously well.
-    pub fn train(mut self, now: Timestamp, kept_tags: &[TagNumber]) -> (Option<HistoryTable>, HistoryReport) {
+    /// Returns no table if there is too little to learn from.
+    pub fn train(
+        mut self,
+        now: Timestamp,
+        options: TrainingOptions<'_>,
+    ) -> (Option<HistoryTable>, HistoryReport) {
         self.derive_columns();
-        let tags = attributes::screen(&self, kept_tags);
+        let tags = attributes::screen(&self, options);
         let mut ownership_tags = BTreeMap::new();
         for (screened, product) in tags.iter().zip(&self.products) {
             ownership_tags.extend(screened.ownership_tags.iter().map(|tag| (*tag, Name::clone(product))));
@@ -62,16 +94,24 @@ impl HistorySample {
             unbought: BTreeSet::new(),
             responses: Vec::new(),
             feature_means: Some(Vec::new()),
+            unsold: BTreeMap::new(),
         };
 
-        if self.customers.iter().filter(|customer| !customer.purchases.is_empty()).count() >= CUSTOMERS_MIN {
-            self.learn_purchases(&tags, &mut body);
-        }
+        let buyer_count = self.customers.iter().filter(|customer| !customer.purchases.is_empty()).count();
+        let sales = (buyer_count >= CUSTOMERS_MIN).then(|| self.learn_purchases(&tags, &mut body));
         let ids = self.playbook.offers.iter().map(|offer| &offer.id);
         body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
+        if options.version >= ClusterVersion::V5 {
+            body.unsold = unsold::list(&body, options.previous);
+            if let Some(sales) = &sales {
+                unsold::lower(&self, sales, &mut body);
+            }
+            self.add_details(&tags, options, &mut body.report);
+        }
+        drop(sales);
 
         let purchases = HistoryModel::new(&self.playbook, &body, None);
-        let responses = responses::train(&self, &purchases, kept_tags, &mut body.report);
+        let responses = responses::train(&self, &purchases, &tags, options.kept_tags, &mut body.report);
         if body.offers.is_empty() && responses.is_none() {
             return (None, body.report);
         }
@@ -80,7 +120,7 @@ impl HistorySample {
         (Some(HistoryTable::freeze(&body)), body.report)
     }
 
-    fn learn_purchases(&self, tags: &[ScreenedTags], body: &mut HistoryBody) {
+    fn learn_purchases(&self, tags: &[ScreenedTags], body: &mut HistoryBody) -> Sales<'_> {
         let purchases = self.customers.iter().flat_map(|buyer| &buyer.purchases);
         let mut days: Vec<i32> = purchases.flat_map(|(_, days)| days).copied().collect();
         days.sort_unstable();
@@ -116,6 +156,29 @@ impl HistorySample {
             components.prefer_regressions();
         }
         weights::write(self, &components, &coefficients, body);
+        Sales { components, coefficients, days }
+    }
+
+    fn add_details(&self, tags: &[ScreenedTags], options: TrainingOptions<'_>, report: &mut HistoryReport) {
+        let mut purchase_age_tags = BTreeMap::new();
+        for (screened, offer) in tags.iter().zip(&self.products) {
+            for &tag in &screened.purchase_age_tags {
+                let first = PurchaseAgeTag { tag, offer: Name::clone(offer), offer_count: 0 };
+                purchase_age_tags.entry(tag).or_insert(first).offer_count += 1;
+            }
+        }
+        let details = ReportDetails {
+            version: options.version.0,
+            newest_purchase_at: self.last_reported_day.map(|day| Timestamp::from_ms(i64::from(day) * DAY_MS)),
+            purchase_age_tags: purchase_age_tags.into_values().collect(),
+            lost_lead: None,
+        };
+        report.details = Some(details.clone());
+
+        if let Some(previous) = options.previous.filter(|_| options.is_scheduled) {
+            let lost_lead = lead::lost_lead(previous, report, &self.playbook);
+            report.details = Some(ReportDetails { lost_lead, ..details });
+        }
     }
 }
 

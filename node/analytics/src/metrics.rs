@@ -4,7 +4,7 @@ use learning::PriorTable;
 use learning::tiers::{Scorer, TierFault};
 use metrics::{counter, gauge};
 use node_web::Core;
-use playbook::ModelChoice;
+use playbook::{ModelChoice, Timestamp};
 
 storage::declare_metrics! {
     counter COUNTED_TURNS = "node_counted_turns_total", "turns aggregated for reports and outcome counts";
@@ -17,6 +17,12 @@ storage::declare_metrics! {
     gauge LEARNED_MODEL = "node_learned_model_decides",
         "1 while the learned model scores offers, instead of priors";
     gauge MODEL_AGE = "node_model_age_seconds" in Seconds, "time since training; 0 without a model or learning";
+    gauge HISTORY_AGE = "node_history_model_age_seconds" in Seconds,
+        "time since the model from history was trained; 0 without one or without learning";
+    gauge HISTORY_PURCHASE_AGE = "node_history_purchase_age_seconds" in Seconds,
+        "time since the day of the newest reported purchase in that model; 0 without one";
+    gauge HISTORY_DEGRADED = "node_history_model_degraded",
+        "1 if a weekly run published that model although it had lost over half of its predecessor's lead";
     gauge MISCALIBRATED = "node_learning_rung_miscalibrated",
         "1 for each model tier whose predictions are off by a factor of two";
     gauge LEARNING_TIER = "node_learning_rung_decides", "1 for each active model tier";
@@ -41,12 +47,19 @@ pub(crate) fn count_too_late() {
 pub fn update_model_age(core: &Core) {
     let learning = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some());
     let table = learning.and_then(|active| active.interactions);
-    let learned_at = table.map(|table| match table.history() {
+    let learned_at = table.as_ref().map(|table| match table.history() {
         Some(history) if table.body.training_size == 0 => history.learned_at().max(table.body.learned_at),
         _ => table.body.learned_at,
     });
-    let age_ms = learned_at.map_or(0, |at| (core.clock)().since_ms(at).max(0));
-    gauge!(MODEL_AGE).set(age_ms as f64 / 1_000.0);
+    let age_seconds =
+        |at: Option<Timestamp>| at.map_or(0, |at| (core.clock)().since_ms(at).max(0)) as f64 / 1_000.0;
+    gauge!(MODEL_AGE).set(age_seconds(learned_at));
+
+    let history = table.as_ref().and_then(|table| table.history());
+    let details = history.and_then(|history| history.report().details.as_ref());
+    gauge!(HISTORY_AGE).set(age_seconds(history.map(|history| history.learned_at())));
+    gauge!(HISTORY_PURCHASE_AGE).set(age_seconds(details.and_then(|details| details.newest_purchase_at)));
+    gauge!(HISTORY_DEGRADED).set(f64::from(details.is_some_and(|details| details.lost_lead.is_some())));
 }
 
 /// Records whether the learned model scores offers on this node.

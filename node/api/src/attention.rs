@@ -11,6 +11,10 @@ use serde::{Deserialize, Serialize};
 pub const ROUND_OVER: &str = "round_over";
 /// The reason for messages that a gateway accepted, and then reported as failed.
 pub const UNDELIVERED: &str = "undelivered";
+/// The reason for weekly trainings whose models were too bad to publish.
+pub const HELD_BACK: &str = "held_back";
+/// The reason for such a model that was published after all.
+pub const DEGRADED: &str = "degraded";
 
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -26,20 +30,22 @@ pub struct AttentionAnswer {
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
 /// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
 /// for lack of consent to profiling, or whose daily entries outlasted their round. Also any step or run with expired, refused or
-/// doubtful messages, or of whose messages at least ten, and more than a fifth, were reported as failed.
+/// doubtful messages, or of whose messages at least ten, and more than a fifth, were reported as failed. Also weekly trainings from
+/// history whose models were much worse than the previous one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
-    /// `journey`, `campaign`, `order` or `offer`.
+    /// `journey`, `campaign`, `order`, `offer` or `model`.
     pub kind: EnumStr,
-    /// The journey, run, order or offer.
+    /// The journey, run, order or offer; `history` for the model.
     pub id: Name,
     /// The journey's step; null for its entry.
     pub step: Option<Name>,
-    /// Orders placed, acceptances, triggers, or customers outside control groups. A customer counts for each round or visit to the step.
+    /// Orders placed, acceptances, triggers, trainings, or customers outside control groups. A customer counts for each round or visit to the step.
     pub total: u64,
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
-    /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, and `undelivered` for failure receipts.
+    /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, `undelivered` for failure receipts,
+    /// and `held_back` or `degraded` for the model.
     pub reason: String,
 }
 
@@ -53,6 +59,16 @@ impl AttentionItem {
     /// Describes the figures and the reason.
     pub fn problem(&self, format_count: fn(u64) -> String) -> String {
         let total = format_count(self.total);
+        if self.kind == "model" {
+            let result = if self.reason == HELD_BACK {
+                "the previous model stays"
+            } else {
+                "the worse model is in use"
+            };
+            return format!(
+                "{total} of the weekly trainings lost over half of the lead; {result}; check the latest imports"
+            );
+        }
         if self.kind == "order" && self.reason == DOUBTFUL {
             let count = format_count(self.failed);
             return format!("{count} in doubt, without a result; `rapport message unsent` lists them");

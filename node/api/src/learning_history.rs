@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct HistoryRunRequest {
     /// Only report; change neither the model nor the weekly repetition.
     pub dry_run: Option<bool>,
-    /// Tags to learn from even if they predict the responses suspiciously well.
+    /// Tags to learn from even if they seem to follow from a response or a purchase.
     pub keep_tags: Option<Vec<String>>,
 }
 
@@ -49,7 +49,7 @@ pub enum HistoryRunState {
     Publishing,
     /// The node that responds uses the model, unless this is a dry run.
     Done,
-    /// Failed; the previous model stays in use.
+    /// Failed, or a weekly run was held back; the previous model stays in use.
     Failed,
 }
 
@@ -82,6 +82,24 @@ pub struct HistoryModelAnswer {
     /// In a dry run: the offers that would gain or lose the most first places.
     #[serde(default)]
     pub first_places: Vec<FirstPlaceShiftAnswer>,
+    /// The tags that were left out for some offers, because they follow the age of their purchase.
+    #[serde(default)]
+    pub purchase_age_tags: Vec<PurchaseAgeTagAnswer>,
+    /// The day of the newest sampled purchase that a file or an event had reported, as midnight UTC; null if there was none.
+    pub newest_purchase_at: Option<Time>,
+    /// Of a weekly run: the previous model's lead over popularity in first place, if this one has lost over half of it.
+    pub lost_lead: Option<f64>,
+}
+
+/// A tag that a purchase resets, such as the age of a device.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PurchaseAgeTagAnswer {
+    /// The tag's id.
+    pub tag: Name,
+    /// One of the offers that leave it out.
+    pub product: Name,
+    /// Their number.
+    pub offers: u64,
 }
 
 /// A tag that follows from owning a product, such as the spend on it.

@@ -194,6 +194,75 @@ fn history_ranks_offers_before_any_outcome_and_is_learned_again_every_week() {
     cluster.stop().unwrap();
 }
 
+/// Gives each buyer one product, by `has_film`, which is then exported truthfully or as false for all.
+fn import_tastes(client: &RawClient, is_truthful: bool) {
+    let customers = || (0..600).map(|number| (number, format!("c{number}")));
+    grant(client, "profiling", customers().map(|(_, customer)| customer));
+    let tags = |(number, customer): (usize, String)| json!({"customer": customer, "source": "crm", "set": {"has_film": is_truthful && number % 2 == 0}});
+    import(client, "tags", customers().map(tags));
+    let purchase = |(number, customer): (usize, String)| {
+        let product = ["film", "mesh"][(number + usize::from(number % 7 == 0)) % 2];
+        let at = format!("2031-{:02}-{:02}T12:00:00Z", 1 + number / 300, 1 + number / 11 % 27);
+        json!({"customer": customer, "product": product, "at": at})
+    };
+    import(client, "purchases", customers().map(purchase));
+}
+
+#[test]
+fn a_much_worse_weekly_model_is_held_back_twice_and_then_published_with_an_alert() {
+    tests::isolate!();
+    let site = new_site(PLAYBOOK);
+    let (cluster, clients) = start(&site, 1);
+    let client = &clients[0];
+    let next_week = || {
+        site.clock.advance(7 * DAY);
+        cluster.catch_up().unwrap();
+        await_end(client)
+    };
+    let attention = || {
+        let items = client.get("/v1/attention").ok()["items"].take();
+        Json::from_iter(items.as_array().unwrap().iter().map(|item| json!([item["reason"], item["failed"]])))
+    };
+    let metric = |name: &str| client.metric(&format!("node_history_{name}")).unwrap();
+    let days = |name: &str| (metric(name) / DAY.as_secs_f64()).floor();
+
+    import_tastes(client, true);
+    let good = learn(client, &json!({}))["report"].take();
+    assert!(good["newest_purchase_at"].as_str().unwrap().starts_with("2031-02-27"), "{good}");
+    import_tastes(client, false);
+    assert_eq!(next_week()["state"], "failed");
+    assert_eq!((learned_at(client), attention()), (good["learned_at"].clone(), json!([["held_back", 1]])));
+    assert_eq!(["model_age_seconds", "purchase_age_seconds"].map(days), [7.0, 18.0]);
+
+    import_tastes(client, true);
+    let good = next_week()["report"].take();
+    assert_eq!((learned_at(client), attention()), (good["learned_at"].clone(), json!([])));
+
+    import_tastes(client, false);
+    for count in 1..=2 {
+        let held_back = next_week();
+        assert!(held_back["report"]["lost_lead"].as_f64() > Some(0.2), "{held_back}");
+        learn(client, &json!({"dry_run": true}));
+        assert_eq!(
+            (learned_at(client), attention()),
+            (good["learned_at"].clone(), json!([["held_back", count]]))
+        );
+    }
+    let third = next_week()["report"].take();
+    assert_eq!((learned_at(client), attention()), (third["learned_at"].clone(), json!([["degraded", 3]])));
+    assert_eq!([metric("model_degraded"), days("model_age_seconds")], [1.0, 0.0]);
+
+    // A run on request is published, whatever its lead.
+    for is_truthful in [true, false] {
+        site.clock.advance(DAY);
+        import_tastes(client, is_truthful);
+        let manual = learn(client, &json!({}))["report"].take();
+        assert_eq!((learned_at(client), attention()), (manual["learned_at"].clone(), json!([])));
+        assert_eq!(metric("model_degraded"), 0.0);
+    }
+    cluster.stop().unwrap();
+}
+
 #[test]
 fn only_customers_who_consent_to_profiling_are_learned_from() {
     let site = new_site(PLAYBOOK);

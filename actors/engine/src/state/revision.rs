@@ -37,7 +37,9 @@ impl Revision {
     /// A journey's exits that hold apply before its offer is shown.
     /// A learned reason needs evidence and a real size, measured against the average customer.
     pub const R4: Revision = Revision(4);
-    /// Release 0.6. It decides like `R4`.
+    /// Release 0.6. It decides like `R4`, with tables of history that are trained differently.
+    ///
+    /// They lower unsold offers, and leave out the tags that follow the age of a purchase. A replay reads its decision's own table.
     pub const R5: Revision = Revision(5);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

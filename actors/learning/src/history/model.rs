@@ -1,6 +1,6 @@
 //! A table of history, laid out to score the offers of one playbook. Its weights are affinities in an index of their own.
 
-use super::pools::{Pool, fill_with_means};
+use super::pools::{Pool, family_means};
 use super::weights::Weights;
 use super::{HistoryBody, PurchaseStrengths, dilution, is_repeatable, recency, repeat_inputs};
 use crate::InteractionTable;
@@ -123,7 +123,7 @@ impl HistoryModel {
         let popularity = |ix: usize| {
             histories.iter().map(move |history| Some(log_odds(history.as_ref()?.popularity[ix]) as f32))
         };
-        let anonymous = fill_with_means(playbook, &popularity(0).collect::<Vec<_>>(), has_pools);
+        let anonymous = with_unsold_offers(playbook, body, &Vec::from_iter(popularity(0)));
         let profiled = popularity(1).zip(&anonymous).map(|(own, mean)| own.unwrap_or(*mean)).collect();
         HistoryModel {
             first_tag_feature: weights.index.features.partition_point(|feature| feature.tag.is_none()),
@@ -354,6 +354,17 @@ impl PartialEq for HistoryModel {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)
     }
+}
+
+/// Completes the popularity of the offers that have one. Any other gets its family's mean, less what training found for it.
+fn with_unsold_offers(playbook: &Playbook, body: &HistoryBody, popularity: &[Option<f32>]) -> Vec<f32> {
+    let shift = |offer: &Offer| {
+        let unsold = body.unsold.get(&offer.id).filter(|_| playbook.is_learnable_product(&offer.id));
+        unsold.map_or(0.0, |unsold| log_odds(unsold.shift) as f32)
+    };
+    let means = family_means(playbook, popularity, body.feature_means.is_some());
+    let offers = playbook.offers.iter().zip(popularity).zip(means);
+    offers.map(|((offer, own), mean)| own.or_else(|| Some(mean? + shift(offer))).unwrap_or(0.0)).collect()
 }
 
 /// Lets `add` change all sums but those of these offers.

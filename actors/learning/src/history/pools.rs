@@ -39,12 +39,8 @@ impl<'a> Pool<'a> {
     }
 }
 
-/// Gives each offer without a value the mean of its family, else of its group, else of all. With `has_pools`, only its pool counts.
-pub(super) fn fill_with_means<'a>(
-    playbook: &'a Playbook,
-    values: &[Option<f32>],
-    has_pools: bool,
-) -> Vec<f32> {
+/// For each offer, the mean of the values in its family, else in its group, else of all. With `has_pools`, only its pool counts.
+pub fn family_means<'a>(playbook: &'a Playbook, values: &[Option<f32>], has_pools: bool) -> Vec<Option<f32>> {
     let peers = |offer: &'a Offer| {
         let pool = Pool::of(offer).filter(|_| has_pools);
         [(pool, 0, &*offer.family), (pool, 1, &*offer.group), (pool, 2, "")]
@@ -60,7 +56,6 @@ pub(super) fn fill_with_means<'a>(
         }
     }
 
-    let mean =
-        |offer| peers(offer).iter().find_map(|key| sums.get(key)).map_or(0.0, |(sum, count)| sum / count);
-    playbook.offers.iter().zip(values).map(|(offer, value)| value.unwrap_or_else(|| mean(offer))).collect()
+    let mean = |offer| peers(offer).iter().find_map(|key| sums.get(key)).map(|(sum, count)| sum / count);
+    playbook.offers.iter().map(mean).collect()
 }

@@ -89,7 +89,7 @@ impl<'a> Components<'a> {
 
             let recent =
                 buyers.iter().map(|(_, bought)| recency(end - bought.last_day, half_life_days / 2.0));
-            let sales = [(buyers.len() as f32).ln_1p(), (recent.sum::<f32>() + 0.5).ln()];
+            let sales = sales_scores(buyers.len(), recent.sum());
 
             // Rates count among those who could still buy: on average, and in the end.
             let is_repeatable = is_repeatable(&sample.playbook, ix);
@@ -189,6 +189,11 @@ impl OfferComponents {
         scores[REPEAT_POPULARITY..].copy_from_slice(&self.sales);
         scores
     }
+}
+
+/// See [`OfferComponents::sales`].
+pub(super) fn sales_scores(buyer_count: usize, recent_buyers: f32) -> [f32; 2] {
+    [(buyer_count as f32).ln_1p(), (recent_buyers + 0.5).ln()]
 }
 
 pub(super) fn dot(scores: &Scores, coefficients: &Scores) -> f32 {

@@ -2,6 +2,7 @@
 //!
 //! Tags are as they are today, not as they were at the response. One that was set by the acceptance would predict it perfectly, and be useless.
 
+use super::attributes::ScreenedTags;
 use super::sample::HistorySample;
 use learning::binary_features::{CUSTOMERS_MIN, value_of};
 use learning::challenger::ChallengerResult;
@@ -25,6 +26,7 @@ const HELD_OUT_DIVISOR: u64 = 5;
 pub(super) fn train(
     sample: &HistorySample,
     purchases: &HistoryModel,
+    screened: &[ScreenedTags],
     kept_tags: &[TagNumber],
     report: &mut HistoryReport,
 ) -> Option<InteractionTable> {
@@ -37,8 +39,12 @@ pub(super) fn train(
 
     report.left_out = leaking_tags(&examples);
     report.left_out.retain(|(tag, _)| !kept_tags.contains(tag));
+    // Offers share this regression's weights, so a tag can't be left out for only some of them.
+    let offers = examples.iter().filter_map(|example| sample.playbook.offer_ix(&example.offer));
+    let of_ages = offers.flat_map(|ix| &screened[ix].purchase_age_tags);
+    let left_out = BTreeSet::from_iter(of_ages.chain(report.left_out.iter().map(|(tag, _)| tag)).copied());
     for example in &mut examples {
-        example.tags.retain(|(tag, _)| report.left_out.iter().all(|(left_out, _)| left_out != tag));
+        example.tags.retain(|(tag, _)| !left_out.contains(tag));
     }
 
     let is_held_out =

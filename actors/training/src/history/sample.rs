@@ -31,6 +31,8 @@ pub struct CustomerHistory {
     pub tags: Tags,
     /// Each product with the days on which it was bought, ascending.
     pub purchases: Vec<(Name, Vec<i32>)>,
+    /// The latest of those days that a file or an event has reported. Acceptances continue when a feed stops.
+    pub last_reported_day: Option<i32>,
     /// The offer, the day and whether it was accepted.
     pub responses: Vec<(Name, i32, bool)>,
     /// The indices of the offers whose rules hold, while the sample [needs them](HistorySample::needs_eligibility). `None` stands for all.
@@ -53,6 +55,7 @@ pub struct HistorySample {
     pub(super) customer_count: usize,
     pub(super) purchase_count: usize,
     pub(super) response_count: usize,
+    pub(super) last_reported_day: Option<i32>,
     /// The tags in the examples of all responses.
     response_tags: usize,
 }
@@ -86,6 +89,7 @@ impl HistorySample {
             customer_count: 0,
             purchase_count: 0,
             response_count: 0,
+            last_reported_day: None,
             response_tags: 0,
         }
     }
@@ -127,6 +131,7 @@ impl HistorySample {
             return;
         }
 
+        self.last_reported_day = self.last_reported_day.max(customer.last_reported_day);
         self.customer_count += usize::from(!customer.purchases.is_empty() || !customer.responses.is_empty());
         if !customer.purchases.is_empty() || self.needs_everybody() {
             self.add_customer(&customer);

@@ -1,10 +1,13 @@
 //! Worlds with known causes.
 
-use super::{CustomerHistory, HistorySample};
+mod unattended;
+
+use super::{CustomerHistory, HistorySample, TrainingOptions};
 use learning::binary_features::value_of;
-use learning::history::{HistoryFeatures, HistoryModel, HistoryReport, LatestPurchase};
+use learning::history::{HistoryFeatures, HistoryModel, HistoryReport, HistoryTable, LatestPurchase};
 use playbook::affinity::{Term, logit};
 use playbook::base::splitmix::SplitMix64;
+use playbook::base::timestamp::DAY_MS;
 use playbook::index::bits::Bits;
 use playbook::{Dictionary, Name, Playbook, TagNumber, TagValue, Timestamp};
 use std::collections::BTreeMap;
@@ -17,6 +20,7 @@ const TAGS: usize = 4;
 struct World {
     playbook: Arc<Playbook>,
     customers: Vec<CustomerHistory>,
+    table: HistoryTable,
     model: Arc<HistoryModel>,
     report: HistoryReport,
 }
@@ -45,17 +49,18 @@ impl Life<'_> {
 
 impl World {
     fn learn(offer_keys: &[&str], customer_count: u64, live: impl Fn(&mut Life<'_>)) -> World {
-        let tags = Vec::from_iter((0..TAGS).map(|n| format!("{{id: t{n}, type: number}}")));
-        let offers =
-            offer_keys.iter().zip(0..).map(|(keys, n)| format!("{{id: p{n:02}, value: {{clv: 1}}, {keys}}}"));
-        let text = format!("tags: [{}]\noffers: [{}]", tags.join(", "), Vec::from_iter(offers).join(", "));
-        let playbook = Arc::new(
-            compiler::compile::compile(&[("all.yaml".to_owned(), text)], &Dictionary::default())
-                .unwrap()
-                .playbook,
-        );
+        World::learn_with(1, TrainingOptions::default(), offer_keys, customer_count, live)
+    }
 
-        let mut rng = SplitMix64::new(1);
+    fn learn_with(
+        seed: u64,
+        options: TrainingOptions<'_>,
+        offer_keys: &[&str],
+        customer_count: u64,
+        live: impl Fn(&mut Life<'_>),
+    ) -> World {
+        let playbook = playbook_with(offer_keys);
+        let mut rng = SplitMix64::new(seed);
         let customers = Vec::from_iter((0..customer_count).map(|hash| {
             let tags = [(); TAGS].map(|()| rng.unit());
             let mut life =
@@ -68,15 +73,23 @@ impl World {
                 hash,
                 tags,
                 purchases: Vec::from_iter(life.purchases),
-                responses: Vec::new(),
                 eligible: Some(life.eligible),
+                ..CustomerHistory::default()
             }
         }));
+        World::train(playbook, customers, options)
+    }
 
+    fn train(
+        playbook: Arc<Playbook>,
+        customers: Vec<CustomerHistory>,
+        options: TrainingOptions<'_>,
+    ) -> World {
         let mut sample = HistorySample::new(Arc::clone(&playbook));
         customers.iter().for_each(|customer| sample.add(customer.clone()));
-        let (table, report) = sample.train(Timestamp::from_ms(0), &[]);
-        World { model: table.unwrap().model(&playbook), playbook, customers, report }
+        let (table, report) = sample.train(Timestamp::from_ms(i64::from(TODAY) * DAY_MS), options);
+        let table = table.unwrap();
+        World { model: table.model(&playbook), table, playbook, customers, report }
     }
 
     fn features(&self, customer: &CustomerHistory) -> HistoryFeatures {
@@ -113,6 +126,15 @@ impl World {
         sums.retain(|term, sum| *sum >= 0.3 && !matches!(term, Term::Named(_)));
         sums.into_keys().collect()
     }
+}
+
+fn playbook_with(offer_keys: &[&str]) -> Arc<Playbook> {
+    let tags = Vec::from_iter((0..TAGS).map(|n| format!("{{id: t{n}, type: number}}")));
+    let offers =
+        offer_keys.iter().zip(0..).map(|(keys, n)| format!("{{id: p{n:02}, value: {{clv: 1}}, {keys}}}"));
+    let text = format!("tags: [{}]\noffers: [{}]", tags.join(", "), Vec::from_iter(offers).join(", "));
+    let compiled = compiler::compile::compile(&[("all.yaml".to_owned(), text)], &Dictionary::default());
+    Arc::new(compiled.unwrap().playbook)
 }
 
 fn tag(playbook: &Playbook, n: usize) -> TagNumber {

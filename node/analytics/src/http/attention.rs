@@ -1,5 +1,7 @@
-//! Finds silent programmes and failing orders in the daily counts. Only missing consent is confirmed on a sample of customers.
+//! Finds silent programmes and failing orders in the daily counts, and bad trainings.
+//! Only missing consent is confirmed on a sample of customers.
 
+use crate::learner::history_runs::{HELD_BACK_MAX, HistoryRuns};
 use crate::results::counts::{Activity, ENTERED};
 use crate::results::rows::read_activity;
 use actix_web::{HttpRequest, web};
@@ -9,7 +11,8 @@ use engine::sending::at_most_once::DOUBTFUL;
 use engine::sending::deferral::EXPIRED;
 use engine::state::Customer;
 use futures_util::future::try_join_all;
-use node_api::attention::{AttentionAnswer, AttentionItem, ROUND_OVER, UNDELIVERED};
+use learning::active::PlaybookState;
+use node_api::attention::{AttentionAnswer, AttentionItem, DEGRADED, HELD_BACK, ROUND_OVER, UNDELIVERED};
 use node_delivery::gateway::holds::run_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -47,7 +50,8 @@ const FAILED: &str = "failed";
 
 /// `GET /v1/attention`
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
-    let playbook = core.node.require_playbook()?.playbook;
+    let active = core.node.require_playbook()?;
+    let playbook = &*active.playbook;
     let today = Day::from_timestamp((core.clock)(), &playbook.tenant.zone);
     let days = Vec::from_iter((1 - DAYS..=0).map(|offset| today.plus(offset).to_string()));
     let mut week = Activity::default();
@@ -59,7 +63,7 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
         if let Some(item) = entries_without_consent(&journey.id, &week)
-            && many_lack_profiling(&core, &playbook, &journey.purpose).await?
+            && many_lack_profiling(&core, &active.playbook, &journey.purpose).await?
         {
             items.push(item);
         }
@@ -67,7 +71,7 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     for (journey, count) in missed_entries::by_journey(&core).await? {
         items.push(entries_out_of_time(&journey, count, &week));
     }
-    for origin in sending_steps(&playbook) {
+    for origin in sending_steps(playbook) {
         items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
     }
     let mask = TagMask::from_request(&request, &core);
@@ -87,9 +91,27 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
             }
         }
     }
+    items.extend(worse_model(&HistoryRuns::document(&*core.store).peek_or_default().await?, &active));
 
     items.sort_by_key(|item| std::cmp::Reverse(item.failed));
     Ok(reply::json(&AttentionAnswer { from: days[0].clone(), to: today.to_string(), items }))
+}
+
+/// Listed until a better model is published, or one on request.
+fn worse_model(runs: &HistoryRuns, active: &PlaybookState) -> Option<AttentionItem> {
+    let report = active.history().filter(|_| active.playbook.learning.strength().is_some())?.report();
+    let (reason, count) = match runs.held_back_runs {
+        Some(count) => (HELD_BACK, count),
+        None => report.lost_lead().map(|_| (DEGRADED, HELD_BACK_MAX + 1))?,
+    };
+    Some(AttentionItem {
+        kind: "model".into(),
+        id: "history".into(),
+        step: None,
+        total: count.into(),
+        failed: count.into(),
+        reason: reason.to_owned(),
+    })
 }
 
 fn sending_steps(playbook: &Playbook) -> Vec<Origin> {

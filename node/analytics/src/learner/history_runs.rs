@@ -31,7 +31,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{ScanCursor, Store, StoreError};
 use tracing::{info, warn};
-use training::history::{CustomerHistory, HistorySample};
+use training::history::{CustomerHistory, HistorySample, TrainingOptions};
 use training::interactions::with_history;
 
 /// The name of the job and of its record.
@@ -45,6 +45,8 @@ const PAGE_ROWS: usize = 10_000;
 const COMPARED_MAX: usize = 1_000;
 /// A run that was interrupted this often has failed, since it may be what stops its node.
 const ATTEMPTS_MAX: u32 = 5;
+/// The worse models in a row that are not published. If the next is worse too, the customers have probably changed, and not the data.
+pub(crate) const HELD_BACK_MAX: u32 = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct HistoryRuns {
@@ -55,6 +57,9 @@ pub(crate) struct HistoryRuns {
     /// Whether the learner is to withdraw the published table while there is no other. Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_cleared: bool,
+    /// The weekly runs since `table` whose models were worse than it. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back_runs: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -65,12 +70,23 @@ pub(crate) struct HistoryRun {
     pub attempts: u32,
     pub scanned: u64,
     pub outcome: Option<RunOutcome>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_scheduled: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum RunOutcome {
-    Learned { at: Timestamp, report: HistoryReport },
+    Learned {
+        at: Timestamp,
+        report: HistoryReport,
+    },
     Failed(String),
+    /// The model had lost over half of the lead of the one in use. Since `ClusterVersion::V5`.
+    HeldBack {
+        at: Timestamp,
+        report: HistoryReport,
+    },
 }
 
 /// The weekly repetition.
@@ -102,7 +118,8 @@ impl HistoryRuns {
     fn begin_attempt(&mut self, now: Timestamp) -> Option<HistoryRun> {
         if self.running().is_none() {
             let next = self.next.take_if(|next| next.at <= now)?;
-            self.start(HistoryRun::new(format!("weekly-{}", now.ms()), next.kept_tags), now);
+            let run = HistoryRun::new(format!("weekly-{}", now.ms()), next.kept_tags);
+            self.start(HistoryRun { is_scheduled: ClusterVersion::V5.is_active(), ..run }, now);
         }
 
         let run = self.running()?;
@@ -122,6 +139,9 @@ impl HistoryRuns {
         if let Some(table) = table {
             self.table = Some(Name::clone(table));
             self.is_cleared = false;
+            self.held_back_runs = None;
+        } else if matches!(outcome, RunOutcome::HeldBack { .. }) {
+            *self.held_back_runs.get_or_insert(0) += 1;
         }
     }
 
@@ -136,7 +156,15 @@ impl HistoryRuns {
 
 impl HistoryRun {
     pub fn new(id: String, kept_tags: Vec<Name>) -> Self {
-        HistoryRun { id, is_dry_run: false, kept_tags, attempts: 0, scanned: 0, outcome: None }
+        HistoryRun {
+            id,
+            is_dry_run: false,
+            kept_tags,
+            attempts: 0,
+            scanned: 0,
+            outcome: None,
+            is_scheduled: false,
+        }
     }
 }
 
@@ -190,10 +218,19 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
     if stored.running().is_none() && stored.next.is_none_or(|next| next.at > now) {
         return Ok(());
     }
-    let Some(run) = runs().update(|runs| runs.begin_attempt(now)).await? else { return Ok(()) };
+    let begin = |runs: &mut HistoryRuns| Some((runs.begin_attempt(now)?, runs.clone()));
+    let Some((run, stored)) = runs().update(begin).await? else { return Ok(()) };
 
-    let (table, report) = learn(core, &run, active, now).await?;
-    let outcome = if table.is_some() {
+    // This node may not have loaded the table yet, as after a start.
+    let previous = match &stored.table {
+        Some(id) => find_history(&*core.store, id).await?.ok(),
+        None => None,
+    };
+    let (table, report) = learn(core, &run, active, previous, now).await?;
+    let outcome = if report.lost_lead().is_some() && stored.held_back_runs < Some(HELD_BACK_MAX) {
+        warn!("the model from history is much worse than the one in use, which stays");
+        RunOutcome::HeldBack { at: now, report }
+    } else if table.is_some() {
         info!(dry_run = run.is_dry_run, "learned from history");
         RunOutcome::Learned { at: now, report }
     } else {
@@ -205,7 +242,7 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
         )
     };
 
-    let table = table.filter(|_| !run.is_dry_run);
+    let table = table.filter(|_| !run.is_dry_run && matches!(outcome, RunOutcome::Learned { .. }));
     if let Some(table) = &table {
         let store = core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store));
         DeltaChain::default().put(&*store, table.id(), table.bytes(), (core.clock)()).await?;
@@ -219,16 +256,21 @@ async fn learn(
     core: &Core,
     run: &HistoryRun,
     active: PlaybookState,
+    previous: Option<Arc<HistoryTable>>,
     now: Timestamp,
 ) -> Result<(Option<Arc<HistoryTable>>, HistoryReport), StoreError> {
     let kept_tags = active.playbook.tags.values().filter(|tag| run.kept_tags.contains(&tag.id));
     let kept_tags = Vec::from_iter(kept_tags.map(|tag| tag.number));
     let sample = read_sample(core, run, &active.playbook, now).await;
     let (sample, compared) = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
-    let revision = Revision::for_version(ClusterVersion::active());
+    let version = ClusterVersion::active();
+    let revision = Revision::for_version(version);
+    let is_scheduled = run.is_scheduled;
 
     run_blocking(move || {
-        let (table, mut report) = sample.train(now, &kept_tags);
+        let options =
+            TrainingOptions { kept_tags: &kept_tags, previous: previous.as_deref(), is_scheduled, version };
+        let (table, mut report) = sample.train(now, options);
         let table = table.map(Arc::new);
         if let (Some(table), Some(findings), false) = (&table, &mut report.findings, compared.is_empty()) {
             let next = active
@@ -304,6 +346,7 @@ fn customer_history(
         hash: CustomerId::hash_of(customer.id()),
         tags: training_tags(customer, playbook, now),
         purchases: purchases.map(|(product, purchase)| (product.clone(), purchase.days().to_vec())).collect(),
+        last_reported_day: customer.holdings.last_reported_day(now),
         responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
         eligible: sample.needs_eligibility().then(|| eligible_offers(customer, playbook, now)),
     })

@@ -11,6 +11,7 @@ use node_api::learning_history::{
     ClearedHistoryAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState,
     LeakingTagAnswer,
 };
+use playbook::base::day::TimeZone;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -110,6 +111,10 @@ pub fn render(report: &HistoryModelAnswer) -> String {
         format_count(report.offers_with_weights),
     )];
 
+    if let Some(at) = report.newest_purchase_at {
+        lines.push(format!("The newest reported purchase was made on {}.", at.0.local_date(&TimeZone::UTC)));
+    }
+
     if let Some(held_out) = &report.held_out {
         let mut table = Table::new(&["recommended by", "first place>", "all 13>"]).indented(2);
         for (method, hits) in [("the model", held_out.model), ("recent popularity", held_out.popularity)] {
@@ -124,6 +129,12 @@ pub fn render(report: &HistoryModelAnswer) -> String {
     if report.uses_popularity {
         lines.push("Recent popularity is used, because it predicted purchases better than the model.".into());
     }
+    if let Some(lead) = report.lost_lead {
+        lines.push(format!(
+            "The previous model led popularity by {} of first places, and this one has lost over half of that.",
+            percent(lead),
+        ));
+    }
     if let Some(auc) = report.response_auc {
         lines.push(format!("Held-out responses are predicted with an AUC of {auc:.3}; 0.5 is chance."));
     }
@@ -137,9 +148,18 @@ pub fn render(report: &HistoryModelAnswer) -> String {
     for found in &report.ownership_tags {
         lines.push(format!(
             "Left out: {tag} follows from owning {product}. If it was known before the purchase, add --keep-tag {tag}.",
-product = found.product.show(),
-tag = found.tag.show(),
-));
+            product = found.product.show(),
+            tag = found.tag.show(),
+        ));
+    }
+    for found in &report.purchase_age_tags {
+        lines.push(format!(
+            "Left out for {} of the offers, such as {}: {tag} follows the time since their purchase. If a purchase does not \
+             change it, add --keep-tag {tag}.",
+            format_count(found.offers),
+            found.product.show(),
+            tag = found.tag.show(),
+        ));
     }
 
     if !report.first_places.is_empty() {

@@ -80,6 +80,15 @@ impl Holdings {
         self.products.get(product).map(ProductReports::purchase_days).unwrap_or_default()
     }
 
+    /// The latest day (since 1970) with a purchase that a file or an event has reported.
+    pub fn last_reported_day(&self, now: Timestamp) -> Option<i32> {
+        use ReportKind::{Event, Import, Inventory};
+        let reports = self.products.values().flat_map(|reports| &reports.0);
+        let reported =
+            reports.filter(|report| matches!(report.kind, Import | Event | Inventory) && report.at <= now);
+        reported.map(|report| report.day).max()
+    }
+
     /// Whether time alone has ended the ownership of a product.
     pub(crate) fn has_lapsed_since(&self, earlier: Timestamp, now: Timestamp) -> bool {
         self.products.values().any(|reports| !reports.is_owned(now) && reports.is_owned(earlier))

@@ -7,6 +7,7 @@ use learning::history::{HistoryReport, HitRates};
 use node_api::learning_history::{
     ClearedHistoryAnswer, FirstPlaceShiftAnswer, HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer,
     HistoryRunRequest, HistoryRunState, HitRatesAnswer, LeakingTagAnswer, OwnershipTagAnswer,
+    PurchaseAgeTagAnswer,
 };
 use node_api::time::Time;
 use node_web::Core;
@@ -93,6 +94,12 @@ pub(super) fn model_response(
         .first_places
         .into_iter()
         .map(|(offer, [before, after])| FirstPlaceShiftAnswer { offer, before, after });
+    let details = report.details.as_ref();
+    let purchase_age_tags =
+        details.iter().flat_map(|details| &details.purchase_age_tags).filter_map(|found| {
+            let product = Name::clone(&found.offer);
+            Some(PurchaseAgeTagAnswer { tag: tag_id(found.tag)?, product, offers: found.offer_count })
+        });
 
     HistoryModelAnswer {
         learned_at: Time(learned_at),
@@ -107,6 +114,9 @@ pub(super) fn model_response(
         left_out: left_out.collect(),
         ownership_tags: ownership_tags.collect(),
         first_places: first_places.collect(),
+        purchase_age_tags: purchase_age_tags.collect(),
+        newest_purchase_at: details.and_then(|details| details.newest_purchase_at).map(Time),
+        lost_lead: report.lost_lead(),
     }
 }
 
@@ -130,6 +140,15 @@ fn run_response(run: HistoryRun, runs: &HistoryRuns, active: &PlaybookState) -> 
     let (state, detail, report) = match run.outcome {
         None => (HistoryRunState::Running, None, None),
         Some(RunOutcome::Failed(detail)) => (HistoryRunState::Failed, Some(detail), None),
+        Some(RunOutcome::HeldBack { at, report }) => {
+            let detail = "its model has lost over half of the lead over popularity, so the previous one stays in use. Check \
+                the latest imports of attributes and purchases. `rapport learning history` replaces the model in any case";
+            (
+                HistoryRunState::Failed,
+                Some(detail.to_owned()),
+                Some(model_response(&report, at, &active.playbook)),
+            )
+        }
         Some(RunOutcome::Learned { at, report }) => {
             let is_done = run.is_dry_run || installed.is_some() && installed == runs.table.as_ref();
             let state = if is_done { HistoryRunState::Done } else { HistoryRunState::Publishing };

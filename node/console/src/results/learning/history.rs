@@ -12,6 +12,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::learning_history::{HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState};
 use node_web::access::rights::Right;
+use playbook::base::day::TimeZone;
 use std::collections::BTreeSet;
 
 const API_PATH: &str = "/v1/learning/history";
@@ -66,6 +67,7 @@ pub(super) fn card(
         @if let Some(model) = in_use {
             p {
                 "Learned from " (sources(model)) ". Last training: " (formatter.timestamp(model.learned_at)) "."
+                @if let Some(at) = model.newest_purchase_at { " Newest purchase: " (at.0.local_date(&TimeZone::UTC)) "." }
                 @if let Some(at) = run.and_then(|run| run.next_at) { " Next: " (formatter.timestamp(at)) "." }
             }
         } @else {
@@ -137,6 +139,8 @@ fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Marku
     let left_out = run.report.iter().flat_map(|report| &report.left_out).map(|attribute| &attribute.tag);
     let of_owners =
         run.report.iter().flat_map(|report| &report.ownership_tags).map(|attribute| &attribute.tag);
+    let of_ages =
+        run.report.iter().flat_map(|report| &report.purchase_age_tags).map(|attribute| &attribute.tag);
     let is_learnable = |id: &&playbook::Name| {
         context
             .formatter
@@ -144,7 +148,9 @@ fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Marku
             .and_then(|playbook| playbook.tag(id))
             .is_some_and(playbook::Tag::is_learnable)
     };
-    let ids = BTreeSet::from_iter(left_out.chain(of_owners).chain(&run.keep_tags).filter(is_learnable));
+    let ids = BTreeSet::from_iter(
+        left_out.chain(of_owners).chain(of_ages).chain(&run.keep_tags).filter(is_learnable),
+    );
 
     let form = Form::from_pairs(&Vec::from_iter(run.keep_tags.iter().map(|id| ("keep", &**id))));
     let field = form
