@@ -277,8 +277,10 @@ pub struct Tag {
     pub int_number: Option<TagNumber>,
     /// The values that an enum declares. The dictionary also has those of other playbooks.
     pub values: Box<[u16]>,
-    /// Never named in a reason or a script.
+    /// Never named in a text, and hidden from most users.
     pub private: bool,
+    /// Whether a reason or a script may name it.
+    pub is_explained: bool,
     /// Whether placeholders and the choice of language read it without consent to profiling.
     pub personalises: bool,
     /// Whether models may use the tag.

@@ -77,6 +77,25 @@ fn a_conjunction_joins_the_reasons_into_a_sentence() {
 }
 
 #[test]
+fn an_unexplained_tag_counts_but_is_never_named() {
+    let decide = |playbook: &str| {
+        let playbook = playbook.replace(
+            "    prior: {default: 0.1}",
+            "    prior: {default: 0.1}\n    rules: {eligible: 't.fan'}",
+        );
+        let mut ann = Subject::consenting(playbook_of(&playbook));
+        ann.tag("fan", Value::Bool(true));
+        ann.decide("desk", Direction::Inbound).items.remove(0)
+    };
+    let explained = decide(PLAYBOOK);
+    let unexplained = decide(&PLAYBOOK.replace("text: sports fan", "text: sports fan, explain: false"));
+
+    assert!(explained.script.contains("sports fan"));
+    assert!(!format!("{unexplained:?}").contains("sports fan"), "{unexplained:?}");
+    assert_eq!(unexplained.propensity, explained.propensity);
+}
+
+#[test]
 fn script_matches_the_expected_text() {
     let check = |tags: &[(&str, Value)], expected: &str| assert_eq!(item(tags, "desk").script, expected);
     let heavy = ("usage_mb", Value::Number(12_400.5));

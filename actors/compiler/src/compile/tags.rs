@@ -80,6 +80,16 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
         let basis = lawful_basis(raw, diagnostics).map(Box::new);
         let governance = governance(raw, kind, diagnostics).map(Box::new);
         let reason = reason_template(raw.reason.as_ref(), &id, diagnostics);
+        let unexplained = raw.explain.as_ref().filter(|explain| !explain.value);
+        if let Some(explain) = unexplained.filter(|_| raw.reason.is_some()) {
+            let message = format!("{label} has a reason, which is never given");
+            diagnostics.warning(
+                "unused_reason",
+                explain.at,
+                message,
+                "remove `explain: false`, or the reason",
+            );
+        }
         let translated = raw.translations.iter().flatten().map(|(language, translation)| {
             let text = translation.text.as_ref().map(|text| text.value.as_str().into());
             (
@@ -107,6 +117,7 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
                 .collect(),
             private,
             personalises: raw.personalises.as_ref().is_some_and(|flag| flag.value),
+            is_explained: !private && unexplained.is_none(),
             money: money.is_some(),
             learn: raw.learn.as_ref().is_none_or(|learn| learn.value),
             age_max_ms,

@@ -38,7 +38,7 @@ pub fn reasons(
 
     // Look up tags only to break ties, and for the strongest contributions.
     let subject = |term| match term {
-        Term::Tag(number) => playbook.tags.get(&number).filter(|tag| !tag.private).map(Subject::Tag),
+        Term::Tag(number) => playbook.tags.get(&number).filter(|tag| tag.is_explained).map(Subject::Tag),
         Term::Purchase(product) => Some(Subject::Purchase(product)),
         Term::Named(_) => None,
     };

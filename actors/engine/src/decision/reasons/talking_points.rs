@@ -23,7 +23,7 @@ pub(crate) fn talking_points(cx: &DecisionContext<'_>, offer: &Offer, item: &Ite
     let mut mentioned: Vec<TagNumber> = reason_tags.collect();
     let mut points: Vec<String> = item.reasons.iter().map(|reason| reason.text.clone()).collect();
     for number in targeting_tags(offer) {
-        let tag = playbook.tags.get(&number).filter(|tag| !tag.private && !mentioned.contains(&number));
+        let tag = playbook.tags.get(&number).filter(|tag| tag.is_explained && !mentioned.contains(&number));
         let value = inputs.tag(number).filter(|value| is_worth_mentioning(value));
         if let Some((tag, value)) = tag.zip(value) {
             points.push(localiser.reason(tag, Some(value)));

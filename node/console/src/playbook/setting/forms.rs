@@ -207,6 +207,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("money", "Is an amount of money", Select(NO_YES), ""),
                 ("max_age", "Outdated after", Duration, "An older value counts as unknown."),
                 ("learn", "Models may use it", Select(YES_NO), ""),
+                ("explain", "Reasons may name it", Select(YES_NO), "Customers see reasons in the app, and agents read them out."),
                 ("group", "Listed under", Text, ""),
                 ("owner_team", "Owning team", Text, ""),
                 ("reason", "Reason for agents", Text, "Such as `you use {{ value }} MB`."),
