@@ -192,3 +192,36 @@ fn a_retired_offering_keeps_its_title_and_its_protections_without_an_entry_too()
     );
     assert_eq!(shop.accept(&message)["applied"], true);
 }
+
+#[test]
+fn an_offering_takes_only_a_live_price_that_charges() {
+    let shop = Shop::start();
+    shop.0.publish(&format!("{PLAYBOOK}catalogues: [{{id: bss, from: tmf620, defaults: {{order: book}}}}]"));
+    let prices = format!("{OFFERINGS}Price");
+    for (id, keys) in [
+        ("usual", json!({"price": {"value": 20}})),
+        ("fine", json!({"price": {"value": 99}, "priceType": "penalty"})),
+    ] {
+        let mut price = json!({"id": id, "name": id, "lifecycleStatus": "Launched"});
+        price.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+        shop.call("POST", &prices, &price);
+    }
+    for (id, prices) in
+        [("plan", json!([{"id": "fine"}, {"id": "usual"}])), ("gift", json!([{"price": {"value": 0}}]))]
+    {
+        shop.call(
+            "POST",
+            OFFERINGS,
+            &json!({"id": id, "name": id, "isSellable": true, "productOfferingPrice": prices}),
+        );
+    }
+
+    let show = |offer: &str| shop.decide(offer, &json!({"channel": "app", "offers": [offer]}));
+    let before = show("plan");
+    assert_eq!([&before["items"][0]["price"], &show("gift")["items"][0]["price"]], [20.0, 0.0]);
+
+    shop.call("PATCH", &format!("{prices}/usual"), &json!({"lifecycleStatus": "Retired"}));
+    let items = shop.decide("plan", &json!({"channel": "app"}))["items"].take();
+    assert!(items.as_array().unwrap().iter().all(|item| item["offer"] == "gift"), "{items}");
+    shop.check_replay(&before);
+}

@@ -40,6 +40,7 @@ impl Revision {
     /// Release 0.6. It decides like `R4`, with tables of history that are trained differently.
     ///
     /// They lower unsold offers, and leave out the tags that follow the age of a purchase. A replay reads its decision's own table.
+    /// Offerings take only live prices that charge. A replay reads its decision's own version of the catalogue.
     pub const R5: Revision = Revision(5);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -2,7 +2,7 @@
 //!
 //! The compiler checks whether the offer is valid in the playbook.
 
-use super::resource::{ResourceKind, matches_any};
+use super::resource::{ON_SALE_STATES, ResourceKind, matches_any};
 use super::version::{CatalogueEntry, CatalogueVersion};
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
 use compiler::source::{Source, Text};
@@ -21,6 +21,9 @@ const KEYS: [&str; 9] =
 /// Characteristics that are rules.
 const RULES: [(&str, &str); 3] =
     [("eligibility", "eligible"), ("applicability", "applicable"), ("suitability", "suitable")];
+/// Parts of the types of prices that are not what a buyer pays.
+const NO_CHARGES: [&str; 8] =
+    ["discount", "penalt", "terminat", "allowance", "alteration", "credit", "rebate", "deposit"];
 
 /// Compiles a playbook together with the offerings that are on sale or retired in `catalogue`. The result has no id.
 ///
@@ -121,6 +124,16 @@ fn to_offer(
     }
 
     let offering = &offering;
+    let entry = offering["id"].as_str().and_then(|id| version.entry(ResourceKind::Offering, id));
+    let must_have_price = version.has_strict_prices()
+        && entry.is_some_and(|entry| entry.is_on_sale)
+        && !offering["productOfferingPrice"][0].is_null();
+    if must_have_price && price.is_none() {
+        return Err(
+            "none of its prices is live and charges an amount; launch one, or remove them all".to_owned()
+        );
+    }
+
     let kpi = source.kpi.as_ref().map_or("clv", |kpi| &kpi.value);
     let connected = source.connected_catalogue();
     let default_value = connected.and_then(|entry| entry.defaults.as_ref()?.value.at("value")?.at(kpi));
@@ -201,6 +214,11 @@ fn price(
         let entry = offering_price["id"].as_str().and_then(|id| version.entry(ResourceKind::Price, id));
         let referenced = entry.filter(|entry| entry.is_on_sale).and_then(CatalogueEntry::resource);
         let offering_price = referenced.as_ref().unwrap_or(offering_price);
+        let is_withdrawn = entry.is_some() && referenced.is_none();
+        if version.has_strict_prices() && (is_withdrawn || !is_live_charge(offering_price)) {
+            continue;
+        }
+
         let [start, end] = validity(offering_price);
         if valid_at
             .is_some_and(|at| start.is_some_and(|start| at < start) || end.is_some_and(|end| end <= at))
@@ -224,6 +242,13 @@ fn price(
         result = Err(format!("its price is in {}; give one in {currency}", amount["unit"]));
     }
     result
+}
+
+fn is_live_charge(price: &Json) -> bool {
+    let status = &price["lifecycleStatus"];
+    let kind = price["priceType"].as_str().unwrap_or_default().to_lowercase();
+    (status.is_null() || matches_any(status, &ON_SALE_STATES))
+        && !NO_CHARGES.iter().any(|part| kind.contains(part))
 }
 
 /// The offering's channels that the playbook declares. The catalogue may list others too.

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 
 /// The states in which an offering is sold.
-const ON_SALE_STATES: [&str; 2] = ["Active", "Launched"];
+pub(super) const ON_SALE_STATES: [&str; 2] = ["Active", "Launched"];
 const RESOURCE_BYTES_MAX: usize = 64 << 10;
 /// Equal to the limit for offer ids.
 const ID_BYTES_MAX: usize = 128;

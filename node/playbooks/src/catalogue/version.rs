@@ -1,6 +1,7 @@
 //! The catalogue after a given number of changes. Resources are kept as JSON text, which takes far less memory than parsed values.
 
 use super::resource::ResourceKind;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -14,6 +15,8 @@ pub struct CatalogueVersion {
     number: u64,
     sale_number: u64,
     offerings_in_use: usize,
+    /// Set by the first change under `ClusterVersion::V5`, so that replays of earlier versions keep their prices.
+    has_strict_prices: bool,
     /// Indexed by kind, then by id.
     entries: [BTreeMap<Name, Arc<CatalogueEntry>>; ResourceKind::ALL.len()],
 }
@@ -74,6 +77,11 @@ impl CatalogueVersion {
         self.offerings_in_use > 0
     }
 
+    /// Whether offerings take only live prices that charge.
+    pub(super) fn has_strict_prices(&self) -> bool {
+        self.has_strict_prices
+    }
+
     /// The latest entry of a resource, which may be a tombstone.
     pub fn entry(&self, kind: ResourceKind, id: &str) -> Option<&CatalogueEntry> {
         self.entries[kind as usize].get(id).map(|entry| &**entry)
@@ -106,10 +114,17 @@ impl CatalogueVersion {
             let kind = entry.kind;
             let is_on_sale = entry.is_on_sale;
             let is_retired = entry.retirement.is_some();
+            let turns_strict = !self.has_strict_prices && entry.cluster_version >= Some(ClusterVersion::V5.0);
+            self.has_strict_prices |= turns_strict;
+
             let before = self.entries[kind as usize].insert(Name::clone(&entry.id), entry);
             let was_retired = before.as_ref().is_some_and(|before| before.retirement.is_some());
             let was_on_sale = before.is_some_and(|before| before.is_on_sale);
-            if is_on_sale || was_on_sale || is_retired != was_retired {
+            if is_on_sale
+                || was_on_sale
+                || is_retired != was_retired
+                || turns_strict && self.offerings_in_use > 0
+            {
                 self.sale_number = self.number;
             }
             if kind == ResourceKind::Offering {
