@@ -84,11 +84,7 @@ fn published(history: Option<HistoryTable>) -> Arc<InteractionTable> {
 
 pub fn buy(subject: &mut Subject, product: &str, day: i32) {
     let at = Timestamp::from_ms(i64::from(day) * DAY_MS);
-    subject.apply(&Command::ImportPurchases(vec![ImportedPurchase {
-        product: product.into(),
-        at,
-        ended_at: None,
-    }]));
+    subject.apply(&Command::ImportPurchases(vec![ImportedPurchase::new(product.into(), at, None)]));
 }
 
 fn owner(name: &str, playbook: &Arc<Playbook>, table: &Arc<InteractionTable>, products: &[&str]) -> Subject {

@@ -7,7 +7,7 @@ use compiler::compile::compile;
 use engine::inputs::event::EventOutcome;
 use engine::inputs::response::Response;
 use engine::policy::imported_response::ImportedResponse;
-use engine::profile::products::ImportedPurchase;
+use engine::profile::products::{ImportedPurchase, RowMeaning};
 use engine::state::Customer;
 use engine::state::profile::holdings::ENDED_PRODUCTS_MAX;
 use engine::state::profile::ownership_times::{ChangeTime, Precedence};
@@ -54,7 +54,7 @@ fn day(number: i64) -> Timestamp {
 }
 
 fn row(product: &str, from: i64, to: Option<i64>) -> ImportedPurchase {
-    ImportedPurchase { product: product.into(), at: day(from), ended_at: to.map(day) }
+    ImportedPurchase::new(product.into(), day(from), to.map(day))
 }
 
 /// Returns how many rows changed something.
@@ -349,4 +349,36 @@ fn a_purchase_is_a_reason_in_the_customers_language_and_only_with_consent() {
     ann.consent("profiling", "any", ConsentState::Withdrawn);
     let unprofiled = script(&mut ann);
     assert!(!unprofiled.contains("TV"), "{unprofiled}");
+}
+
+#[test]
+fn a_row_that_starts_ahead_is_neither_owned_nor_learned_until_its_timer() {
+    let mut ann = subject("ann");
+    let start = ann.now.plus_ms(3 * DAY_MS);
+    let partial = ImportedPurchase::new("tv".into(), start, None);
+    assert_eq!(import(&mut ann, std::slice::from_ref(&partial)), 0);
+
+    let complete = ImportedPurchase { meaning: RowMeaning::Complete, ..partial };
+    assert_eq!(import(&mut ann, std::slice::from_ref(&complete)), 1);
+    // A later report must not take the row for a wrong clock.
+    event(&mut ann, "ended", "tv");
+    assert_eq!((ann.owns("tv"), bought(&ann), ann.customer().next_due()), (false, vec![], Some(start)));
+
+    ann.wait(3 * DAY_MS);
+    ann.apply(&Command::Timer(start));
+    assert_eq!((ann.owns("tv"), bought(&ann)), (true, vec!["tv".to_owned()]));
+    assert_eq!(import(&mut ann, &[complete]), 0);
+}
+
+#[test]
+fn only_a_complete_row_takes_an_end_back_and_an_undone_one_removes_its_purchase() {
+    let mut ann = subject("ann");
+    import(&mut ann, &[row("tv", 1, Some(5))]);
+    let mut owns_after = |meaning| {
+        import(&mut ann, &[ImportedPurchase { meaning, ..row("tv", 1, None) }]);
+        (ann.owns("tv"), bought(&ann).len())
+    };
+    assert_eq!(owns_after(RowMeaning::Partial), (false, 1));
+    assert_eq!(owns_after(RowMeaning::Complete), (true, 1));
+    assert_eq!(owns_after(RowMeaning::Undone), (false, 0));
 }

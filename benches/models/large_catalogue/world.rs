@@ -111,10 +111,12 @@ impl World {
         };
         let set =
             tags.iter().enumerate().map(|(ix, value)| (format!("t{ix:04}"), Value::Int(*value))).collect();
-        let purchase = |(offer, day): (usize, i32)| ImportedPurchase {
-            product: active.playbook.offers[offer].id.clone(),
-            at: Timestamp::from_ms(i64::from(day) * DAY_MS),
-            ended_at: None,
+        let purchase = |(offer, day): (usize, i32)| {
+            ImportedPurchase::new(
+                active.playbook.offers[offer].id.clone(),
+                Timestamp::from_ms(i64::from(day) * DAY_MS),
+                None,
+            )
         };
 
         let mut customer = Customer::new(&CustomerId::new(&format!("c{n}")).expect("an id"));

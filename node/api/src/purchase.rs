@@ -3,11 +3,12 @@
 use crate::import::RejectedLine;
 use crate::limits::{self, FieldError};
 use crate::time::Time;
-use engine::profile::products::{ImportedPurchase, PRODUCT_BYTES_MAX};
+use engine::profile::products::{ImportedPurchase, PRODUCT_BYTES_MAX, RowMeaning};
 use engine::state::profile::holdings::Holding;
 use engine::turn::view::PurchaseView;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,19 +25,53 @@ pub struct PurchaseLine {
     pub at: Time,
     /// When the holding ends, which may be in the future.
     pub ended_at: Option<Time>,
+    /// Default: `done`.
+    pub state: Option<PurchaseState>,
+    /// Without it, a line without `ended_at` keeps a known end.
+    pub ends: Option<PurchaseEnds>,
+}
+
+/// The state of a purchase's order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PurchaseState {
+    /// The customer got the product.
+    Done,
+    /// It was refunded or cancelled, so the purchase with this product and start is removed.
+    Undone,
+}
+
+/// What a line's `ended_at` says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PurchaseEnds {
+    /// The holding has exactly this end, or none. It may start in the future.
+    Complete,
 }
 
 impl PurchaseLine {
     /// Validates the line.
     pub fn into_purchase(self) -> Result<ImportedPurchase, FieldError> {
         limits::check_name("product", &self.product, PRODUCT_BYTES_MAX)?;
-        if self.ended_at.is_some_and(|ended_at| ended_at < self.at) {
+
+        let meaning = match (self.state, self.ends) {
+            (Some(PurchaseState::Undone), _) => RowMeaning::Undone,
+            (_, Some(PurchaseEnds::Complete)) => RowMeaning::Complete,
+            _ => RowMeaning::Partial,
+        };
+        if !meaning.is_partial() && !ClusterVersion::V5.is_active() {
+            let detail = "undone purchases and `ends` need release 0.6; run `rapport cluster finalize` first";
+            return Err(FieldError::new("not_finalized", detail));
+        }
+
+        if meaning != RowMeaning::Undone && self.ended_at.is_some_and(|ended_at| ended_at < self.at) {
             return Err(FieldError::new("bad_request", "ended_at is before at; check the two columns"));
         }
         Ok(ImportedPurchase {
             product: self.product.into(),
             at: self.at.0,
             ended_at: self.ended_at.map(|time| time.0),
+            meaning,
         })
     }
 }
@@ -82,7 +117,7 @@ pub struct HoldingAnswer {
     pub start_date: Option<String>,
     /// The day of `end`.
     pub end_date: Option<String>,
-    /// What reported it, such as `sale`, `import` or `event`.
+    /// What reported it, such as `sale`, `import` or `event`. An imported row is `upcoming` until its start.
     pub source: String,
 }
 

@@ -51,7 +51,7 @@ impl Customer {
 
         let sale = Report::new(ReportKind::Sale, order.created_at, None, &turn.active.playbook);
         let is_news = |report: &Report| match report.kind {
-            ReportKind::Sale => false,
+            ReportKind::Sale | ReportKind::Upcoming => false,
             // An end from before the result says only that the order had not been carried out yet.
             kind if kind.is_end() => report.at >= order.changed_at,
             _ => report.follows(&sale) || report.end.is_some_and(|end| end >= order.changed_at),

@@ -2,6 +2,7 @@
 
 use crate::state::journey::{JourneyInstance, Journeys};
 use crate::state::orders::order::BillingWithOrders;
+use crate::state::profile::holdings::Holdings;
 use crate::state::section::Section;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use crate::state::sending::outbox::{Outbox, WaitingMessage};
@@ -27,7 +28,7 @@ pub struct Timer {
 pub enum TimerClass {
     /// Service messages and journeys, orders and billing.
     Service,
-    /// Marketing and campaign runs.
+    /// Marketing, campaign runs and the starts of holdings.
     Bulk,
 }
 
@@ -37,15 +38,16 @@ pub(crate) struct ScheduledWork {
     journeys: Section<Journeys>,
     billing: Section<BillingWithOrders>,
     contacts: Section<ContactHistory>,
+    holdings: Section<Holdings>,
 }
 
 impl ScheduledWork {
     pub fn next_at(&self) -> Option<Timestamp> {
-        earliest(&self.outbox, &self.journeys, &self.billing)
+        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings)
     }
 
     pub fn timer(&self, playbook: &Playbook) -> Option<Timer> {
-        timer(&self.outbox, &self.journeys, &self.billing, playbook)
+        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, playbook)
     }
 
     pub fn places(&self) -> Places {
@@ -56,7 +58,8 @@ impl ScheduledWork {
     pub fn may_have_changed(&self, customer: &Customer) -> bool {
         !(Section::is_unchanged_since(&customer.outbox, &self.outbox)
             && Section::is_unchanged_since(&customer.journeys, &self.journeys)
-            && Section::is_unchanged_since(&customer.billing, &self.billing))
+            && Section::is_unchanged_since(&customer.billing, &self.billing)
+            && Section::is_unchanged_since(&customer.holdings, &self.holdings))
     }
 
     /// Whether the customer has gained an unsent message since the start of the turn.
@@ -74,8 +77,9 @@ pub(crate) fn earliest(
     outbox: &Outbox,
     journeys: &Journeys,
     billing: &BillingWithOrders,
+    holdings: &Holdings,
 ) -> Option<Timestamp> {
-    [outbox.next_at(), journeys.next_at(), billing.next_at(), billing.orders.next_at()]
+    [outbox.next_at(), journeys.next_at(), billing.next_at(), billing.orders.next_at(), holdings.next_start()]
         .into_iter()
         .flatten()
         .min()
@@ -90,9 +94,10 @@ fn timer(
     outbox: &OutboxWithDrafts,
     journeys: &Journeys,
     billing: &BillingWithOrders,
+    holdings: &Holdings,
     playbook: &Playbook,
 ) -> Option<Timer> {
-    let at = earliest(outbox, journeys, billing)?;
+    let at = earliest(outbox, journeys, billing, holdings)?;
     let is_service_message = |message: &&WaitingMessage| match &message.request {
         // Without a purpose, the request may have selected a service offer.
         Some(request) => is_service_request(request) || request.purpose.is_none(),
@@ -128,7 +133,7 @@ fn sends_service(journey: &str, playbook: &Playbook) -> bool {
 
 impl Customer {
     pub(crate) fn timer(&self, playbook: &Playbook) -> Option<Timer> {
-        timer(&self.outbox, &self.journeys, &self.billing, playbook)
+        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, playbook)
     }
 
     pub(crate) fn scheduled_work(&self) -> ScheduledWork {
@@ -137,6 +142,7 @@ impl Customer {
             journeys: self.journeys.clone(),
             billing: self.billing.clone(),
             contacts: self.contacts.clone(),
+            holdings: self.holdings.clone(),
         }
     }
 
@@ -147,6 +153,6 @@ impl Customer {
 
     /// The customer's next timer, if any.
     pub fn next_due(&self) -> Option<Timestamp> {
-        earliest(&self.outbox, &self.journeys, &self.billing)
+        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings)
     }
 }

@@ -27,7 +27,7 @@ fn settle(ann: &mut Subject, is_done: bool) -> Outcome {
 }
 
 fn import(ann: &mut Subject, at: Timestamp, ended_at: Option<Timestamp>) {
-    ann.apply(&Command::ImportPurchases(vec![ImportedPurchase { product: "pack".into(), at, ended_at }]));
+    ann.apply(&Command::ImportPurchases(vec![ImportedPurchase::new("pack".into(), at, ended_at)]));
 }
 
 fn purchase_count(ann: &Subject) -> usize {

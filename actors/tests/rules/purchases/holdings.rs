@@ -113,7 +113,7 @@ impl Played {
 
         match fact {
             Fact::Row(at, ended_at) => {
-                _ = import(&mut self.subject, &[ImportedPurchase { product: "tv".into(), at, ended_at }]);
+                _ = import(&mut self.subject, &[ImportedPurchase::new("tv".into(), at, ended_at)]);
             }
             Fact::Own(at) | Fact::Disown(at) => {
                 let kind = if matches!(fact, Fact::Own(_)) { "bought" } else { "ended" };

@@ -38,6 +38,8 @@ impl ProfileMut<'_> {
         effects: &mut Effects,
     ) -> Result<Corrected, CommandError> {
         self.convert_to_holdings();
+        self.start_upcoming_rows(turn, effects);
+
         let mut holdings = Holdings::clone(&self.holdings);
         let mut counts = Corrected { customer: self.id.clone(), removed: 0, added: 0, unknown_source: 0 };
 
@@ -48,7 +50,8 @@ impl ProfileMut<'_> {
 
             counts.removed = count_rows_missing_from(&holdings, &self.holdings);
             counts.added = count_rows_missing_from(&self.holdings, &holdings);
-            counts.unknown_source = reports_of(&holdings, ReportKind::Unknown).count() as u64;
+            counts.unknown_source =
+                reports_of(&holdings).filter(|(_, report)| report.kind == ReportKind::Unknown).count() as u64;
         } else {
             for row in &correction.rows {
                 counts.removed += u64::from(holdings.remove_row(&row.product, row.at, row.ended_at));
@@ -65,14 +68,13 @@ impl ProfileMut<'_> {
 }
 
 fn count_rows_missing_from(holdings: &Holdings, rows: &Holdings) -> u64 {
-    reports_of(rows, ReportKind::Import)
-        .filter(|(product, row)| !holdings.reports(product).contains(row))
+    reports_of(rows)
+        .filter(|(product, row)| row.kind.is_row() && !holdings.reports(product).contains(row))
         .count() as u64
 }
 
-fn reports_of(holdings: &Holdings, kind: ReportKind) -> impl Iterator<Item = (&Name, &Report)> {
-    let all = holdings
+fn reports_of(holdings: &Holdings) -> impl Iterator<Item = (&Name, &Report)> {
+    holdings
         .products()
-        .flat_map(|product| holdings.reports(product).iter().map(move |report| (product, report)));
-    all.filter(move |(_, report)| report.kind == kind)
+        .flat_map(|product| holdings.reports(product).iter().map(move |report| (product, report)))
 }

@@ -6,9 +6,13 @@ use crate::inputs::{EventOutcome, Turn};
 use crate::profile::ProfileMut;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
 use playbook::base::command_error::CommandError;
-use playbook::base::sort::SharedSort;
+use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// How far ahead a complete row may start.
+const AHEAD_MAX_MS: i64 = 5 * 366 * DAY_MS;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ImportedPurchase {
@@ -16,12 +20,64 @@ pub struct ImportedPurchase {
     pub at: Timestamp,
     /// Not before `at`.
     pub ended_at: Option<Timestamp>,
+    /// Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "RowMeaning::is_partial")]
+    pub meaning: RowMeaning,
+}
+
+/// What a row says about the purchase with its product and start. Since `ClusterVersion::V5`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RowMeaning {
+    /// It was made. Without an end in the row, a known one stays.
+    #[default]
+    Partial,
+    /// It was made or will be, and has exactly the row's end.
+    Complete,
+    /// It was refunded or cancelled.
+    Undone,
+}
+
+impl RowMeaning {
+    pub fn is_partial(&self) -> bool {
+        *self == RowMeaning::Partial
+    }
 }
 
 impl ImportedPurchase {
-    /// Refuses a start in the future. A product may have been bought any number of years ago.
+    pub fn new(product: Name, at: Timestamp, ended_at: Option<Timestamp>) -> Self {
+        ImportedPurchase { product, at, ended_at, meaning: RowMeaning::Partial }
+    }
+
+    /// Refuses a start that lies too far ahead. A product may have been bought any number of years ago.
     pub fn check_start(&self, now: Timestamp) -> Result<(), CommandError> {
-        check_timestamp("at", self.at.max(now), now)
+        match self.meaning {
+            RowMeaning::Partial => check_timestamp("at", self.at.max(now), now),
+            RowMeaning::Complete if self.at.since_ms(now) > AHEAD_MAX_MS => Err(CommandError::new(
+                "time_in_future",
+                format!("at {} is more than five years ahead; check its year and its unit", self.at),
+            )),
+            RowMeaning::Complete | RowMeaning::Undone => Ok(()),
+        }
+    }
+
+    /// Whether it counts in place of an earlier row of its batch with the same product and start.
+    fn supersedes(&self, earlier: &ImportedPurchase) -> bool {
+        let end = |row: &ImportedPurchase| row.ended_at.filter(|end| *end != Timestamp::MAX);
+        !(self.meaning.is_partial() && earlier.meaning.is_partial()) || end(self) > end(earlier)
+    }
+
+    /// Returns whether anything changed.
+    fn apply(&self, holdings: &mut Holdings, turn: Turn<'_>) -> bool {
+        let is_complete = match self.meaning {
+            RowMeaning::Partial => false,
+            RowMeaning::Complete => true,
+            RowMeaning::Undone => return holdings.remove_row(&self.product, self.at, self.ended_at),
+        };
+
+        let kind = if is_complete && self.at > turn.now { ReportKind::Upcoming } else { ReportKind::Import };
+        let report = Report::new(kind, self.at, self.ended_at, &turn.active.playbook);
+        let is_reopened = is_complete && report.end.is_none() && holdings.reopen_row(&self.product, self.at);
+        holdings.record(&self.product, report, turn.now) || is_reopened
     }
 }
 
@@ -34,6 +90,7 @@ impl ProfileMut<'_> {
         effects: &mut Effects,
     ) -> Vec<EventOutcome> {
         self.convert_to_holdings();
+        self.start_upcoming_rows(turn, effects);
         let outcomes = add_rows(self.holdings_mut(), rows, turn);
 
         if outcomes.contains(&EventOutcome::Accepted) {
@@ -42,28 +99,34 @@ impl ProfileMut<'_> {
         }
         outcomes
     }
+
+    /// Runs on the customer's timer, and in case that is late before a decision or an import.
+    pub(crate) fn start_upcoming_rows(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        if self.holdings.next_start().is_some_and(|start| start <= turn.now) {
+            self.holdings_mut().start_rows(turn.now);
+            self.invalidate_recommendations();
+            effects.changed = true;
+        }
+    }
 }
 
-/// Of rows with the same product and start, the one with the latest end counts.
+/// Of rows with the same product and start, only one counts.
 pub(super) fn add_rows(
     holdings: &mut Holdings,
     rows: &[ImportedPurchase],
     turn: Turn<'_>,
 ) -> Vec<EventOutcome> {
-    let mut sorted = Vec::from_iter(rows.iter().enumerate());
-    sorted.shared_sort_by_key(|(_, row)| {
-        (
-            Name::clone(&row.product),
-            row.at,
-            std::cmp::Reverse(row.ended_at.filter(|end| *end != Timestamp::MAX)),
-        )
-    });
-    sorted.dedup_by(|(_, row), (_, kept)| (&row.product, row.at) == (&kept.product, kept.at));
+    let mut latest = BTreeMap::new();
+    for (ix, row) in rows.iter().enumerate() {
+        let kept = latest.entry((&row.product, row.at)).or_insert(ix);
+        if row.supersedes(&rows[*kept]) {
+            *kept = ix;
+        }
+    }
 
     let mut outcomes = Vec::from_iter(rows.iter().map(|row| outcome(row, turn, || false)));
-    for (ix, row) in sorted {
-        let report = Report::new(ReportKind::Import, row.at, row.ended_at, &turn.active.playbook);
-        outcomes[ix] = outcome(row, turn, || holdings.record(&row.product, report, turn.now));
+    for ix in latest.into_values() {
+        outcomes[ix] = outcome(&rows[ix], turn, || rows[ix].apply(holdings, turn));
     }
     holdings.evict(turn.now);
     outcomes

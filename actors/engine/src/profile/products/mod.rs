@@ -8,7 +8,7 @@ use crate::inputs::Turn;
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
-pub use import::ImportedPurchase;
+pub use import::{ImportedPurchase, RowMeaning};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::{Name, Timestamp, Value};
 

@@ -105,10 +105,33 @@ impl Holdings {
         })
     }
 
+    /// The earliest start of an upcoming row.
+    pub(crate) fn next_start(&self) -> Option<Timestamp> {
+        self.products.values().filter_map(ProductReports::next_start).min()
+    }
+
+    /// Lets the upcoming rows take effect whose start has come.
+    pub(crate) fn start_rows(&mut self, now: Timestamp) {
+        let reports = self.products.values_mut().flat_map(|reports| &mut reports.0);
+        for row in reports.filter(|report| report.is_upcoming() && report.at <= now) {
+            row.kind = ReportKind::Import;
+        }
+        self.purchases.take();
+    }
+
+    /// Takes back the end of an imported row. Returns whether it had one.
+    pub(crate) fn reopen_row(&mut self, product: &Name, at: Timestamp) -> bool {
+        self.update(product, |reports| {
+            for row in reports.0.iter_mut().filter(|report| report.kind.is_row() && report.at == at) {
+                row.end = None;
+            }
+        })
+    }
+
     /// Takes back an imported row, or what an earlier release kept of it. Returns whether there was either.
     pub(crate) fn remove_row(&mut self, product: &Name, at: Timestamp, ended_at: Option<Timestamp>) -> bool {
         self.remove(product, &|report| match report.kind {
-            ReportKind::Import => report.at == at,
+            ReportKind::Import | ReportKind::Upcoming => report.at == at,
             ReportKind::Unknown => report.at.utc_day() == at.utc_day(),
             ReportKind::UnknownEnd => Some(report.at) == ended_at,
             _ => false,
@@ -126,7 +149,7 @@ impl Holdings {
 
     pub(crate) fn remove_all_rows(&mut self) {
         for product in Vec::from_iter(self.products.keys().cloned()) {
-            self.remove(&product, &|report| report.kind == ReportKind::Import);
+            self.remove(&product, &|report| report.kind.is_row());
         }
     }
 
@@ -136,7 +159,10 @@ impl Holdings {
             return;
         }
 
-        let ended = self.products.iter().filter(|(_, reports)| !reports.is_owned(now));
+        let ended = self
+            .products
+            .iter()
+            .filter(|(_, reports)| !reports.is_owned(now) && reports.next_start().is_none());
         let mut ended =
             Vec::from_iter(ended.map(|(product, reports)| (reports.changed_at(now), Name::clone(product))));
         ended.sort_unstable();

@@ -29,6 +29,8 @@ playbook::string_enum! {
         InventoryEnd = "tmf637_end",
         /// An imported end that an earlier release stored without its row.
         UnknownEnd = "unknown_end",
+        /// An imported row that becomes an `Import` at its start, and has no effect until then. Since `ClusterVersion::V5`.
+        Upcoming = "upcoming",
     }
 }
 
@@ -71,6 +73,10 @@ impl ReportKind {
     pub fn is_end(self) -> bool {
         matches!(self, ReportKind::Disown | ReportKind::InventoryEnd | ReportKind::UnknownEnd)
     }
+
+    pub fn is_row(self) -> bool {
+        matches!(self, ReportKind::Import | ReportKind::Upcoming)
+    }
 }
 
 impl Report {
@@ -103,8 +109,13 @@ impl Report {
         self.end == Some(self.at)
     }
 
+    pub(crate) fn is_upcoming(&self) -> bool {
+        self.kind == ReportKind::Upcoming
+    }
+
+    /// A row keeps its key when it starts.
     pub(super) fn key(&self) -> (Timestamp, ReportKind) {
-        (self.at, self.kind)
+        (self.at, if self.is_upcoming() { ReportKind::Import } else { self.kind })
     }
 }
 
@@ -124,7 +135,7 @@ impl ProductReports {
     /// Holdings with the same end are folded into the first.
     pub fn list(&self, product: &Name, playbook: &Playbook, now: Timestamp) -> Vec<Holding> {
         let mut holdings: Vec<Holding> = Vec::new();
-        for report in self.starts().filter(|report| !report.is_instant()) {
+        for report in self.0.iter().filter(|report| !report.kind.is_end() && !report.is_instant()) {
             let end = self.end_of(report, now).map(|end| end.max(report.at));
             if holdings.iter().all(|earlier| earlier.end != end) {
                 let start = Some(report.at).filter(|at| *at != Timestamp::MIN);
@@ -154,7 +165,11 @@ impl ProductReports {
     /// The latest start or end that has passed.
     pub fn changed_at(&self, now: Timestamp) -> Timestamp {
         let time = |report: &Report| report.end.filter(|end| *end <= now).unwrap_or(report.at);
-        self.0.iter().map(time).max().unwrap_or(now)
+        self.0.iter().filter(|report| !report.is_upcoming()).map(time).max().unwrap_or(now)
+    }
+
+    pub fn next_start(&self) -> Option<Timestamp> {
+        self.of_kind(ReportKind::Upcoming).next().map(|row| row.at)
     }
 
     /// The end of the holding that `report` begins.
@@ -167,17 +182,18 @@ impl ProductReports {
 
     pub fn record(&mut self, report: Report, now: Timestamp) {
         // A wrong clock has dated these, and they count as older.
-        while let Some(ahead) = self.0.last().copied().filter(|last| last.at.is_future_dated(now)) {
+        let is_misdated = |report: &Report| report.at.is_future_dated(now) && !report.is_upcoming();
+        while let Some(ix) = self.0.iter().rposition(is_misdated) {
+            let ahead = self.0.remove(ix);
             let at = report.at.min(now).plus_ms(-1);
             let end = ahead.end.map(|end| at.plus_ms(end.since_ms(ahead.at)));
-            self.0.pop();
             self.insert(Report { end, ..Report::in_utc(ahead.kind, at) });
         }
 
         // Of simultaneous events, the later arrival wins.
         for other in self.0.iter_mut().filter(|other| other.at == report.at) {
             let is_ended = match report.kind {
-                ReportKind::Disown => !other.kind.is_end() && other.kind != ReportKind::Import,
+                ReportKind::Disown => !other.kind.is_end() && !other.kind.is_row(),
                 ReportKind::InventoryEnd => other.kind == ReportKind::Inventory,
                 _ => false,
             };
@@ -203,7 +219,7 @@ impl ProductReports {
     }
 
     fn starts(&self) -> impl DoubleEndedIterator<Item = &Report> {
-        self.0.iter().filter(|report| !report.kind.is_end())
+        self.0.iter().filter(|report| !report.kind.is_end() && !report.is_upcoming())
     }
 
     fn of_kind(&self, kind: ReportKind) -> impl DoubleEndedIterator<Item = &Report> {
@@ -212,7 +228,7 @@ impl ProductReports {
 
     fn is_purchase(&self, report: &Report) -> bool {
         if report.kind != ReportKind::Unknown {
-            return !report.kind.is_end() && report.kind != ReportKind::Merge;
+            return !report.kind.is_end() && !matches!(report.kind, ReportKind::Merge | ReportKind::Upcoming);
         }
 
         // A file that is imported again has the same purchase, with its local day.
@@ -226,6 +242,7 @@ impl ProductReports {
         let is_earlier = held.at < other.at;
 
         match (other.kind, held.kind) {
+            (_, ReportKind::Upcoming) => false,
             (Disown, Import) => held.at <= other.at,
             // Once its row is imported again, it is known to end no other row.
             (UnknownEnd, Import) => is_earlier && self.of_kind(Import).all(|row| row.end != Some(other.at)),
@@ -260,7 +277,8 @@ impl ProductReports {
         Some(if report.at < end { end } else { report.at.plus_ms(end.since_ms(sale.at)) })
     }
 
-    /// Removes the oldest report that decides neither ownership nor a day of purchase. What it has ended stays ended.
+    /// Removes the oldest report that decides neither ownership nor a day of purchase, or else the last upcoming one. What it has
+    /// ended stays ended.
     fn evict_one(&mut self, now: Timestamp) {
         let first = self.covering(now).last();
         let longest =
@@ -273,7 +291,8 @@ impl ProductReports {
             let last_of_day = self.0.iter().rfind(|other| other.day == report.day && self.is_purchase(other));
             [first, longest, last_of_day.filter(|last| days.contains(&last.day))].contains(&Some(report))
         };
-        let evicted_ix = self.0.iter().position(|report| !is_needed(report)).unwrap_or(0);
+        let needless = self.0.iter().position(|report| !report.is_upcoming() && !is_needed(report));
+        let evicted_ix = needless.or_else(|| self.0.iter().rposition(Report::is_upcoming)).unwrap_or(0);
 
         let before = self.clone();
         self.0.remove(evicted_ix);
