@@ -71,6 +71,29 @@ pub(crate) fn letters(name: &str) -> String {
     kept.strip_suffix(&currency).unwrap_or(&kept).to_owned()
 }
 
+/// `noSMS_flag` has the words `no`, `sms` and `flag`.
+pub(crate) fn split_words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for (previous, ch) in " ".chars().chain(name.chars()).zip(name.chars()) {
+        if previous.is_lowercase() && ch.is_uppercase() {
+            spaced.push(' ');
+        }
+        spaced.extend(ch.to_lowercase());
+    }
+    spaced.split(|ch: char| !ch.is_alphanumeric()).map(str::to_owned).collect()
+}
+
+/// Whether the [`letters`] of a name contain one of these parts, which are separated by spaces.
+pub(crate) fn has_part(name: &str, parts: &str) -> bool {
+    let key = letters(name);
+    parts.split_whitespace().any(|part| key.contains(part))
+}
+
+/// Whether a word of a name begins with one of these stems, which are separated by spaces.
+pub fn has_stem(name: &str, stems: &str) -> bool {
+    split_words(name).iter().any(|word| stems.split_whitespace().any(|stem| word.starts_with(stem)))
+}
+
 /// The pairs of a field and a name for it.
 pub(crate) fn synonyms(kind: RowKind) -> impl Iterator<Item = (&'static str, &'static str)> {
     let fields = match kind {
@@ -110,17 +133,5 @@ pub(crate) fn is_usual_name(name: &str, kind: RowKind) -> bool {
 }
 
 pub(crate) fn is_order_name(name: &str) -> bool {
-    let key = letters(name);
-    let stems = [
-        "order",
-        "invoice",
-        "transaction",
-        "receipt",
-        "purchase",
-        "basket",
-        "bestell",
-        "auftrag",
-        "rechnung",
-    ];
-    stems.iter().any(|stem| key.contains(stem))
+    has_part(name, "order invoice transaction receipt purchase basket bestell auftrag rechnung")
 }

@@ -2,6 +2,7 @@
 
 mod by_position;
 pub(crate) mod json_fields;
+mod order_lines;
 pub mod records;
 
 use crate::cell_values::{
@@ -17,11 +18,13 @@ use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::id_column::IdColumn;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
 use crate::numbers::{Decimal, is_canonical, read_integer, read_number};
+use crate::order_states::OrderState;
 use crate::row::{BadCell, ReadyRow, Reject, Row, lost_digits_message, validated_row};
 use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::Playbook;
+use playbook::base::timestamp::DAY_MS;
 use playbook::channels::is_csv_column;
 use playbook::phone::without_decimal_zeros;
 use serde_json::Value;
@@ -128,6 +131,7 @@ pub struct PlannedColumn {
     /// Set for a column of consent states in which the meaning of yes is not stated.
     consent_guess: Option<ConsentGuess>,
     currency: Option<String>,
+    has_complete_ends: bool,
 }
 
 /// The section of a row's JSON that a value is written to.
@@ -229,6 +233,7 @@ impl ColumnPlan {
             columns.push(PlannedColumn {
                 clock_index,
                 currency: mapping.currency.clone(),
+                has_complete_ends: mapping.has_complete_ends(),
                 ..PlannedColumn::new(index, name, rule, subject)?
             });
         }
@@ -369,7 +374,9 @@ impl ColumnPlan {
         let mut unset = Vec::new();
         let mut overridden_defaults = 0_u32;
         let mut is_grant = false;
-        for column in self.columns.iter().filter(|column| !cells.is_absent(column.index)) {
+        for column in
+            self.columns.iter().filter(|column| self.is_sent(column) && !cells.is_absent(column.index))
+        {
             let cell = column.cell(cells);
             let value = column.read(&cell, &self.booleans);
             let is_usable = match &value {
@@ -489,6 +496,7 @@ impl PlannedColumn {
             constant: None,
             clock_index: None,
             currency: None,
+            has_complete_ends: false,
         })
     }
 
@@ -596,13 +604,20 @@ impl PlannedColumn {
         // If the mapping declares the column as text, null markers are ordinary text.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
-            (FieldKind::Text | FieldKind::Keyword | FieldKind::Id | FieldKind::Consent, _) => is_null(cell),
+            (
+                FieldKind::Text
+                | FieldKind::Keyword
+                | FieldKind::Id
+                | FieldKind::Consent
+                | FieldKind::OrderState,
+                _,
+            ) => is_null(cell),
             _ => is_non_text_null(cell) || self.is_holding_end() && is_zero_date(cell),
         };
         if is_empty {
             return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Empty });
         }
-        if self.rule.values.is_some() {
+        if self.rule.values.is_some() && self.kind != FieldKind::OrderState {
             let detail =
                 format!("column {}: `{}` is not in its values", self.name, truncate_for_display(cell));
             return Err(CellError::new("unmapped_value", detail));
@@ -625,6 +640,9 @@ impl PlannedColumn {
                 ));
             }
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
+            FieldKind::OrderState => {
+                Some(CellValue::Text(OrderState::judge(cell).unwrap_or(OrderState::Done).as_str().into()))
+            }
             FieldKind::Int | FieldKind::Number => {
                 let number = self.number(cell, self.decimal);
                 literal(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))
@@ -632,7 +650,11 @@ impl PlannedColumn {
             FieldKind::Bool => {
                 literal(booleans.parse(cell).map(|flag| if flag { "true" } else { "false" }.into()))
             }
-            FieldKind::Time | FieldKind::Day => self.time(cell).map(CellValue::Time),
+            FieldKind::Time | FieldKind::Day => self.time(cell).map(|time| {
+                let includes_day = self.has_complete_ends && self.is_holding_end() && time.is_date();
+                let as_utc = time.as_utc.plus_ms(if includes_day { DAY_MS - 1 } else { 0 });
+                CellValue::Time(ParsedTime { as_utc, ..time })
+            }),
         };
         value.ok_or_else(|| self.parse_error(cell))
     }

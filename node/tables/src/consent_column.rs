@@ -1,5 +1,6 @@
 //! What yes means in a column of consent states. It grants consent, which is a guess unless the column is named `state`.
 
+use crate::column_names::split_words;
 use crate::fields::name_key;
 
 /// Parts of the names of columns in which yes is an opt-out.
@@ -77,18 +78,6 @@ impl ConsentGuess {
             ),
         ]
     }
-}
-
-/// `noSMS_flag` has the words `no`, `sms` and `flag`.
-fn split_words(name: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    for (previous, ch) in " ".chars().chain(name.chars()).zip(name.chars()) {
-        if previous.is_lowercase() && ch.is_uppercase() {
-            spaced.push(' ');
-        }
-        spaced.extend(ch.to_lowercase());
-    }
-    spaced.split(|ch: char| !ch.is_alphanumeric()).map(str::to_owned).collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::fields::RowKind;
 use crate::input::{Input, Text};
 use crate::mapping::Mapping;
 use crate::table::Table;
-use crate::table_layout::{TableLayout, TableReader, TableRecord};
+use crate::table_layout::{TableLayout, TableReader};
 use std::io::{self, Read};
 
 #[derive(Clone)]
@@ -63,11 +63,7 @@ impl Export {
 
     /// The rows that can be read. The import reports the others.
     pub fn cells(&self) -> impl Iterator<Item = Cells> + use<> {
-        let mut records = self.records().ok();
-        std::iter::from_fn(move || records.as_mut()?.next_record().ok()?).filter_map(|record| match record {
-            TableRecord::Cells { cells, .. } => Some(cells),
-            TableRecord::Unreadable(_) => None,
-        })
+        self.records().into_iter().flat_map(TableReader::cells)
     }
 
     /// Checks the whole file against a mapping.

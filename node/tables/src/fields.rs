@@ -53,6 +53,8 @@ pub enum FieldKind {
     Day,
     /// A consent state, such as granted or withdrawn.
     Consent,
+    /// Whether an order is done or undone.
+    OrderState,
 }
 
 impl FieldKind {
@@ -78,6 +80,7 @@ impl FieldKind {
             FieldKind::Time => "a time",
             FieldKind::Day => "a date",
             FieldKind::Consent => "a consent",
+            FieldKind::OrderState => "the state of an order",
         }
     }
 }
@@ -115,7 +118,7 @@ impl RowKind {
 
     /// The fields that every row of this kind can have, apart from the id.
     pub fn built_in_fields(self) -> &'static [(&'static str, FieldKind)] {
-        use FieldKind::{Consent, Day, Id, Keyword, Number, Text, Time};
+        use FieldKind::{Consent, Day, Id, Keyword, Number, OrderState, Text, Time};
         match self {
             RowKind::Products | RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
             RowKind::Tags => &[("as_of", Time)],
@@ -138,7 +141,14 @@ impl RowKind {
                 ("reason", Text),
                 ("by", Keyword),
             ],
-            RowKind::Purchases => &[("product", Id), ("at", Time), ("ended_at", Time)],
+            RowKind::Purchases => &[
+                ("product", Id),
+                ("at", Time),
+                ("ended_at", Time),
+                ("ends", Keyword),
+                ("state", OrderState),
+                ("order", Text),
+            ],
             RowKind::Consents => &[
                 ("purpose", Text),
                 ("channel", Text),

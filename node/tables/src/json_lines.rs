@@ -59,6 +59,10 @@ impl JsonLines {
         self.plan.is_none() && self.defaults.is_empty() && self.mapping.filter.is_none()
     }
 
+    pub(crate) fn drop_filter(&mut self) -> bool {
+        self.mapping.filter.take().is_some()
+    }
+
     /// `None` for a header. A line that is no JSON object stays as it is, for the node to reject.
     pub fn convert(&mut self, line: u64, text: &str) -> Option<Result<ImportLine, Reject>> {
         let text = original_row(text);

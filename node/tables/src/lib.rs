@@ -7,7 +7,7 @@
 //!
 //! Reading order: bytes to lines ([`workbook`], [`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
 //! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
-//! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), a [`table`] and [`json_lines`].
+//! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`order_states`], [`row`]), a [`table`] and [`json_lines`].
 //! For another system's [`export`] there is a [`proposal`] of its mapping, on which the reader of [`products`] builds.
 //!
 //! A source only fetches records; the import's mapping reads them: `source.rs`,
@@ -31,6 +31,7 @@ pub mod id_column;
 pub mod column_plan;
 pub mod consent_line;
 pub mod consent_column;
+pub mod order_states;
 pub mod row;
 pub mod reject_causes;
 mod parallel;

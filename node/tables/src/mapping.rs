@@ -126,7 +126,7 @@ impl ValueColumn {
     }
 }
 
-const KEYS: &str = "customer or id, source, columns, when, constants, encoding, separator, decimal, dates, zone, header, names, sheet, yes and no";
+const KEYS: &str = "customer or id, source, columns, when, constants, ends, encoding, separator, decimal, dates, zone, header, names, sheet, yes and no";
 
 impl Mapping {
     /// Reads a mapping file.
@@ -162,7 +162,11 @@ impl Mapping {
                 "source" => mapping.source = Some(require_scalar("a name")?),
                 "columns" => mapping.columns = Some(parse_columns(value)?),
                 "when" => mapping.filter = Some(parse_filter(&require_scalar("a rule")?)?),
-                "constants" => mapping.constants = parse_constants(value)?,
+                "constants" => mapping.constants.extend(parse_constants(value)?),
+                "ends" if require_scalar("complete")? == "complete" => {
+                    mapping.constants.insert(key.clone(), "complete".to_owned());
+                }
+                "ends" => return Err("ends: expected complete, or leave the key out".to_owned()),
                 "encoding" => {
                     let name = require_scalar("a name such as windows-1252")?;
                     let unknown = || {
@@ -231,6 +235,16 @@ impl Mapping {
     /// The tag or field to which `columns` maps a column of the file.
     pub fn target(&self, column: &str) -> Option<&str> {
         if let Column::Value(rule) = self.rule(column)? { Some(&rule.target) } else { None }
+    }
+
+    /// Whether `columns` maps any column to this field.
+    pub fn has_target(&self, field: &str) -> bool {
+        self.listed_columns().any(|name| self.target(name).is_some_and(|target| name_key(target) == field))
+    }
+
+    /// Whether a date as the end of a holding includes its day.
+    pub(crate) fn has_complete_ends(&self) -> bool {
+        self.constants.contains_key("ends")
     }
 
     /// The names that `columns` lists.

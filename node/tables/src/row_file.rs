@@ -62,6 +62,14 @@ impl RowFile {
         table.write_by_position(header_bytes_max)
     }
 
+    /// Lets the rows pass that `when` skips. Returns whether the mapping has a `when`.
+    pub fn drop_filter(&mut self) -> bool {
+        match &mut self.contents {
+            Contents::Table(table) => table.drop_filter(),
+            Contents::Lines(json, _) => json.drop_filter(),
+        }
+    }
+
     /// The rows with their ids, without those that `when` skips. `bytes` are those of [`RowFile::text`].
     pub fn rows(&self, bytes: Box<dyn Read + Send>) -> Items<Row> {
         let (mut json, layout) = match &self.contents {

@@ -14,6 +14,7 @@ use crate::id_column::IdDoubt;
 use crate::ids::attribute_id;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
+use crate::order_states::{OrderState, OrderStates, is_state_name};
 use crate::parallel::map_batches;
 use crate::row::{Reject, Row};
 use crate::sample::sample;
@@ -48,6 +49,10 @@ pub struct Table {
     undated_opt_out: Option<u64>,
     id_doubt: Option<IdDoubt>,
     consent_warning: Option<String>,
+    /// Set for purchases with a column `state`.
+    order_states: Option<OrderStates>,
+    /// A column of purchases that has refunds or cancellations, while none is mapped to `state`.
+    skipped_states: Option<String>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
     skipped_rows: u64,
     /// The same for the rows that do not pass `when`.
@@ -117,6 +122,8 @@ impl Table {
             undated_opt_out: None,
             id_doubt: None,
             consent_warning: None,
+            order_states: None,
+            skipped_states: None,
             skipped_rows: 0,
             filtered_rows: 0,
             is_source: mapping.is_source,
@@ -124,6 +131,9 @@ impl Table {
         };
         table.consent_warning = table.check_consent_guess(reopen, mapping)?;
         table.detect_formats(reopen, mapping)?;
+        if subject.kind == RowKind::Purchases {
+            table.read_order_states(reopen)?;
+        }
 
         let id_column = table.plan.id_column;
         if id_column.is_guess && subject.kind != RowKind::Offers && is_order_name(table.id_column()) {
@@ -185,11 +195,15 @@ impl Table {
     fn row(&self, record: RawRecord) -> Option<Row> {
         match record.parse(&self.layout) {
             TableRecord::Cells { cells, .. } if self.plan.lacks_call_result(&cells) => None,
-            TableRecord::Cells { line, cells, raw } => Some(match self.apply_filter(line, &cells) {
-                Some(reject) if reject.code == Reject::FILTERED && !self.is_source => return None,
-                Some(reject) => Row::Rejected(Reject { raw, ..reject }),
-                None => self.plan.row(line, &cells, raw),
-            }),
+            TableRecord::Cells { line, cells, raw } => {
+                let refusal = self.apply_filter(line, &cells);
+                let cells = refusal.map_or_else(|| self.apply_order_states(line, cells), Err);
+                Some(match cells {
+                    Err(reject) if reject.code == Reject::FILTERED && !self.is_source => return None,
+                    Err(reject) => Row::Rejected(Reject { raw, ..reject }),
+                    Ok(cells) => self.plan.row(line, &cells, raw),
+                })
+            }
             TableRecord::Unreadable(reject) => Some(Row::Rejected(reject)),
         }
     }
@@ -201,6 +215,48 @@ impl Table {
             Some(clean_cell(cells.get(*index))).filter(|cell| !cell.is_empty()).map(Scalar::Text)
         });
         Reject::from_filter(line, passes)
+    }
+
+    /// Skips an undone row that removes nothing.
+    fn apply_order_states(&self, line: u64, cells: Cells) -> Result<Cells, Reject> {
+        let Some(states) = &self.order_states else { return Ok(cells) };
+        let order_line = self.plan.order_line(&cells);
+        if !states.is_undone(&order_line) {
+            Ok(cells)
+        } else if states.removes_purchase(&order_line) {
+            Ok(self.plan.as_undone(&cells))
+        } else {
+            Err(Reject::new(line, Reject::FILTERED, String::new()))
+        }
+    }
+
+    fn read_order_states(&mut self, reopen: &Reopen<'_>) -> io::Result<()> {
+        if self.plan.order_state_column().is_none() {
+            for (index, name) in
+                self.layout.columns.iter().enumerate().filter(|(_, name)| is_state_name(name))
+            {
+                let mut states =
+                    self.records(reopen()?).cells().map(|cells| OrderState::judge(cells.get(index)));
+                if states.any(|state| state == Some(OrderState::Undone)) {
+                    self.skipped_states = Some(name.clone());
+                }
+            }
+            return Ok(());
+        }
+
+        let table = &*self;
+        let lines = || {
+            let rows =
+                table.records(reopen()?).cells().filter(move |cells| table.apply_filter(0, cells).is_none());
+            Ok(rows.map(move |cells| table.plan.order_line(&cells)))
+        };
+        self.order_states = Some(OrderStates::read(lines)?);
+        Ok(())
+    }
+
+    /// Makes [`Table::rows`] yield the rows that `when` skips too. Returns whether there was a `when`.
+    pub(crate) fn drop_filter(&mut self) -> bool {
+        self.filter.take().is_some()
     }
 
     fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
@@ -417,6 +473,15 @@ impl fmt::Display for Table {
         }
         if self.filtered_rows > 0 {
             write!(f, "; rows that `when` skips: {}", self.filtered_rows)?;
+        }
+        if let Some(states) = &self.order_states {
+            write!(f, "{states}")?;
+        }
+        if let Some(name) = &self.skipped_states {
+            write!(
+                f,
+                "; warning: the refunds or cancellations in column {name} remove no purchase (map it with `{{field: state}}`, in place of `when`)"
+            )?;
         }
         if self.assumes_utc {
             write!(f, "; {UTC_NOTE}")?;

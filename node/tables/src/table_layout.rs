@@ -344,6 +344,14 @@ pub struct TableReader {
 }
 
 impl TableReader {
+    /// The rows that can be read, up to the first read error.
+    pub(crate) fn cells(mut self) -> impl Iterator<Item = Cells> {
+        std::iter::from_fn(move || self.next_record().ok()?).filter_map(|record| match record {
+            TableRecord::Cells { cells, .. } => Some(cells),
+            TableRecord::Unreadable(_) => None,
+        })
+    }
+
     /// Returns the next record, skipping lines whose cells are all empty.
     pub fn next_record(&mut self) -> io::Result<Option<TableRecord>> {
         Ok(self.next_raw()?.map(|raw| raw.parse(&self.layout)))

@@ -2,6 +2,7 @@
 
 mod columns;
 mod folder_rows;
+mod order_windows;
 
 use crate::fixture::{Setup, empty_site};
 use crate::{Json, RawClient, json};

@@ -55,6 +55,8 @@ pub(super) async fn apply_body(
         && !body.is_ndjson
         && !body.is_packed
         && reading.mapping.fully_specifies_format()
+        // What an undone row means depends on the other rows.
+        && !(kind == RowKind::Purchases && reading.mapping.has_target("state"))
     {
         let body = body.into_stream(core).await?;
         let input = Input::detect(opener(body.prefix.clone()), &reading.mapping, &resources)

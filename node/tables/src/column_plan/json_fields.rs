@@ -1,5 +1,6 @@
 //! Reads the fields of a line of JSON as the columns of a mapping. A field that the mapping does not list keeps its name.
 
+use super::order_lines::{ORDER, ORDER_NEEDS_TABLE};
 use super::{CellError, CellValue, PlannedColumn, RowSection, TableSchema};
 use crate::fields::{FieldKind, RowKind};
 use crate::mapping::{Column, Mapping, ValueColumn};
@@ -22,11 +23,16 @@ pub(crate) struct FieldPlan {
 
 impl FieldPlan {
     pub fn new(mapping: &Mapping, schema: &TableSchema) -> Result<FieldPlan, String> {
+        if schema.kind == RowKind::Purchases && mapping.has_target(ORDER) {
+            return Err(ORDER_NEEDS_TABLE.to_owned());
+        }
+
         let plan = |name: &str, rule: ValueColumn| -> Result<PlannedColumn, String> {
             Ok(PlannedColumn {
                 decimal: mapping.decimal.unwrap_or_default(),
                 dates: mapping.dates.unwrap_or_default(),
                 is_date_order_unknown: mapping.dates.is_none(),
+                has_complete_ends: mapping.has_complete_ends(),
                 ..PlannedColumn::new(0, name, rule, schema)?
             })
         };
@@ -37,8 +43,11 @@ impl FieldPlan {
 
         let has_format = |column: &PlannedColumn| match column.kind {
             FieldKind::Int | FieldKind::Number => mapping.decimal.is_some(),
-            FieldKind::Time | FieldKind::Day => mapping.dates.is_some() || mapping.zone.is_some(),
+            FieldKind::Time | FieldKind::Day => {
+                mapping.dates.is_some() || mapping.zone.is_some() || mapping.has_complete_ends()
+            }
             FieldKind::Bool | FieldKind::Consent => mapping.booleans.is_stated(),
+            FieldKind::OrderState => true,
             FieldKind::Text | FieldKind::Keyword | FieldKind::Id => false,
         };
         let names =

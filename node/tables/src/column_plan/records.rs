@@ -1,5 +1,6 @@
 //! Reads nested records, such as those of a topic, as rows: a column's name is the path of a field, and other fields are ignored.
 
+use super::order_lines::{ORDER, ORDER_NEEDS_TABLE};
 use super::{CellError, ColumnPlan, PlannedColumn, TableSchema};
 use crate::cells::Cells;
 use crate::fields::RowKind;
@@ -42,6 +43,10 @@ pub struct RecordPlan {
 impl RecordPlan {
     /// Binds the fields that a mapping lists under `columns`.
     pub fn new(mapping: &Mapping, schema: &TableSchema) -> Result<RecordPlan, String> {
+        if schema.kind == RowKind::Purchases && mapping.has_target(ORDER) {
+            return Err(ORDER_NEEDS_TABLE.to_owned());
+        }
+
         let customer = mapping.customer.clone().unwrap_or_else(|| KEY_PATH.to_owned());
         let mut header = vec![customer.clone()];
         header.extend(mapping.listed_columns().filter(|name| **name != customer).cloned());

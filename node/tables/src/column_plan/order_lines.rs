@@ -1,0 +1,59 @@
+//! Reads and writes the state of a purchase's order.
+
+use super::{CellValue, ColumnPlan, PlannedColumn};
+use crate::cell_values::{bare_id, clean_cell, is_null};
+use crate::cells::Cells;
+use crate::fields::{FieldKind, RowKind};
+use crate::order_states::{OrderLine, OrderState, StatedOrder};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+/// The field that only links the rows of a table. It is not sent.
+pub(crate) const ORDER: &str = "order";
+pub(crate) const ORDER_NEEDS_TABLE: &str =
+    "`field: order` needs a table, which is read as a whole; skip that field, and give each line its state";
+
+impl ColumnPlan {
+    pub(crate) fn order_state_column(&self) -> Option<&PlannedColumn> {
+        self.columns.iter().find(|column| column.kind == FieldKind::OrderState && column.constant.is_none())
+    }
+
+    pub(crate) fn order_line(&self, cells: &Cells) -> OrderLine {
+        let cell = |field: &str| {
+            let column = self.columns.iter().find(|column| column.rule.target == field)?;
+            let is_constant = column.constant.is_some();
+            let cell = if is_constant { field.to_owned() } else { bare_id(&column.cell(cells)).to_owned() };
+            Some(cell).filter(|cell| !is_null(cell))
+        };
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let customer = bare_id(cells.get(self.id_column.index));
+
+        let state = self.order_state_column().map_or(StatedOrder::Empty, |column| {
+            let cell = clean_cell(cells.get(column.index));
+            let known = match column.read(cell, &self.booleans) {
+                Ok(CellValue::Empty) => return StatedOrder::Empty,
+                Ok(CellValue::Json(listed)) => listed.as_str().and_then(OrderState::from_name),
+                _ => OrderState::judge(cell),
+            };
+            known.map_or_else(|| StatedOrder::Unknown(cell.to_owned()), StatedOrder::Known)
+        });
+        OrderLine {
+            state,
+            order: cell(ORDER).map(|order| hasher.hash_one(order)),
+            purchase: cell("product").zip(cell("at")).map(|purchase| hasher.hash_one((customer, purchase))),
+        }
+    }
+
+    /// The cells of a line that inherits that state from its order.
+    pub(crate) fn as_undone(&self, cells: &Cells) -> Cells {
+        let state = self.order_state_column().map_or(0, |column| column.index);
+        let mut undone = Cells::default();
+        for index in 0..cells.count().max(state + 1) {
+            undone.push(if index == state { OrderState::Undone.as_str() } else { cells.get(index) });
+        }
+        undone
+    }
+
+    pub(super) fn is_sent(&self, column: &PlannedColumn) -> bool {
+        self.kind != RowKind::Purchases || column.rule.target != ORDER
+    }
+}
