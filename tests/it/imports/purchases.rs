@@ -75,3 +75,38 @@ fn a_history_is_imported_listed_and_corrected() {
     assert_eq!(client.view("bob")["holdings"][0]["product"], "cinema");
     rapport(&["learning", "history", "--clear", "--server", node.server()]).assert_success();
 }
+
+#[test]
+fn a_correction_stops_if_its_file_looks_wrong() {
+    let home = Home::new();
+    let node = home.start();
+    let load = |rows: &str, mapping: &str, flags: &[&str]| {
+        let file =
+            write_file(home.path(), "orders.csv", format!("customer,product,at,status\n{rows}").as_bytes());
+        let mapping = write_file(home.path(), "mapping.yaml", mapping.as_bytes());
+        import(&node, &[&["purchases", &file, "--mapping", &mapping], flags].concat())
+    };
+    let count = |customer: &str| node.client().view(customer)["products"].as_array().unwrap().len();
+    let filtered = "when: data.status != 'refunded'\ncolumns: {status: skip}";
+    let stated = "columns: {status: {field: state}}";
+
+    load("ann,lamp,2025-01-01,paid\nbob,desk,2025-01-02,paid\n", filtered, &[]).assert_success();
+    let refunded = "ann,lamp,2025-01-01,refunded\nbob,desk,2025-01-02,paid\n";
+    for mapping in [filtered, stated] {
+        let refusal = load(refunded, mapping, &["--remove"]);
+        assert!(refusal.exit_code == 1 && refusal.stderr.contains("nothing was changed"), "{refusal:?}");
+    }
+    assert!(load(refunded, filtered, &[]).stderr.contains("remove no purchase"));
+    assert_eq!([count("ann"), count("bob")], [1, 1]);
+    load(refunded, stated, &[]).assert_success();
+    assert_eq!([count("ann"), count("bob")], [0, 1]);
+
+    let first =
+        |count: usize| String::from_iter((0..count).map(|number| format!("cy,p{number},2025-01-01,paid\n")));
+    load(&first(100), stated, &[]).assert_success();
+    let refusal = load(&first(79), stated, &["--replace"]);
+    assert!(refusal.stderr.contains("would lose 21 of their 100 rows") && count("cy") == 100, "{refusal:?}");
+    load(&first(80), stated, &["--replace"]).assert_success();
+    load(&first(10), stated, &["--replace", "--force"]).assert_success();
+    assert_eq!(count("cy"), 10);
+}

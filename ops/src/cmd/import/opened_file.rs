@@ -74,6 +74,11 @@ impl OpenedFile {
         self.file.write_by_position(HEADER_BYTES_MAX)
     }
 
+    /// See [`RowFile::drop_filter`].
+    pub fn drop_filter(&mut self) -> bool {
+        self.file.drop_filter()
+    }
+
     /// Returns the rows from the start, and a progress bar that tracks them.
     pub fn rows(&mut self) -> Result<(Rows, ProgressBar), Failure> {
         let bytes = (self.file.text.open)().map_err(|error| file_failure("read", &self.path, &error))?;

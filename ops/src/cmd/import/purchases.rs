@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 pub const PURCHASES_HELP: &str = "\
 Columns are customer, product, at, and optionally ended_at. The customer owns the product in between, unless an event has \
-ended it. Rows may come in any order, and repeating an import is harmless.
+ended it. A row whose state is undone, refunded or cancelled removes its purchase. Rows may come in any order, and repeating an import is harmless.
 
 Purchases enter no journey, place no order and count as no outcome. `rapport learning history` learns from them.";
 
@@ -29,6 +29,9 @@ pub struct PurchasesArgs {
     /// Replace all imported purchases of the file's customers, or none if a row is invalid; with --dry-run, only count them
     #[arg(long)]
     pub replace: bool,
+    /// Apply --remove or --replace although the file looks wrong for it
+    #[arg(long)]
+    pub force: bool,
     #[command(flatten)]
     pub transfer: TransferArgs,
 }

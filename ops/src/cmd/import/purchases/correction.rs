@@ -8,15 +8,19 @@ use crate::cmd::import::rejects::Rejects;
 use crate::cmd::import::transfer::RowCounts;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, format_count, print, print_json, print_status};
-use node_api::purchase::{CORRECTION_LINES_MAX, CorrectionAnswer};
+use node_api::purchase::{CORRECTION_LINES_MAX, CorrectionAnswer, PurchaseState};
 use node_tables::row::{Reject, Row};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Seek};
 
 /// The rows wait in this many temporary files, by customer, and one of these is in memory at a time.
 const PARTITION_COUNT: usize = 128;
+/// A replacement probably has an incomplete file if it loses more rows than this, and more than one in [`LOSS_ONE_IN`].
+const LOSS_MAX: u64 = 20;
+const LOSS_ONE_IN: u64 = 5;
+const DRY_RUN: &str = "?dry_run=true";
 
 #[derive(Serialize, Deserialize)]
 struct SpooledRow {
@@ -24,40 +28,46 @@ struct SpooledRow {
     line: u64,
     json: String,
     raw: Option<String>,
+    is_undone: bool,
 }
 
-struct Upload<'a> {
+#[derive(Deserialize)]
+struct StatedRow {
+    state: Option<PurchaseState>,
+}
+
+struct Upload {
     client: Client,
     path: &'static str,
     partitions: Vec<File>,
-    rejects: &'a mut Rejects,
 }
+
+/// The outcome of an upload, and what its rows were.
+#[derive(Default)]
+struct Totals {
+    answer: CorrectionAnswer,
+    /// Equal rows count once.
+    done_count: u64,
+    has_undone: bool,
+}
+
+/// Takes a rejected row.
+type RejectSink<'a> = &'a mut dyn FnMut(&Reject) -> Result<(), Failure>;
 
 pub fn run(file: &mut OpenedFile, args: &PurchasesArgs, matches: &mut OfferMatches) -> Result<(), Failure> {
     let transfer = &args.transfer;
     let (client, format) = transfer.call.client_and_format();
     let mut rejects = Rejects::open(transfer.rejects.as_deref(), file.path(), file.rejects_format())?;
-    let (partitions, mut counts) = spool(file, &mut rejects, matches)?;
+    let (partitions, mut counts) =
+        spool(file, &mut |reject| rejects.record(reject), &mut |row| matches.count(row))?;
 
     let path = if args.replace { "/v1/imports/purchases/replace" } else { "/v1/imports/purchases/remove" };
-    let mut upload = Upload { client: client.for_playbooks(), path, partitions, rejects: &mut rejects };
-    let mut totals = CorrectionAnswer::default();
-    if transfer.dry_run || args.replace {
-        totals = upload.send_all("?dry_run=true")?;
-    }
-
-    let is_refused = args.replace && counts.rejected + totals.rejected_count > 0;
-    if !transfer.dry_run && !is_refused {
-        totals = upload.send_all("").map_err(|failure| {
-            Failure::Failed(format!(
-                "{failure}\neach customer is either corrected or unchanged; run the command again"
-            ))
-        })?;
-    }
-
+    let upload = Upload { client: client.for_playbooks(), path, partitions };
+    let preview = upload.send_all(DRY_RUN, &mut |reject| rejects.record(reject))?;
     rejects.finish()?;
-    counts.rejected += totals.rejected_count;
-    if is_refused {
+
+    counts.rejected += preview.answer.rejected_count;
+    if args.replace && counts.rejected > 0 {
         return Err(Failure::Failed(format!(
             "nothing was replaced, since {} of {} rows are invalid; correct or delete them",
             format_count(counts.rejected),
@@ -65,19 +75,79 @@ pub fn run(file: &mut OpenedFile, args: &PurchasesArgs, matches: &mut OfferMatch
         )));
     }
 
-    print_totals(&counts, &totals, format);
+    let objection = match (args.force, args.replace) {
+        (true, _) => None,
+        (false, true) => object_to_replacement(&preview),
+        (false, false) => object_to_removal(file, &upload, &preview)?,
+    };
     if transfer.dry_run {
+        print_totals(&counts, &preview.answer, format);
+        objection.iter().for_each(|objection| print_status(&format_args!("warning: {objection}")));
         print_status(&"nothing was changed: omit --dry-run to apply this");
-    } else if totals.customers > 0 {
+        return transfer.check_rejected(&counts);
+    }
+    if let Some(objection) = objection {
+        return Err(Failure::Failed(format!("nothing was changed, because {objection}")));
+    }
+
+    let totals = upload.send_all("", &mut |_| Ok(())).map_err(|failure| {
+        Failure::Failed(format!(
+            "{failure}\neach customer is either corrected or unchanged; run the command again"
+        ))
+    })?;
+    print_totals(&counts, &totals.answer, format);
+    if totals.answer.customers > 0 {
         print_status(&"to correct what was learned from these purchases, run `rapport learning history`");
     }
     transfer.check_rejected(&counts)
 }
 
+fn object_to_replacement(preview: &Totals) -> Option<String> {
+    let loss = preview.answer.removed.saturating_sub(preview.answer.added);
+    let stored = preview.done_count + loss;
+    (loss > LOSS_MAX && loss * LOSS_ONE_IN > stored).then(|| {
+        format!(
+            "these customers would lose {} of their {} rows, which is over a fifth. Check that the file is complete, or add --force",
+            format_count(loss),
+            format_count(stored)
+        )
+    })
+}
+
+/// An export with a new refund is no list of wrong rows: removing it would delete the paid ones.
+fn object_to_removal(
+    file: &mut OpenedFile,
+    upload: &Upload,
+    preview: &Totals,
+) -> Result<Option<String>, Failure> {
+    let advice = "To take refunds back, import the file without --remove, with its status as `{field: state}`. \
+        To remove its other rows, add --force";
+    if preview.has_undone && preview.done_count > 0 {
+        return Ok(Some(format!(
+            "the file has undone rows, and its done ones would be removed too. {advice}"
+        )));
+    }
+    if !file.drop_filter() {
+        return Ok(None);
+    }
+    if !file.is_rereadable() {
+        return Ok(Some(
+            "the rows that `when` skips can't be checked in a pipe. Save them to a file, or add --force"
+                .to_owned(),
+        ));
+    }
+
+    let (partitions, _) = spool(file, &mut |_| Ok(()), &mut |_| {})?;
+    let unfiltered = Upload { client: upload.client.clone(), path: upload.path, partitions };
+    let removed = unfiltered.send_all(DRY_RUN, &mut |_| Ok(()))?.answer.removed;
+    let kept = removed.saturating_sub(preview.answer.removed);
+    Ok((kept > 0).then(|| format!("stored rows that `when` skips would stay: {kept}. {advice}")))
+}
+
 fn spool(
     file: &mut OpenedFile,
-    rejects: &mut Rejects,
-    matches: &mut OfferMatches,
+    on_reject: RejectSink<'_>,
+    on_row: &mut dyn FnMut(&Row),
 ) -> Result<(Vec<File>, RowCounts), Failure> {
     let writers = (0..PARTITION_COUNT).map(|_| tempfile::tempfile().map(BufWriter::new));
     let mut writers = writers.collect::<io::Result<Vec<_>>>().map_err(spool_failure)?;
@@ -86,23 +156,25 @@ fn spool(
     let (rows, bar) = file.rows()?;
     for row in rows {
         let row = row.map_err(|error| file_failure("read", file.path(), &error))?;
-        matches.count(&row);
+        on_row(&row);
         counts.rows += 1;
         match row {
             Row::Ready(row) => {
                 let writer = &mut writers[row.customer.hash64() as usize % PARTITION_COUNT];
                 let json = String::from_utf8_lossy(&row.json).into_owned();
+                let stated = serde_json::from_str::<StatedRow>(&json).ok().and_then(|row| row.state);
                 let row = SpooledRow {
                     customer: row.customer.as_str().to_owned(),
                     line: row.line,
                     json,
                     raw: row.raw,
+                    is_undone: stated == Some(PurchaseState::Undone),
                 };
                 serde_json::to_writer(writer, &row).map_err(spool_failure)?;
             }
             Row::Rejected(reject) => {
                 counts.rejected += 1;
-                rejects.record(&reject)?;
+                on_reject(&reject)?;
             }
         }
     }
@@ -112,27 +184,32 @@ fn spool(
     Ok((partitions.collect::<Result<_, _>>()?, counts))
 }
 
-impl Upload<'_> {
-    fn send_all(&mut self, query: &str) -> Result<CorrectionAnswer, Failure> {
-        let mut totals = CorrectionAnswer::default();
+impl Upload {
+    fn send_all(&self, query: &str, on_reject: RejectSink<'_>) -> Result<Totals, Failure> {
+        let mut totals = Totals::default();
         let mut request = Vec::new();
-        for ix in 0..PARTITION_COUNT {
-            for rows in read_by_customer(&self.partitions[ix]).map_err(spool_failure)?.into_values() {
+        for partition in &self.partitions {
+            for rows in read_by_customer(partition).map_err(spool_failure)?.into_values() {
+                let done = rows.iter().filter(|row| !row.is_undone).map(|row| &row.json);
+                totals.done_count += done.collect::<HashSet<_>>().len() as u64;
+                totals.has_undone |= rows.iter().any(|row| row.is_undone);
+
                 if request.len() + rows.len() > CORRECTION_LINES_MAX {
-                    self.send(&std::mem::take(&mut request), query, &mut totals)?;
+                    self.send(&std::mem::take(&mut request), query, &mut totals.answer, on_reject)?;
                 }
                 request.extend(rows);
             }
         }
-        self.send(&request, query, &mut totals)?;
+        self.send(&request, query, &mut totals.answer, on_reject)?;
         Ok(totals)
     }
 
     fn send(
-        &mut self,
+        &self,
         rows: &[SpooledRow],
         query: &str,
         totals: &mut CorrectionAnswer,
+        on_reject: RejectSink<'_>,
     ) -> Result<(), Failure> {
         let body = String::from_iter(rows.iter().flat_map(|row| [&row.json, "\n"]));
         let response = self
@@ -149,7 +226,7 @@ impl Upload<'_> {
         for rejected in response.rejected {
             let Some(row) = rows.get(rejected.index as usize) else { continue };
             let raw = row.raw.as_ref().unwrap_or(&row.json).clone();
-            self.rejects.record(&Reject {
+            on_reject(&Reject {
                 customer: rejected.customer,
                 raw,
                 ..Reject::new(row.line, &rejected.code, rejected.detail)
