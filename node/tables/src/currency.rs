@@ -46,6 +46,6 @@ pub fn currency_of_column(name: &str) -> Option<&'static str> {
     currency_of_cell(name.trim_end_matches([')', ']']).rsplit_once([' ', '_', '(', '['])?.1)
 }
 
-fn is_outside_number(ch: char) -> bool {
+pub(crate) fn is_outside_number(ch: char) -> bool {
     !ch.is_numeric() && !"+-−.,()".contains(ch)
 }

@@ -3,6 +3,8 @@
 //! Unlike in other imports, a mapping need not list every column, and the file may lack some that it lists.
 
 mod json;
+pub mod new_mapping;
+mod sale;
 pub mod spreadsheet;
 
 use crate::TableError;
@@ -20,8 +22,10 @@ use crate::text_format::check_decompressed_size;
 use compiler::source::catalogues::{CellKind, cell_kind};
 use compiler::table::{ID, ROWS_MAX};
 use jiff::tz::TimeZone;
+use playbook::Timestamp;
 use playbook::vocabulary::OWN;
-use serde_json::Value as Json;
+use sale::SaleColumns;
+use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, HashMap};
 
 /// An export has many columns that the table does not keep.
@@ -58,6 +62,8 @@ pub struct Product {
     pub id: String,
     /// One for each column.
     pub cells: Vec<String>,
+    /// Unless its status or its stock says that it is not for sale.
+    pub is_available: bool,
 }
 
 /// Opens a table, a JSON array or lines of JSON.
@@ -91,6 +97,9 @@ pub fn propose(export: &Export, given: &Mapping, kpi: &str) -> Result<ProposedMa
     for (index, name) in header.iter().enumerate().filter(|(index, _)| named_id != Some(*index)) {
         match given.rule(name) {
             Some(Column::Skip) => proposal.rules[index] = "skip".into(),
+            Some(Column::Value(rule)) if sale::is_status(&rule.target) => {
+                proposal.rules[index] = json!({"field": rule.target});
+            }
             Some(Column::Value(rule)) => proposal.assign(index, &resolve(&rule.target, kpi)?),
             None => {}
         }
@@ -102,6 +111,9 @@ pub fn propose(export: &Export, given: &Mapping, kpi: &str) -> Result<ProposedMa
     let by_own_name =
         |name: &str| (cell_kind(name).is_ok() && (is_own_format || name == "lasts")).then(|| name.to_owned());
     proposal.assign_by_name(&by_own_name, &|field| resolve(field, kpi).ok());
+    if let Some(index) = proposal.column_of(sale::PRICE).filter(|_| proposal.column_of("price").is_none()) {
+        proposal.assign(index, "price");
+    }
     proposal.mark_excel_days(export);
     Ok(proposal)
 }
@@ -121,31 +133,48 @@ pub fn usual_currency(export: &Export, proposal: &ProposedMapping) -> Option<&'s
 }
 
 impl ProductFile {
+    /// Reads a file under its [`new_mapping`](new_mapping::new_mapping).
+    pub fn read_new(
+        export: &Export,
+        proposal: &ProposedMapping,
+        conventions: &Conventions,
+        now: Timestamp,
+    ) -> Result<ProductFile, TableError> {
+        let mapping = Mapping::parse(&proposal.to_string()).map_err(TableError::Format)?;
+        ProductFile::read(export, &mapping, conventions, now)
+    }
+
     pub fn read(
         export: &Export,
         given: &Mapping,
         conventions: &Conventions,
+        now: Timestamp,
     ) -> Result<ProductFile, TableError> {
         let proposal = propose(export, given, &conventions.kpi)?;
-        let (mapping, mut columns) = bind(export.columns(), &proposal, given, conventions)?;
+        let mut sale = SaleColumns::new(now, &conventions.zone);
+        let (mapping, mut columns) = bind(export.columns(), &proposal, given, conventions, &mut sale)?;
         let schema = TableSchema {
             declared_fields: columns.iter().map(|column| (column.clone(), field_kind(column))).collect(),
             zone: Some(conventions.zone.clone()),
             ..TableSchema::plain(RowKind::Products)
         };
         let table = export.table(&mapping, &schema)?;
-        columns.retain(|column| column != CURRENCY);
+        columns.retain(|column| column != CURRENCY && !sale::is_field(column));
 
         let mut file = ProductFile {
             columns,
-            description: format!("{table}\n{}", proposal.describe()),
+            description: format!(
+                "{table}\n{}{}",
+                proposal.describe(),
+                new_mapping::warn_of_skipped(export, &proposal)
+            ),
             settled_formats: table.settled_formats.clone(),
             ..ProductFile::default()
         };
         let mut positions = HashMap::new();
         for row in table.rows(export.reader()?) {
             match row? {
-                Row::Ready(row) => file.add(&row, &conventions.currency, &mut positions),
+                Row::Ready(row) => file.add(&row, &conventions.currency, &sale, &mut positions),
                 Row::Rejected(reject) if reject.code == "bad_customer" => {
                     file.rejected.push(Reject {
                         code: "bad_id".to_owned(),
@@ -162,19 +191,31 @@ impl ProductFile {
         Ok(file)
     }
 
-    fn add(&mut self, row: &ReadyRow, currency: &str, positions: &mut HashMap<String, usize>) {
-        let json: Json = serde_json::from_slice(&row.json).unwrap_or_default();
+    fn add(
+        &mut self,
+        row: &ReadyRow,
+        currency: &str,
+        sale: &SaleColumns,
+        positions: &mut HashMap<String, usize>,
+    ) {
+        let mut json: Json = serde_json::from_slice(&row.json).unwrap_or_default();
+        if let Some(price) = sale.current_price(&json["data"]) {
+            json["data"]["price"] = price.into();
+        }
         let product = Product {
             line: row.line,
             id: json[ID].as_str().unwrap_or_default().to_owned(),
             cells: self.columns.iter().map(|column| to_cell(column, &json["data"][column])).collect(),
+            is_available: sale.is_available(&json["data"]),
         };
 
         if let Some(other) = json["data"][CURRENCY].as_str().filter(|mark| !denotes(mark, currency)) {
             self.rejected.push(
                 product.reject("bad_value", format!("its price is in {other}; give one in {currency}")),
             );
-        } else if let Some(first) = positions.get(&product.id).map(|position| &self.products[*position]) {
+        } else if let Some(first) = positions.get(&product.id).map(|position| &mut self.products[*position]) {
+            // One row for each size or warehouse.
+            first.is_available |= product.is_available;
             if first.cells != product.cells {
                 self.rejected.push(
                     product.reject(
@@ -202,6 +243,7 @@ fn bind(
     proposal: &ProposedMapping,
     given: &Mapping,
     conventions: &Conventions,
+    sale: &mut SaleColumns,
 ) -> Result<(Mapping, Vec<String>), TableError> {
     let Some(id) = proposal.id else {
         return Err(TableError::Format(format!(
@@ -230,8 +272,9 @@ fn bind(
             _ => ValueColumn::new(field),
         };
         let unit = rule.unit.or(proposed["unit"].as_str().and_then(EpochUnit::from_name));
-        columns.push((name.clone(), Column::Value(ValueColumn { unit, ..rule })));
-        fields.push(field.to_owned());
+        let rule = sale.bind(name, ValueColumn { unit, ..rule });
+        fields.push(rule.target.clone());
+        columns.push((name.clone(), Column::Value(rule)));
     }
 
     let mut constants = BTreeMap::new();
@@ -253,7 +296,9 @@ fn bind(
 
 /// The table's column for a mapping's field, which may be a short form such as `image`.
 fn resolve(field: &str, kpi: &str) -> Result<String, TableError> {
-    let Err([problem, fix]) = cell_kind(field) else { return Ok(field.to_owned()) };
+    let (Err([problem, fix]), false) = (cell_kind(field), sale::is_field(field)) else {
+        return Ok(field.to_owned());
+    };
     match synonyms(RowKind::Products).filter(|(_, name)| *name == letters(field)).last() {
         Some(("value", _)) => Ok(format!("value.{kpi}")),
         Some((column, _)) => Ok(column.to_owned()),
@@ -265,7 +310,8 @@ fn field_kind(column: &str) -> FieldKind {
     match cell_kind(column) {
         Ok(CellKind::Number) => FieldKind::Number,
         Ok(CellKind::Flag) => FieldKind::Bool,
-        _ if column.starts_with("valid.") => FieldKind::Day,
+        _ if column == sale::PRICE => FieldKind::Number,
+        _ if column.starts_with("valid.") || [sale::FROM, sale::TO].contains(&column) => FieldKind::Day,
         _ => FieldKind::Text,
     }
 }

@@ -1,11 +1,13 @@
 //! Proposes a complete mapping for an export, from the names of its columns and from its cells.
 
 pub mod consents;
+pub mod links;
+mod purchases;
 
 use crate::TableError;
-use crate::cell_values::{BooleanSpellings, bare_id, clean_cell, is_non_text_null};
-pub use crate::column_names::usual_attribute;
-use crate::column_names::{id_candidates, is_order_name, letters, synonyms};
+use crate::cell_values::{clean_cell, is_non_text_null};
+use crate::column_names::{has_part, id_candidates, letters, synonyms};
+pub use crate::column_names::{has_stem, usual_attribute};
 use crate::column_plan::TableSchema;
 use crate::column_types::ColumnType;
 use crate::dates::is_excel_day;
@@ -22,24 +24,9 @@ use std::fmt;
 
 /// The rows from which the meaning of a column is guessed.
 const SAMPLE_ROWS: usize = 10_000;
-/// Parts of the words for an order that was not completed, or was taken back.
-const UNDONE: [&str; 12] = [
-    "refund",
-    "cancel",
-    "return",
-    "void",
-    "fail",
-    "declin",
-    "reject",
-    "chargeback",
-    "storn",
-    "erstatt",
-    "retour",
-    "annul",
-];
-/// A column with more such words holds remarks, not states.
-const UNDONE_STATES_MAX: usize = 20;
-const TIME_FIELDS: [&str; 5] = ["at", "ended_at", "time", "valid.from", "valid.to"];
+const TIME_FIELDS: [&str; 7] = ["at", "ended_at", "time", "valid.from", "valid.to", "sale_from", "sale_to"];
+/// Parts of the names of columns that may decide what is for sale, at which price, or what was bought when.
+const WEIGHTY_PARTS: &str = "status availab activ discontinu stock inventory bestand price preis date datum";
 
 /// A mapping that lists every column. It is displayed as its file.
 #[derive(Clone, Debug)]
@@ -54,6 +41,8 @@ pub struct ProposedMapping {
     pub settings: Vec<(&'static str, Json)>,
     /// What the user should know.
     pub notes: Vec<String>,
+    /// What the user should check.
+    pub warnings: Vec<String>,
     header: Vec<String>,
     kind: RowKind,
 }
@@ -68,6 +57,7 @@ impl ProposedMapping {
             conditions: Vec::new(),
             settings: Vec::from_iter(export.text.sheet.as_ref().map(|sheet| ("sheet", json!(sheet)))),
             notes: Vec::new(),
+            warnings: Vec::new(),
             header,
             kind,
         }
@@ -85,24 +75,21 @@ impl ProposedMapping {
         {
             mapping.id = Some(id.index);
         }
-        mapping.assign_by_name(&field_of, &field_of);
+        let is_named_field = |field: &String| {
+            schema.kind != RowKind::Purchases || !purchases::FIELDS_BY_CELLS.contains(&field.as_str())
+        };
+        mapping.assign_by_name(&|name| field_of(name).filter(is_named_field), &field_of);
 
         if schema.kind == RowKind::Tags {
             mapping.assign_by_name(&|name| field_of(usual_attribute(name)?), &field_of);
         } else if schema.kind == RowKind::Consents && mapping.column_of("state").is_none() {
-            let free = (0..mapping.header.len()).filter(|index| mapping.is_free(*index));
+            let free = mapping.free_columns();
             if let [column] = &Vec::from_iter(free.filter_map(|index| ConsentColumn::read(export, index)))[..]
             {
                 column.add_to(&mut mapping, export);
             }
         } else if schema.kind == RowKind::Purchases {
-            if mapping.column_of("at").is_none()
-                && let Some(index) = (0..mapping.header.len())
-                    .find(|index| mapping.is_free(*index) && holds_times(export, *index))
-            {
-                mapping.assign(index, "at");
-            }
-            mapping.leave_out_undone_orders(export);
+            mapping.complete_purchases(export);
         }
         mapping.mark_excel_days(export);
         mapping
@@ -219,43 +206,26 @@ impl ProposedMapping {
         }
     }
 
-    /// Reads the whole file, since a refund may be rare.
-    fn leave_out_undone_orders(&mut self, export: &Export) {
-        let is_undone = |key: &str| {
-            UNDONE.iter().any(|part| key.contains(part))
-                && !key.starts_with("no")
-                && !key.starts_with("partial")
+    /// The skipped columns that are named like a status, a stock, a price or a date.
+    pub fn doubtful_columns(&self, export: &Export) -> Vec<&str> {
+        let is_doubtful = |index: &usize| {
+            let is_filtered = self.conditions.concat().contains(&format!("has({})", self.rule_name(*index)));
+            !is_filtered && (has_part(&self.header[*index], WEIGHTY_PARTS) || holds_times(export, *index))
         };
-        for index in 0..self.header.len() {
-            let name = self.header[index].clone();
-            let key = letters(&name);
-            let column = || export.cells().map(|cells| clean_cell(cells.get(index)).to_owned());
-            let is_state =
-                key.contains("status") || ["state", "orderstate", "transactiontype"].contains(&key.as_str());
-            let is_flag = is_undone(&key) && (key.ends_with("ed") || key.ends_with("iert"));
+        self.free_columns().filter(is_doubtful).map(|index| self.header[index].as_str()).collect()
+    }
 
-            if is_state || is_flag {
-                let undone = column().filter(|cell| {
-                    is_undone(&letters(cell))
-                        || is_flag && BooleanSpellings::default().parse(cell) == Some(true)
-                });
-                let mut count = 0;
-                let states = BTreeSet::from_iter(undone.inspect(|_| count += 1));
-                if (1..=UNDONE_STATES_MAX).contains(&states.len()) {
-                    self.leave_out(index, &states);
-                    self.notes.push(format!(
-                        "rows whose {name} is {} are no purchases: {count}",
-                        Vec::from_iter(states).join(" or ")
-                    ));
-                }
-            } else if ["quantity", "qty", "menge"].contains(&key.as_str())
-                && column().any(|cell| cell.parse().is_ok_and(|count: f64| count < 0.0))
-            {
-                let field = self.rule_name(index);
-                self.conditions.push(format!("!(has({field}) && {field} < 0)"));
-                self.notes.push(format!("rows with a negative {name} are returns, and no purchases"));
-            }
+    /// Maps a field that has no column yet to the first free one that `fits`, which gets its index and its name.
+    pub(crate) fn assign_first(&mut self, field: &str, fits: impl Fn(usize, &str) -> bool) {
+        let is_open = self.column_of(field).is_none();
+        let found = self.free_columns().find(|index| is_open && fits(*index, &self.header[*index]));
+        if let Some(index) = found {
+            self.assign(index, field);
         }
+    }
+
+    pub(crate) fn free_columns(&self) -> impl Iterator<Item = usize> {
+        (0..self.header.len()).filter(|index| self.is_free(*index))
     }
 
     fn is_free(&self, index: usize) -> bool {
@@ -278,7 +248,7 @@ impl fmt::Display for ProposedMapping {
         for (key, value) in &self.settings {
             writeln!(f, "{key}: {value}")?;
         }
-        for note in &self.notes {
+        for note in self.notes.iter().chain(&self.warnings) {
             writeln!(f, "# {}", note.replace(char::is_control, " "))?;
         }
         if !self.conditions.is_empty() {
@@ -303,54 +273,13 @@ impl fmt::Display for ProposedMapping {
     }
 }
 
-/// Finds the columns by which two exports refer to the same things: one of `keys` in `table`, and one of `referring`. The
-/// `expected` one wins if any of its cells match, and another only if most of them do.
-pub fn find_link(
-    table: &Export,
-    keys: &[usize],
-    referring: &Export,
-    expected: Option<usize>,
-) -> Option<(usize, usize)> {
-    let rows = Vec::from_iter(referring.cells().take(SAMPLE_ROWS));
-    let columns = Vec::from_iter((0..referring.columns().len()).map(|index| {
-        rows.iter()
-            .map(|cells| bare_id(cells.get(index)))
-            .filter(|cell| !cell.is_empty())
-            .collect::<HashSet<_>>()
-    }));
-    let sampled: HashSet<&str> = columns.iter().flatten().copied().collect();
-
-    let mut matched = vec![HashSet::new(); keys.len()];
-    for cells in table.cells() {
-        for (key, ids) in keys.iter().zip(&mut matched) {
-            ids.extend(sampled.get(bare_id(cells.get(*key))).copied());
-        }
-    }
-
-    let mut links = Vec::new();
-    for (key, ids) in keys.iter().zip(&matched) {
-        for (index, column) in columns.iter().enumerate() {
-            let count = column.intersection(ids).count();
-            let is_expected = expected == Some(index) && count > 0;
-            // A quantity matches a few numeric ids by chance.
-            let is_varied = count >= 10 || column.iter().any(|cell| cell.len() > 2);
-            if is_expected
-                || 2 * count > column.len() && is_varied && !is_order_name(&referring.columns()[index])
-            {
-                links.push(((is_expected, count), (*key, index)));
-            }
-        }
-    }
-    links.into_iter().rev().max_by_key(|(rank, _)| *rank).map(|(_, link)| link)
-}
-
 /// The first cells of a column that have a value.
 pub(crate) fn sample(export: &Export, index: usize) -> impl Iterator<Item = String> {
     let cells = export.cells().take(SAMPLE_ROWS).map(move |cells| clean_cell(cells.get(index)).to_owned());
     cells.filter(|cell| !is_non_text_null(cell))
 }
 
-fn holds_times(export: &Export, index: usize) -> bool {
+pub(crate) fn holds_times(export: &Export, index: usize) -> bool {
     let mut column = ColumnType::default();
     sample(export, index).for_each(|cell| column.add(0, &cell));
     column.kind() == TagKind::Time && !letters(&export.columns()[index]).contains("birth")

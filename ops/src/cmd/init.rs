@@ -9,24 +9,19 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Show, print, print_status, shell_quote};
 use clap::Args;
 use node_playbooks::files::directory::list_directory;
-use node_playbooks::recipes::setup::{CATALOGUE, Inputs, Setup};
+use node_playbooks::recipes::setup::{BASES, CATALOGUE, Inputs, Setup};
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
+use node_tables::numbers::Decimal;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const TEST_CUSTOMER: &str = "test-customer";
 const ZONE: &str = "Europe/Berlin";
-/// Written if the customers' table records no consent.
-const CONSENTS_TEMPLATE: &str = "\
-# The customers' table records no consent. This reads a file of its own, with one row for each customer and purpose:
-# marketing allows offers, and profiling personal ones. A state is granted or withdrawn.
-customer: customer
-columns:
-  purpose: {field: purpose}
-  state: {field: state}
-";
+const NO_CONSENT: &str = "\
+This grants no consent, so they get no offers yet. If they have consented, import that as `rapport import consents --help` says.
+If another lawful basis covers your marketing and profiling, run `init` again for a new directory, with `--basis legitimate_interest`.";
 
 /// `rapport init`.
 #[derive(Debug, Args)]
@@ -45,6 +40,12 @@ pub struct InitArgs {
     /// Derive an import mapping from this table of orders, and find out which products are bought only once
     #[arg(long, value_name = "FILE")]
     pub purchases: Option<PathBuf>,
+    /// Rest marketing and profiling on this lawful basis instead of consent. Opt-outs still count
+    #[arg(long, value_parser = BASES)]
+    pub basis: Option<String>,
+    /// The decimal separator of the products' prices, if their cells leave it open
+    #[arg(long, value_name = "SEPARATOR", value_parser = [".", ","], requires = "products")]
+    pub decimal: Option<String>,
 }
 
 /// Writes nothing unless the tables can be read and no file would be replaced.
@@ -60,18 +61,18 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
     }
 
     let setup = derive(args)?;
-    let files = files(args, &setup);
+    let files = files(&setup);
     if files.iter().any(|(name, _)| dir.join(name).exists()) {
         return Err(occupied());
     }
 
-    setup.notes.iter().for_each(|note| print_status(&note.show()));
     fs::create_dir_all(dir).map_err(|error| file_failure("create", dir, &error))?;
     for (name, text) in files {
         let path = dir.join(name);
         fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
         print_status(&format_args!("wrote {}", path.display()));
     }
+    setup.notes.iter().for_each(|note| print_status(&note.show()));
     setup.warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
     print(&next_steps(args, &setup));
     Ok(())
@@ -97,17 +98,15 @@ fn derive(args: &InitArgs) -> Result<Setup, Failure> {
         table_file: super::import::catalogue::free_name(&args.dir, CATALOGUE, "csv"),
         zone: ZONE.to_owned(),
         currency: None,
+        decimal: args.decimal.as_deref().and_then(Decimal::parse),
+        basis: args.basis.clone(),
         now: clock::now(),
     };
     Setup::new(&inputs).map_err(|(kind, error)| table_failure(path_of(kind).unwrap_or(&args.dir), error))
 }
 
-fn files(args: &InitArgs, setup: &Setup) -> Vec<(String, String)> {
-    let consents = if setup.consent_mappings.is_empty() {
-        args.products.as_ref().map(|_| CONSENTS_TEMPLATE.to_owned())
-    } else {
-        Some(setup.consent_mappings.join("---\n"))
-    };
+fn files(setup: &Setup) -> Vec<(String, String)> {
+    let consents = Some(setup.consent_mappings.join("---\n")).filter(|text| !text.is_empty());
     let mappings = [
         ("customers", &setup.customers_mapping),
         ("consents", &consents),
@@ -147,15 +146,15 @@ fn next_steps(args: &InitArgs, setup: &Setup) -> String {
 
     if let Some(file) = &args.from {
         let tags = import("tags", file, "customers");
-        text += &if setup.consent_mappings.is_empty() {
-            format!(
-                "Import your customers. This grants no consent, so they get no marketing yet:\n\n{tags}\n"
-            )
-        } else {
+        text += &if !setup.consent_mappings.is_empty() {
             let consents = import("consents", file, "consents");
             format!(
                 "Check that the consents were read correctly, and import your customers:\n\n{tags}{consents}\n"
             )
+        } else if args.basis.is_some() {
+            format!("Import your customers. If you keep opt-outs elsewhere, import those first:\n\n{tags}\n")
+        } else {
+            format!("Import your customers:\n\n{tags}\n{NO_CONSENT}\n\n")
         };
     }
     if let Some(file) = &args.purchases {

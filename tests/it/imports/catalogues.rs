@@ -52,7 +52,7 @@ fn an_export_of_orders_is_imported_with_the_mapping_that_its_refusal_proposes() 
     let mapping =
         write_file(home.path(), "mapping.yaml", refusal.split_once("\n\n").expect(&refusal).1.as_bytes());
     let report = import(&node, &["purchases", &file, "--mapping", &mapping]).assert_success();
-    assert!(report.stderr.contains("rows that `when` skips: 1"), "{report:?}");
+    assert!(report.stderr.contains("undone rows: 1"), "{report:?}");
     let view = node.client().view("ann@home.example");
     assert_eq!((&view["products"], &view["purchases"][0]["days"]), (&json!(["tv"]), &json!(["2026-03-14"])));
 

@@ -22,6 +22,7 @@ use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::ids::unique_slug;
 use node_tables::mapping::Mapping;
+use node_tables::products::new_mapping::new_mapping;
 use node_tables::products::{ProductFile, spreadsheet};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
@@ -69,7 +70,8 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
         (catalogue.to_owned(), before.clone(), upload.export.clone(), (context.core.clock)());
     let refresh = run_blocking(&form, "file", move || {
         let conventions = conventions(&files);
-        let file = ProductFile::read(&export, &Mapping::default(), &conventions)?;
+        let proposal = new_mapping(&export, &Mapping::default(), &conventions.kpi)?;
+        let file = ProductFile::read_new(&export, &proposal, &conventions, now)?;
         if !catalogues(&files).iter().any(|entry| entry.id.value == id) {
             let stem =
                 unique_slug(&id, |stem| files.iter().any(|(name, _)| name.split('.').next() == Some(stem)));

@@ -7,6 +7,7 @@ mod customer_table;
 mod consents;
 mod shop;
 mod history;
+mod links;
 #[cfg(test)]
 mod tests;
 
@@ -17,11 +18,16 @@ use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
-use node_tables::proposal::{ProposedMapping, find_link};
+use node_tables::mapping::Mapping;
+use node_tables::numbers::Decimal;
+use node_tables::proposal::ProposedMapping;
 use playbook::Timestamp;
+use shop::Shop;
 
 /// The id of the catalogue that the products become.
 pub const CATALOGUE: &str = "products";
+/// The lawful bases that can replace a consent to marketing and profiling.
+pub const BASES: [&str; 3] = ["legitimate_interest", "contract", "public_task"];
 const PLAYBOOK_FILE: &str = "playbook.yaml";
 
 /// The operator's files and choices.
@@ -37,6 +43,10 @@ pub struct Inputs {
     pub zone: String,
     /// `None`: that of the prices, or else EUR.
     pub currency: Option<String>,
+    /// The decimal separator of the prices, if the user states it.
+    pub decimal: Option<Decimal>,
+    /// One of [`BASES`].
+    pub basis: Option<String>,
     pub now: Timestamp,
 }
 
@@ -51,7 +61,7 @@ pub struct Setup {
     pub consent_mappings: Vec<String>,
     pub products_mapping: Option<String>,
     pub purchases_mapping: Option<String>,
-    /// One who has given the most consents.
+    /// One who may be given the most personal offers.
     pub example_customer: Option<String>,
     pub notes: Vec<String>,
     /// What the user has to settle.
@@ -69,12 +79,18 @@ impl Setup {
         let mut purchases =
             inputs.purchases.as_ref().map(|export| (export, ProposedMapping::new(export, &schema)));
 
+        let keys = match &mut purchases {
+            Some((export, mapping)) => links::link(inputs, export, mapping)?,
+            None => links::Keys { customer: inputs.customer_id.clone(), product: None },
+        };
+
         let attributes = match &inputs.customers {
-            Some(export) => setup
-                .add_customers(export, inputs, purchases.as_mut())
-                .map_err(|error| (RowKind::Tags, error))?,
+            Some(export) => {
+                setup.add_customers(export, inputs, keys.customer).map_err(|error| (RowKind::Tags, error))?
+            }
             None => Attributes::derive(None),
         };
+        let policies = inputs.basis.as_deref().map(|basis| setup.declare_basis(basis)).unwrap_or_default();
 
         // The users' texts are inserted last, so that nothing in them is replaced.
         let playbook = |currency: &str, offers: &str| {
@@ -90,23 +106,28 @@ impl Setup {
             };
             vec![(
                 PLAYBOOK_FILE.to_owned(),
-                [head, &attributes.declarations(), &tail.replace("OFFERS", offers)].concat(),
+                [head, &attributes.declarations(), &tail.replace("OFFERS", offers), &policies].concat(),
             )]
         };
         if let Some(export) = &inputs.products {
-            setup
-                .add_products(export, inputs, purchases.as_mut(), &playbook)
-                .map_err(|error| (RowKind::Products, error))?;
+            let given = Mapping { customer: keys.product, decimal: inputs.decimal, ..Mapping::default() };
+            let shop = Shop { export, given, purchases: purchases.as_ref(), channels: attributes.channels() };
+            setup.add_products(&shop, inputs, &playbook).map_err(|error| (RowKind::Products, error))?;
         } else {
             setup.files = playbook(&setup.currency, include_str!("setup/example.yaml"));
             include_str!("setup/playbook.test.yaml").clone_into(&mut setup.scenarios);
         }
 
+        if inputs.basis.is_some() {
+            // Without an objection, the customer who has no consents gets offers too.
+            setup.scenarios =
+                setup.scenarios.split_inclusive('\n').filter(|line| !line.contains(" ben")).collect();
+            setup.scenarios = setup.scenarios.replace(" only with consent", "");
+        }
+
         if let Some((export, mut mapping)) = purchases {
-            setup.notes.extend(
-                [mapping.describe()].iter().chain(&mapping.notes).map(|note| format!("purchases: {note}")),
-            );
-            match history::check(export, &mapping) {
+            setup.report("purchases", export, &mapping);
+            match history::check(export, &mapping, None) {
                 Ok(table) => mapping.settings.extend(table.settled_formats),
                 Err(error) => setup.warnings.push(format!("before you import the purchases: {error}")),
             }
@@ -115,41 +136,30 @@ impl Setup {
         Ok(setup)
     }
 
+    /// Says what a mapping reads, and what it may have missed.
+    fn report(&mut self, label: &str, export: &Export, mapping: &ProposedMapping) {
+        let labelled = |line: &String| format!("{label}: {line}");
+        self.notes.extend([mapping.describe()].iter().chain(&mapping.notes).map(labelled));
+        self.warnings.extend(mapping.warnings.iter().map(labelled));
+
+        let doubtful = mapping.doubtful_columns(export).join(", ");
+        if !doubtful.is_empty() {
+            self.warnings
+                .push(format!("{label}: skipped, but may be a status, stock, price or date: {doubtful}"));
+        }
+    }
+
     fn add_customers(
         &mut self,
         export: &Export,
         inputs: &Inputs,
-        purchases: Option<&mut (&Export, ProposedMapping)>,
+        id: Option<String>,
     ) -> Result<Attributes, TableError> {
-        let mut table = CustomerTable::read(export.clone(), inputs.customer_id.clone())?;
-        if let Some(linked) = purchases {
-            let (purchases, mapping) = linked;
-            let mut keys = vec![table.id_column.index];
-            if inputs.customer_id.is_none() {
-                keys.extend(ProposedMapping::empty(export, RowKind::Tags).id_candidates());
-            }
-
-            match find_link(export, &keys, purchases, mapping.id) {
-                Some((key, column)) => {
-                    mapping.id = Some(column);
-                    if key != table.id_column.index {
-                        self.notes.push(format!(
-                            "the purchases name customers by {}, so that is their id",
-                            export.columns()[key]
-                        ));
-                        table = CustomerTable::read(export.clone(), Some(export.columns()[key].clone()))?;
-                    }
-                }
-                None => self.warnings.push(format!(
-                    "no column of the purchases has the ids of the customers' column {}",
-                    table.id().0
-                )),
-            }
+        let mut table = CustomerTable::read(export.clone(), id)?;
+        if inputs.products.is_some() || inputs.purchases.is_some() || inputs.basis.is_some() {
+            table.skipped = self.add_consents(export, table.id_column.index, inputs.basis.is_some())?;
         }
-
-        if inputs.products.is_some() || inputs.purchases.is_some() {
-            table.skipped = self.add_consents(export, table.id_column.index);
-        }
+        self.warnings.extend(table.skip_special_categories());
 
         let attributes = Attributes::derive(Some(&table));
         let (mapping, warnings) = attributes.mapping(&table);

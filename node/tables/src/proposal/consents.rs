@@ -2,8 +2,9 @@
 //!
 //! Only a yes in a column that is named like an opt-in grants anything. Not having opted out is no consent.
 
-use super::ProposedMapping;
+use super::{ProposedMapping, sample};
 use crate::cell_values::{BooleanSpellings, clean_cell, consent_state, is_non_text_null};
+use crate::column_names::has_part;
 use crate::consent_column::ConsentGuess;
 use crate::export::Export;
 use crate::fields::name_key;
@@ -23,6 +24,9 @@ const CHANNELS: [(&str, &str); 4] =
 /// What else may stand in the name of an opt-in. With other words, as in `Marketing e-mail opened`, it may mean something else.
 const FILLERS: &str = "consented consent einwilligung permission allowed allows allow accepted accepts agreed subscribed \
     sation zation sierung offers status given flag sed zed has ok is to";
+/// Parts of names that only a choice about being contacted has.
+const CHOICE_PARTS: &str =
+    "consent einwilligung permission gdpr optin optedin optout optedout unsubscri donot contactable";
 const DATE_WORDS: [&str; 5] = ["date", "datum", "at", "on", "timestamp"];
 /// A column with more different cells holds no choice.
 const SPELLINGS_MAX: usize = 30;
@@ -75,7 +79,30 @@ impl ConsentColumn {
                 None => drop(column.neutral.insert(cell.clone())),
             }
         }
+
+        // The next export may have the first opt-out.
+        if is_opt_out && column.states.is_empty() {
+            column
+                .states
+                .extend(["yes", "Yes", "true", "TRUE", "1"].map(|cell| (cell.to_owned(), "withdrawn")));
+        }
         (!column.states.is_empty()).then_some(column)
+    }
+
+    /// Whether a column may record an objection that no mapping would import.
+    pub fn is_unclear(export: &Export, index: usize) -> bool {
+        let name = &export.columns()[index];
+        let is_flag = |cell: &String| BooleanSpellings::default().parse(cell).is_some();
+        let is_opt_out = ConsentGuess::from_name(name) == Some(ConsentGuess::Contradicted);
+        if let Some(column) = ConsentColumn::read(export, index) {
+            let is_blank = |cell: &String| is_non_text_null(cell) || cell.eq_ignore_ascii_case("unknown");
+            return !is_opt_out && !column.neutral.iter().all(is_blank);
+        }
+
+        let may_be_choice = is_opt_out || PURPOSES.iter().any(|(_, parts)| has_part(name, parts));
+        let has_only_flags = || spellings(export, index).is_some_and(|cells| cells.iter().all(is_flag));
+        sample(export, index).next().is_some()
+            && (has_part(name, CHOICE_PARTS) || may_be_choice && has_only_flags())
     }
 
     pub fn has_grants(&self) -> bool {

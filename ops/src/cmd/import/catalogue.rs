@@ -111,7 +111,7 @@ fn read(catalogue: &str, args: &OffersArgs, conventions: &Conventions) -> Result
         )));
     }
 
-    let file = ProductFile::read(&export, &mapping, conventions)
+    let file = ProductFile::read(&export, &mapping, conventions, clock::now())
         .map_err(|error| table_failure(&args.file, error))?;
     for line in export
         .text

@@ -15,10 +15,11 @@ use compiler::compile::id_of;
 use maud::{Markup, html};
 use node_api::import::ImportAnswer;
 use node_api::url::encode;
-use node_playbooks::recipes::setup::{CATALOGUE, Inputs, Setup};
+use node_playbooks::recipes::setup::{BASES, CATALOGUE, Inputs, Setup};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
+use node_tables::numbers::Decimal;
 use node_web::access::rights::Right;
 use playbook::base::zones::find_zone;
 use serde_json::{Value as Json, json};
@@ -36,7 +37,11 @@ const FILES: [(&str, RowKind, &str); 3] = [
         RowKind::Products,
         "One row each, with the ID, and columns such as Name, Category, Price and Image.",
     ),
-    ("purchases", RowKind::Purchases, "Who bought which product when. Other columns are skipped."),
+    (
+        "purchases",
+        RowKind::Purchases,
+        "One row for each product bought, with the customer, the product and the date. Join order heads and lines first.",
+    ),
 ];
 
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -97,14 +102,14 @@ async fn read(context: &PageContext, form: &Form) -> Option<([Upload; 3], Setup)
         table_file,
         zone: zone?,
         currency,
+        decimal: Decimal::parse(form.text("decimal")),
+        basis: BASES.into_iter().find(|basis| *basis == form.text("basis")).map(str::to_owned),
         now: (context.core.clock)(),
     };
     let setup = run_blocking(form, "", move || {
         Setup::new(&inputs).map_err(|(kind, error)| {
-            TableError::Format(format!(
-                "{}: {error}",
-                if kind == RowKind::Tags { "customers" } else { "products" }
-            ))
+            let file = FILES.iter().find(|(_, other, _)| *other == kind).map_or("", |(field, ..)| field);
+            TableError::Format(format!("{file}: {error}"))
         })
     });
     Some((uploads, setup.await?))
@@ -114,7 +119,7 @@ fn review(context: &PageContext, form: &Form, uploads: &[Upload], setup: &Setup)
     html! {
         form method="post" {
             (context.form_fields())
-            @for name in ["zone", "currency", "id"] { input type="hidden" name=(name) value=(form.text(name)); }
+            @for name in ["zone", "currency", "id", "decimal", "basis"] { input type="hidden" name=(name) value=(form.text(name)); }
             @for warning in &setup.warnings { (ui::notice(Tone::Warn, html! { (with_code_spans(&capitalize(warning))) "." })) }
             (ui::card("How the files are read", html! {
                 ul {
@@ -174,15 +179,19 @@ async fn apply(
 }
 
 fn choice_page(context: &PageContext, form: &Form) -> HttpResponse {
+    let others = BASES.map(|basis| (basis, capitalize(&basis.replace('_', " "))));
+    let bases = [("", "Consent".to_owned())].into_iter().chain(others);
     let body = html! {
         form.card.narrow method="post" enctype="multipart/form-data" {
             (context.form_fields())
-            p { "Upload three CSV files or workbooks as your systems export them, up to 8 MB together. For larger ones, use " code { "rapport init" } "." }
+            p { "Upload three CSV files or workbooks from your systems, up to 8 MB together. For larger ones, use " code { "rapport init" } "." }
             @for (field, _, hint) in FILES { (form.field(field, &capitalize(field)).hint(hint).required().input("file")) }
             div.fields {
                 (form.field("zone", "Time zone").placeholder("Europe/Berlin").required().text())
                 (form.field("currency", "Currency").placeholder("That of the prices, or EUR").text())
                 (form.field("id", "Column with the customer ID").placeholder("Detect").text())
+                (form.field("decimal", "Decimal separator of prices").select([("", "Detect"), (".", "Point"), (",", "Comma")]))
+                (form.field("basis", "Lawful basis of marketing and profiling").hint("Opt-outs always count.").select(bases))
             }
             div.actions { button.primary { "Upload" } }
         }

@@ -218,22 +218,26 @@ fn merge(before: &OfferTable, file: &ProductFile, today: &Today) -> OfferTable {
         table.columns.extend(file.columns.iter().filter(|column| before.position(column).is_none()).cloned());
     }
 
-    for Product { id, cells, .. } in &file.products {
+    let time = Timestamp::from_ms(today.now.ms() / 1_000 * 1_000).to_string();
+    for Product { id, cells, is_available, .. } in &file.products {
         let row = missing.remove(id.as_str()).unwrap_or_else(|| table.add_row(id));
+        let stays_ended = !is_available && today.has_ended(&table, row);
         for (column, cell) in file.columns.iter().zip(cells) {
-            if !is_same_cell(column, table.get(row, column), cell) {
+            let is_kept = stays_ended && [START, END].contains(&column.as_str());
+            if !is_kept && !is_same_cell(column, table.get(row, column), cell) {
                 table.set(row, column, cell);
             }
         }
 
         // A refresh writes its ends in UTC. People write dates, and the console local times, which stay.
-        if !has_ends && table.get(row, END).ends_with('Z') && today.has_ended(&table, row) {
+        if !is_available {
+            today.end(&mut table, row, &time);
+        } else if !has_ends && table.get(row, END).ends_with('Z') && today.has_ended(&table, row) {
             table.set(row, END, "");
         }
     }
 
     if let Some(rejected) = rejected_ids(file, before) {
-        let time = Timestamp::from_ms(today.now.ms() / 1_000 * 1_000).to_string();
         for (_, row) in missing.into_iter().filter(|(id, _)| !rejected.contains(id)) {
             today.end(&mut table, row, &time);
         }

@@ -23,8 +23,9 @@ fn refresh(files: &PlaybookFiles, export: impl AsRef<[u8]>) -> Refresh {
         Input::detect(opener(export.as_ref().to_vec()), &mapping, &Resources::on_node(&std::env::temp_dir()))
             .unwrap();
     let export = products::open(&input, &mapping).unwrap();
-    let file = ProductFile::read(&export, &mapping, &conventions(files)).unwrap();
-    Refresh::new(files, "shop", file, Timestamp::parse(NOW).unwrap()).unwrap()
+    let now = Timestamp::parse(NOW).unwrap();
+    let file = ProductFile::read(&export, &mapping, &conventions(files), now).unwrap();
+    Refresh::new(files, "shop", file, now).unwrap()
 }
 
 fn item(files: &PlaybookFiles, id: &str) -> Json {
@@ -126,4 +127,29 @@ fn a_row_is_edited_like_a_written_offer_as_far_as_cells_can_hold_it() {
         assert!(edit(key, value).unwrap_err().to_document().detail.contains("defaults of catalogue shop"));
     }
     assert_eq!(apply_all(before, &[ItemEdit::remove("catalogues", "shop")]).unwrap().len(), 1);
+}
+
+#[test]
+fn a_status_applies_only_if_the_mapping_names_it_and_a_product_returns_with_its_stock() {
+    let read = |files: &PlaybookFiles, mapping: &str, stock: u32, now: &str| {
+        let (mapping, now) = (Mapping::parse(mapping).unwrap(), Timestamp::parse(now).unwrap());
+        let text = format!("SKU,Stock,Valid until\na,{stock},\nb,3,\n");
+        let input =
+            Input::detect(opener(text.into_bytes()), &mapping, &Resources::on_node(&std::env::temp_dir()))
+                .unwrap();
+        let file =
+            ProductFile::read(&products::open(&input, &mapping).unwrap(), &mapping, &conventions(files), now)
+                .unwrap();
+        (file.description.clone(), Refresh::new(files, "shop", file, now).unwrap())
+    };
+    let files = playbook("id,title\na,A\nb,B\n");
+    let (description, skipped) = read(&files, "columns: {Stock: skip}", 0, NOW);
+    assert!(skipped.ended.is_empty() && description.contains("column Stock has no effect"), "{description}");
+
+    let mapping = "columns: {Stock: {field: stock}}";
+    let sold_out = read(&files, mapping, 0, NOW).1;
+    assert_eq!(sold_out.ended, ["a"]);
+    let later = "2031-03-11T12:00:00Z";
+    assert_eq!(read(&sold_out.files, mapping, 0, later).1.files, sold_out.files);
+    assert_eq!(read(&sold_out.files, mapping, 2, later).1.added, ["a"]);
 }

@@ -44,7 +44,7 @@ impl Attributes {
                 Some(index) => known.remove(index),
                 None => Attribute::new(name, column_type, &mut taken),
             };
-            attributes.push(Attribute { column: Some(name.clone()), ..attribute });
+            attributes.push(attribute.with_column(name));
         }
 
         // An id such as the MSISDN is an address too, unless another column has that address.
@@ -53,7 +53,10 @@ impl Attributes {
             known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str()))
         {
             let column = id_column.filter(|(name, column_type)| attribute.matches(name, column_type));
-            attributes.push(Attribute { column: column.map(|(name, _)| name.clone()), ..attribute });
+            attributes.push(match column {
+                Some((name, _)) => attribute.with_column(name),
+                None => attribute,
+            });
         }
         Attributes(attributes)
     }
@@ -68,6 +71,14 @@ impl Attributes {
             lines.push(format!("column {column}: attribute {id} of type {}{reason}", kind.as_str()));
         }
         lines
+    }
+
+    /// The outbound channels for which the customers have addresses.
+    pub fn channels(&self) -> Vec<&'static str> {
+        let has_column =
+            |id: &str| self.0.iter().any(|attribute| attribute.id == id && attribute.column.is_some());
+        let channels = [("email", "email"), ("phone", "sms")].into_iter();
+        channels.filter(|(id, _)| has_column(id)).map(|(_, channel)| channel).collect()
     }
 
     /// The entries of the playbook's `tags`.
@@ -125,6 +136,18 @@ impl Attribute {
         let text = if id == column { String::new() } else { format!(", text: {}", json!(column)) };
         let declaration = format!("  - {{id: {}, type: {}{text}}}", json!(id), kind.as_str());
         Attribute { id, kind, declaration, column: None, reason: column_type.reason_for_text() }
+    }
+
+    /// What the customers' table holds is not said to anybody until its user words a reason.
+    fn with_column(self, column: &str) -> Attribute {
+        let keys = self.declaration.strip_suffix('}').unwrap_or(&self.declaration);
+        // Only a recipe's attribute has a reason, as its last key.
+        let keys = keys.split_once(", reason: \"").map_or(keys, |(others, _)| others);
+        Attribute {
+            declaration: format!("{keys}, explain: false}}"),
+            column: Some(column.to_owned()),
+            ..self
+        }
     }
 
     fn matches(&self, column: &str, column_type: &ColumnType) -> bool {

@@ -7,7 +7,12 @@ use node_tables::export::Export;
 use node_tables::fields::RowKind;
 use node_tables::id_column::IdColumn;
 use node_tables::mapping::Mapping;
+use node_tables::proposal::has_stem;
 use std::collections::HashSet;
+
+/// Stems of the words for data that articles 9 and 10 of the GDPR protect.
+const SPECIAL_STEMS: &str = "religio faith konfession ethnic race racial caste politic union health medic diagnos disease \
+    illness chronic disabilit pregnan smok bmi gesundheit behinder sexual orientation biometric genetic criminal convict";
 
 /// A table with a row for each customer.
 pub struct CustomerTable {
@@ -37,6 +42,19 @@ impl CustomerTable {
         others
             .map(|(_, column)| column)
             .filter(move |(name, _)| !name.is_empty() && built_in.field(name) != Some("as_of"))
+    }
+
+    /// Returns a warning that names the columns.
+    pub fn skip_special_categories(&mut self) -> Option<String> {
+        let names = self.export.columns();
+        let special = (0..names.len())
+            .filter(|index| *index != self.id_column.index && has_stem(&names[*index], SPECIAL_STEMS));
+        self.skipped.extend(special.clone());
+
+        let list = Vec::from_iter(special.map(|index| names[index].as_str())).join(", ");
+        (!list.is_empty()).then(|| {
+            format!("customers: skipped, since they may be special categories of personal data, which need explicit consent: {list}")
+        })
     }
 
     /// Reads the whole file.

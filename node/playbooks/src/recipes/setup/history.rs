@@ -1,7 +1,8 @@
-//! Finds out from past purchases which products nobody buys twice.
+//! Finds out from past purchases which products are not to be offered to their owners.
 
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
+use node_tables::dates::DateStyle;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
@@ -15,50 +16,71 @@ use std::collections::HashMap;
 
 /// Bounds the memory. Repeats of these pairs of customer and product are found in the whole file.
 const PAIRS_MAX: usize = 5_000_000;
-/// Most products have too few purchases to show a repeat, so their family counts too: at most one in so many of its purchases may be one.
-const FAMILY_REPEATS_ONE_IN: u64 = 100;
+/// Repeats by fewer than one in so many buyers are chance: a gift, or a replacement.
+const REPEATERS_ONE_IN: u64 = 20;
+/// So many buyers, or repeaters, are evidence.
+const EVIDENCE_MIN: u64 = 5;
 
+/// The purchases of a product, or of several.
 #[derive(Clone, Copy, Default)]
 struct Tally {
-    purchases: u64,
-    repeats: u64,
+    buyers: u64,
+    /// Those who bought it on two days.
+    repeaters: u64,
+    /// Its rows are contracts or passes, whose repeats are renewals.
+    has_ends: bool,
 }
 
-pub(super) fn check(export: &Export, mapping: &ProposedMapping) -> Result<Table, TableError> {
-    if mapping.column_of("at").is_none() {
-        return Err(TableError::Format(
-            "no column is named like their date; map one with `{field: at}`".to_owned(),
-        ));
+impl Tally {
+    fn add(&mut self, other: &Tally) {
+        self.buyers += other.buyers;
+        self.repeaters += other.repeaters;
+        self.has_ends |= other.has_ends;
     }
-    let mapping = Mapping::parse(&mapping.to_string()).map_err(TableError::Format)?;
-    export.table(&mapping, &TableSchema::plain(RowKind::Purchases))
+
+    fn is_lasting(&self) -> bool {
+        self.has_ends
+            || self.repeaters * REPEATERS_ONE_IN < self.buyers
+            || self.repeaters == 1 && self.buyers >= EVIDENCE_MIN
+    }
+
+    /// Such as the ink among printers.
+    fn is_consumed(&self) -> bool {
+        !self.has_ends && self.repeaters >= EVIDENCE_MIN && 4 * self.repeaters >= self.buyers
+    }
 }
 
-/// For each product, whether the history shows that nobody buys it twice.
+pub(super) fn check(
+    export: &Export,
+    mapping: &ProposedMapping,
+    dates: Option<DateStyle>,
+) -> Result<Table, TableError> {
+    let mapping = Mapping::parse(&mapping.to_string()).map_err(TableError::Format)?;
+    export.table(&Mapping { dates, ..mapping }, &TableSchema::plain(RowKind::Purchases))
+}
+
+/// For each product, whether its owners have no use for another. Most have too few purchases to show that, so their family decides.
 pub(super) fn find_lasting(
     export: &Export,
     mapping: &ProposedMapping,
     file: &ProductFile,
 ) -> Result<Vec<bool>, TableError> {
-    let tallies = count(export, &check(export, mapping)?, file)?;
-    if tallies.iter().all(|tally| tally.repeats == 0) {
-        return Ok(vec![tallies.iter().any(|tally| tally.purchases > 0); tallies.len()]);
-    }
+    // Whether two days differ does not depend on the order of day and month.
+    let table =
+        check(export, mapping, None).or_else(|_| check(export, mapping, Some(DateStyle::default())))?;
+    let tallies = count(export, &table, file)?;
 
     let column = file.columns.iter().position(|column| column == "family");
     let families = file.products.iter().map(|product| column.map(|index| &product.cells[index]));
     let mut by_family = HashMap::<_, Tally>::new();
-    for (family, tally) in families.clone().zip(&tallies) {
-        let sum = by_family.entry(family).or_default();
-        sum.purchases += tally.purchases;
-        sum.repeats += tally.repeats;
+    let mut total = Tally::default();
+    for (family, tally) in families.clone().zip(&tallies).filter(|(_, tally)| tally.buyers > 0) {
+        by_family.entry(family).or_default().add(tally);
+        total.add(tally);
     }
 
-    let sums = families.map(|family| by_family[&family]);
-    Ok(sums
-        .zip(tallies)
-        .map(|(sum, tally)| tally.repeats == 0 && sum.repeats * FAMILY_REPEATS_ONE_IN < sum.purchases)
-        .collect())
+    let sums = families.map(|family| by_family.get(&family).unwrap_or(&total));
+    Ok(sums.zip(&tallies).map(|(sum, tally)| sum.is_lasting() && !tally.is_consumed()).collect())
 }
 
 /// Two rows of one day are one purchase.
@@ -74,12 +96,18 @@ fn count(export: &Export, table: &Table, file: &ProductFile) -> Result<Vec<Tally
         let Some(&product) = purchase["product"].as_str().and_then(|id| positions.get(id)) else { continue };
         let day = purchase["at"].as_str().and_then(Timestamp::parse).map(Timestamp::utc_day);
 
+        if purchase["state"] == "undone" {
+            continue;
+        }
+
+        let tally = &mut tallies[product];
+        tally.has_ends |= purchase["ended_at"].is_string();
         let pair = (row.customer.hash64(), product);
-        if let Some(first_day) = first_days.get(&pair) {
-            tallies[product].repeats += u64::from(*first_day != day);
+        if let Some((first_day, has_repeated)) = first_days.get_mut(&pair) {
+            tally.repeaters += u64::from(*first_day != day && !std::mem::replace(has_repeated, true));
         } else if first_days.len() < PAIRS_MAX {
-            first_days.insert(pair, day);
-            tallies[product].purchases += 1;
+            first_days.insert(pair, (day, false));
+            tally.buyers += 1;
         }
     }
     Ok(tallies)

@@ -8,6 +8,7 @@ languages: {tag: language}
 
 # Customer attributes. Rules read them as t.ID, if the customer consents to profiling.
 # Placeholders and the choice of language read those with `personalises` without that consent.
+# Models learn from those with `explain: false`, but no reason or script names them. To allow that, replace the key by a `reason`.
 tags:
 ATTRIBUTES
 

@@ -8,59 +8,68 @@ use compiler::compile::compile;
 use node_tables::TableError;
 use node_tables::export::Export;
 use node_tables::mapping::Mapping;
-use node_tables::products::{ProductFile, propose, usual_currency};
-use node_tables::proposal::{ProposedMapping, find_link};
+use node_tables::products::new_mapping::new_mapping;
+use node_tables::products::{ProductFile, usual_currency};
+use node_tables::proposal::ProposedMapping;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Formula, Timestamp};
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 
-const KPI: &str = "clv";
+pub(super) const KPI: &str = "clv";
 const ORDER: &str = "order-product";
 /// The best offer and twelve more.
 const LIST_LENGTH: usize = 13;
 const FAMILY_MAX_DEFAULT: usize = 3;
 const REJECTED_SHOWN_MAX: usize = 10;
 
+/// The products, and what the other exports say about them.
+pub(super) struct Shop<'a> {
+    pub export: &'a Export,
+    /// The id's column and the decimal separator, as far as they are known.
+    pub given: Mapping,
+    pub purchases: Option<&'a (&'a Export, ProposedMapping)>,
+    /// The outbound channels.
+    pub channels: Vec<&'static str>,
+}
+
 impl Setup {
     /// `playbook` returns the files for a currency and a text with offers.
     pub(super) fn add_products(
         &mut self,
-        export: &Export,
+        shop: &Shop<'_>,
         inputs: &Inputs,
-        mut purchases: Option<&mut (&Export, ProposedMapping)>,
         playbook: &dyn Fn(&str, &str) -> PlaybookFiles,
     ) -> Result<(), TableError> {
-        let mut given = Mapping::default();
-        if let Some((purchases, mapping)) = &mut purchases {
-            let keys = propose(export, &given, KPI)?.id_candidates();
-            match find_link(export, &keys, purchases, mapping.column_of("product"))
-                .filter(|(_, column)| mapping.id != Some(*column))
-            {
-                Some((key, column)) => {
-                    given.customer = Some(export.columns()[key].clone());
-                    mapping.assign(column, "product");
-                }
-                None => {
-                    self.warnings.push("no column of the purchases has the ids of the products".to_owned());
-                }
-            }
-        }
-
-        let mut proposal = propose(export, &given, KPI)?;
+        let export = shop.export;
+        let mut proposal = new_mapping(export, &shop.given, KPI)?;
         if let Some(currency) = usual_currency(export, &proposal).filter(|_| inputs.currency.is_none()) {
             currency.clone_into(&mut self.currency);
         }
-        let mut file = ProductFile::read(export, &given, &conventions(&playbook(&self.currency, "")))?;
-        self.notes.push(format!("products: {}", proposal.describe()));
+        let mut file = ProductFile::read_new(
+            export,
+            &proposal,
+            &conventions(&playbook(&self.currency, "")),
+            inputs.now,
+        )?;
+        self.report("products", export, &proposal);
         proposal.settings.append(&mut file.settled_formats);
         self.products_mapping = Some(proposal.to_string());
 
+        let withheld_count = file.products.iter().filter(|product| !product.is_available).count();
+        if withheld_count > 0 {
+            self.notes.push(format!("products: {withheld_count} are not for sale, by their status or stock"));
+        }
+
         let mut defaults = first_defaults(&file, KPI);
         defaults["order"] = ORDER.into();
-        defaults["channels"] = json!(["app", "desk"]);
+        defaults["channels"] = json!([&["app", "desk"], &shop.channels[..]].concat());
+        if shop.channels.contains(&"sms") {
+            defaults["content"]["sms"] = json!({"text": "Picked for you: {{ title }}."});
+        }
+
         let lasting =
-            purchases.and_then(|(export, mapping)| history::find_lasting(export, mapping, &file).ok());
+            shop.purchases.and_then(|(export, mapping)| history::find_lasting(export, mapping, &file).ok());
         if !file.columns.iter().any(|column| column == "lasts") {
             self.notes.push(set_lasts(&lasting.unwrap_or_default(), &mut file, &mut defaults));
         }
@@ -89,17 +98,20 @@ fn set_lasts(lasting: &[bool], file: &mut ProductFile, defaults: &mut Json) -> S
     if count == 0 {
         return "every product is offered to its owners again, since the history has repeats or is missing; `lasts` changes that".to_owned();
     }
-    if count == lasting.len() {
-        defaults["lasts"] = "forever".into();
-        return "the history shows no repeats, so all products have `lasts: forever` and are not offered to their owners".to_owned();
-    }
 
-    file.columns.push("lasts".to_owned());
-    for (product, is_lasting) in file.products.iter_mut().zip(lasting) {
-        product.cells.push(if *is_lasting { "forever".to_owned() } else { String::new() });
+    // The defaults also hold for the products that a refresh adds.
+    if 2 * count > lasting.len() {
+        defaults["lasts"] = "forever".into();
+    }
+    if count < lasting.len() {
+        file.columns.push("lasts".to_owned());
+        for (product, is_lasting) in file.products.iter_mut().zip(lasting) {
+            product.cells.push(if *is_lasting { "forever" } else { "0s" }.to_owned());
+        }
     }
     format!(
-        "the history shows no repeats for {count} products, so they have `lasts: forever` and are not offered to their owners"
+        "{count} of {} products have `lasts: forever`, and are not offered to their current owners: their families' purchases have ends, or hardly any repeats",
+        lasting.len()
     )
 }
 

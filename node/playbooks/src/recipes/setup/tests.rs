@@ -1,3 +1,5 @@
+mod exports;
+
 use super::*;
 use crate::files::edits::find_item;
 use node_tables::input::{FileFormat, Input, Text, opener};
@@ -19,8 +21,8 @@ const PURCHASES: &str = "Order no,Line,Ref,Ordered on,Financial status
 1004,491705550002,day,46098,
 ";
 
-fn open(text: &'static str, kind: RowKind) -> Export {
-    let input = Input::new(FileFormat::Delimited, Text::plain(opener(text)), 1);
+fn open(text: &str, kind: RowKind) -> Export {
+    let input = Input::new(FileFormat::Delimited, Text::plain(opener(text.as_bytes().to_vec())), 1);
     Export::open(&input, &Mapping::default(), &TableSchema::plain(kind)).unwrap()
 }
 
@@ -37,31 +39,34 @@ fn inputs() -> Inputs {
         table_file: "products.csv".to_owned(),
         zone: "UTC".to_owned(),
         currency: None,
-        now: Timestamp::from_ms(0),
+        decimal: None,
+        basis: None,
+        now: Timestamp::parse("2027-01-04T12:00:00Z").unwrap(),
     }
 }
 
 /// The values of each row that an import would send.
-fn rows(text: &'static str, kind: RowKind, mapping: &str, fields: [&str; 3]) -> Vec<String> {
+fn rows(text: &str, kind: RowKind, mapping: &str, fields: [&str; 3]) -> Vec<String> {
     let export = open(text, kind);
     let table = export.table(&Mapping::parse(mapping).unwrap(), &TableSchema::plain(kind)).unwrap();
     let rows = table.rows(export.reader().unwrap()).map(|row| {
         let Ok(Row::Ready(row)) = row else { panic!("{row:?}") };
         let json: Json = serde_json::from_slice(&row.json).unwrap();
-        fields.map(|field| json[field].as_str().unwrap()).join(" ")
+        fields.map(|field| json[field].as_str().unwrap_or("-")).join(" ")
     });
     rows.collect()
 }
 
 #[test]
-fn the_exports_are_linked_by_their_cells_and_refunds_are_no_purchases() {
+fn the_exports_are_linked_by_their_cells_and_refunds_are_undone() {
     let setup = set_up();
     assert_eq!(
-        rows(PURCHASES, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        rows(PURCHASES, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "at", "state"]),
         [
-            "491705550001 tv 2026-03-14T00:00:00Z",
-            "491705550002 day 2026-03-16T00:00:00Z",
-            "491705550002 day 2026-03-17T00:00:00Z"
+            "491705550001 2026-03-14T00:00:00Z done",
+            "491705550001 2026-03-15T00:00:00Z undone",
+            "491705550002 2026-03-16T00:00:00Z done",
+            "491705550002 2026-03-17T00:00:00Z -"
         ]
     );
     assert_eq!((&*setup.currency, setup.example_customer.as_deref()), ("USD", Some("491705550001")));

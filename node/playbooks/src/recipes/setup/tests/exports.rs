@@ -1,0 +1,181 @@
+//! Exports in the layouts of real shops and billing systems are understood, or refused with advice.
+
+use super::*;
+use compiler::compile::compile;
+use playbook::Dictionary;
+use std::fmt::Write;
+
+const BUYERS: &str = "Customer ID,Email\nann,ann@home.example\nben,ben@home.example\n";
+const LAMPS: &str = "SKU,Name,Price\nlamp,Lamp,20\n";
+
+/// An empty text stands for no file.
+fn of(customers: &str, products: &str, purchases: &str) -> Inputs {
+    let open = |text: &str, kind| (!text.is_empty()).then(|| open(text, kind));
+    Inputs {
+        customers: open(customers, RowKind::Tags),
+        products: open(products, RowKind::Products),
+        purchases: open(purchases, RowKind::Purchases),
+        ..inputs()
+    }
+}
+
+fn refusal(inputs: &Inputs) -> String {
+    Setup::new(inputs).unwrap_err().1.to_string()
+}
+
+/// The title and the price of each offer that is on sale.
+fn on_sale(inputs: &Inputs) -> String {
+    let files = Setup::new(inputs).unwrap().files;
+    let playbook = compile(&files, &Dictionary::default()).unwrap().playbook;
+    let offers = playbook.offers.iter().filter(|offer| offer.valid.to().is_none_or(|end| end > inputs.now));
+    let items = offers.map(|offer| find_item(&files, "offers", &offer.id).unwrap().1);
+    Vec::from_iter(
+        items.map(|item| format!("{} {}", item["title"].as_str().unwrap(), item["price"].as_f64().unwrap())),
+    )
+    .join(", ")
+}
+
+#[test]
+fn keys_are_found_by_their_values_and_small_numbers_need_a_name_too() {
+    let customers = |key: &str| {
+        format!("Row,{key},Email\n1,31,a@home.example\n2,32,b@home.example\n3,33,c@home.example\n")
+    };
+    let products = "Shelf,Ware,Name,Price\n31,W-a,Lamp,20\n32,W-b,Desk,90\n";
+    let orders = "Slip,Sold,Pieces,Thing,PatronKey\n1,2026-01-05,1,W-b,31\n2,2026-01-06,2,W-a,32\n";
+
+    let setup = Setup::new(&of(&customers("patron_id"), products, orders)).unwrap();
+    assert_eq!(
+        rows(orders, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        ["31 W-b 2026-01-05T00:00:00Z", "32 W-a 2026-01-06T00:00:00Z"]
+    );
+    assert!(setup.customers_mapping.unwrap().starts_with("customer: \"patron_id\""));
+    assert!(setup.products_mapping.unwrap().starts_with("id: \"Ware\""));
+
+    assert!(refusal(&of(&customers("Card"), products, orders)).contains("which may be chance"));
+    let lines = refusal(&of(BUYERS, LAMPS, "Order no,SKU,Quantity\nA1,lamp,1\n"));
+    assert!(lines.contains("no column has the customer or the date") && lines.contains("join"), "{lines}");
+}
+
+#[test]
+fn only_what_is_for_sale_is_offered_at_its_current_price() {
+    let check =
+        |products: &str, expected: &str| assert_eq!(on_sale(&of("", products, "")), expected, "{products}");
+    check("SKU,Name,Price,Discontinued\na,A,1,1\nb,B,2,0\nc,C,3,\n", "B 2, C 3");
+    check(
+        "SKU,Name,Price,Status,Units in stock\na,A,1,archived,5\nb,B,2,active,0\nc,C,3,active,\nd,D,4,,7\n",
+        "C 3, D 4",
+    );
+    check("SKU,Name,Price,Stock\na,A,1,0\nb,B,2,0\n", "A 1, B 2");
+    check("SKU,Name,Price,Availability\na,A,1,Out of stock\nb,B,2,In stock\n", "B 2");
+    check("SKU,Caption label,Monthly fee\na,A,9\n", "A 9");
+    check("SKU,Name,Price\na,A,\"$1,299\"\n", "A 1299");
+    check(
+        "SKU,Name,Sale price,Sale ends,Base price\na,A,35,,45\nb,B,0,,45\nc,C,50,,45\nd,D,35,2027-01-03,45\ne,E,35,2027-01-04,45\n",
+        "A 35, B 45, C 45, D 45, E 35",
+    );
+
+    let ambiguous = || of("", "SKU,Name,Price\na,A,1.299 €\n", "");
+    assert!(refusal(&ambiguous()).contains("is 1.299 with a decimal point, or 1299"));
+    assert_eq!(on_sale(&Inputs { decimal: Some(Decimal::Comma), ..ambiguous() }), "A 1299");
+
+    let warnings = Setup::new(&of("", "SKU,Status\na,X7\n", "")).unwrap().warnings.concat();
+    assert!(
+        ["their title", "their price", "or date: Status"].iter().all(|part| warnings.contains(part)),
+        "{warnings}"
+    );
+}
+
+#[test]
+fn a_family_decides_whether_owners_are_offered_a_product_again() {
+    let products = "SKU,Name,Category,Price\npc,PC,Computers,900\nnew,New PC,Computers,950\ncable,Cable,Computers,5\n\
+        tea,Tea,Food,3\nplan,Plan,Tariffs,20\n";
+    let mut orders =
+        "Customer,SKU,Start,Contract end\nc0,pc,2026-02-01,\nc0,tea,2026-01-01,\nc0,tea,2026-02-01,\n"
+            .to_owned();
+    for number in 0..200 {
+        writeln!(
+            orders,
+            "c{number},pc,2026-01-01,\nc{number},plan,2025-01-01,2025-12-31\nc{number},plan,2026-01-01,"
+        )
+        .unwrap();
+    }
+    for number in 0..6 {
+        writeln!(orders, "c{number},cable,2026-01-01,\nc{number},cable,2026-03-01,").unwrap();
+    }
+
+    let setup = Setup::new(&of("", products, &orders)).unwrap();
+    let lasts = ["pc", "new", "cable", "tea", "plan"]
+        .map(|id| find_item(&setup.files, "offers", id).unwrap().1["lasts"] == "forever");
+    assert_eq!(lasts, [true, true, false, false, true]);
+
+    let renewal = "Customer,SKU,Start,Contract end\nc0,plan,2026-01-01,2026-12-31\n";
+    assert_eq!(
+        rows(renewal, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["product", "ended_at", "ends"]),
+        ["plan 2026-12-31T23:59:59.999Z complete"]
+    );
+}
+
+#[test]
+fn states_are_judged_at_every_import_and_lines_inherit_them() {
+    let header = "Order no,Customer,SKU,Date,State,Order status\n";
+    let setup = Setup::new(&of("", LAMPS, &format!("{header}1,ann,lamp,2026-01-01,Ohio,paid\n"))).unwrap();
+
+    let later = "2,ann,desk,2026-01-02,Ohio,cancelled\n2,ann,rug,2026-01-02,Ohio,\n3,ann,rug,2026-01-03,Ohio,voided\n\
+        4,ann,rug,2026-01-03,Ohio,paid\n5,ann,vase,2026-01-04,Ohio,packing\n";
+    assert_eq!(
+        rows(
+            &format!("{header}{later}"),
+            RowKind::Purchases,
+            &setup.purchases_mapping.unwrap(),
+            ["product", "state", "order"]
+        ),
+        ["desk undone -", "rug undone -", "rug done -", "vase done -"]
+    );
+
+    let contracts = "Customer,SKU,Start,End,Status\nann,lamp,2026-01-01,2026-05-01,cancelled\nben,lamp,2026-01-01,,active\n";
+    let mapping = Setup::new(&of("", LAMPS, contracts)).unwrap().purchases_mapping.unwrap();
+    assert!(mapping.contains(r#""cancelled":"done""#), "{mapping}");
+}
+
+#[test]
+fn nothing_personal_is_said_and_special_categories_are_skipped() {
+    let customers = "Customer ID,Mobile,AnnualIncome,Monthly charges,Religion,health_status\nann,+491705550001,80000,30,x,y\n";
+    let setup = Setup::new(&of(customers, LAMPS, "")).unwrap();
+    let playbook = compile(&setup.files, &Dictionary::default()).unwrap().playbook;
+
+    let mut explained =
+        Vec::from_iter(playbook.tags.values().filter(|tag| tag.is_explained).map(|tag| &*tag.id));
+    explained.sort_unstable();
+    assert_eq!(explained, ["email", "first_name", "language"]);
+    assert!(playbook.tags.values().any(|tag| &*tag.id == "annualincome" && tag.learn));
+    assert!(setup.warnings.concat().contains("explicit consent: Religion, health_status"));
+    assert!(setup.customers_mapping.unwrap().contains("\"Religion\": skip"));
+    assert_eq!(
+        find_item(&setup.files, "offers", "lamp").unwrap().1["channels"],
+        serde_json::json!(["app", "desk", "sms"])
+    );
+}
+
+#[test]
+fn another_basis_needs_every_objection_to_be_understood() {
+    let with_basis =
+        |customers: &str| Inputs { basis: Some(BASES[0].to_owned()), ..of(customers, LAMPS, "") };
+    for unclear in
+        ["GDPR flag\nann,1", "Do not mail\nann,yes", "Marketing consent\nann,yes\nben,revoked by phone"]
+    {
+        assert!(
+            refusal(&with_basis(&format!("Customer ID,{unclear}\n"))).contains("would override"),
+            "{unclear}"
+        );
+    }
+
+    let setup = Setup::new(&with_basis("Customer ID,Do not contact,Age\nann,no,30\n")).unwrap();
+    assert!(setup.files[0].1.contains("profiling: {default_basis: legitimate_interest}"));
+    assert_eq!(setup.example_customer.as_deref(), Some("ann"));
+    let next_week = "Customer ID,Do not contact,Age\nann,yes,30\n";
+    assert_eq!(
+        rows(next_week, RowKind::Consents, &setup.consent_mappings[0], ["customer", "purpose", "state"]),
+        ["ann marketing withdrawn"]
+    );
+    assert!(Setup::new(&of(BUYERS, LAMPS, "")).unwrap().consent_mappings.is_empty());
+}
