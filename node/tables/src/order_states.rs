@@ -7,10 +7,10 @@ use std::{fmt, io};
 
 /// Parts of the words for an order that was not completed, or was taken back.
 const UNDONE_PARTS: &str = "undone refund cancel return void fail declin reject denied abandon revers chargeback \
-    unavailable storn erstatt retour annul";
+    unavailable storn erstatt retour annul devuel devol reembols rembours";
 const DONE_WORDS: &str = "done paid complete completed shipped delivered fulfilled invoiced settled captured closed \
     confirmed approved success successful succeeded sale purchase active renewed ended expired terminated bezahlt \
-    versendet geliefert abgeschlossen aktiv";
+    versendet geliefert abgeschlossen aktiv completado entregado pagado";
 /// The unknown states that a summary names.
 const UNKNOWN_SHOWN_MAX: usize = 10;
 
@@ -127,6 +127,7 @@ impl fmt::Display for OrderStates {
 
 /// Whether a column is named like the state of an order.
 pub(crate) fn is_state_name(name: &str) -> bool {
-    has_part(name, "status") && !has_part(name, "marital customer member loyalty employ stock")
-        || ["state", "orderstate", "paymentstate", "transactiontype"].contains(&letters(name).as_str())
+    has_part(name, "status statut") && !has_part(name, "marital customer member loyalty employ stock")
+        || ["state", "estado", "stato", "orderstate", "paymentstate", "transactiontype"]
+            .contains(&letters(name).as_str())
 }

@@ -4,7 +4,7 @@
 
 mod json;
 pub mod new_mapping;
-mod sale;
+pub(crate) mod sale;
 pub mod spreadsheet;
 
 use crate::TableError;

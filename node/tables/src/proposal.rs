@@ -16,7 +16,9 @@ use crate::fields::RowKind;
 use crate::id_column::{IdColumn, has_id_suffix};
 use crate::ids::attribute_id;
 use crate::mapping::Mapping;
-use consents::ConsentColumn;
+use crate::order_states::OrderState;
+use crate::products::sale::WITHHELD_PARTS;
+use consents::{ConsentColumn, spellings};
 use playbook::TagKind;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashSet};
@@ -206,11 +208,18 @@ impl ProposedMapping {
         }
     }
 
-    /// The skipped columns that are named like a status, a stock, a price or a date.
+    /// The skipped columns that look like a status, a stock, a price or a date.
     pub fn doubtful_columns(&self, export: &Export) -> Vec<&str> {
         let is_doubtful = |index: &usize| {
             let is_filtered = self.conditions.concat().contains(&format!("has({})", self.rule_name(*index)));
-            !is_filtered && (has_part(&self.header[*index], WEIGHTY_PARTS) || holds_times(export, *index))
+            let is_state = |cell: &String| {
+                has_part(cell, WITHHELD_PARTS) || OrderState::judge(cell) == Some(OrderState::Undone)
+            };
+            let has_states = || spellings(export, *index).is_some_and(|cells| cells.iter().any(is_state));
+            !is_filtered
+                && (has_part(&self.header[*index], WEIGHTY_PARTS)
+                    || holds_times(export, *index)
+                    || has_states())
         };
         self.free_columns().filter(is_doubtful).map(|index| self.header[index].as_str()).collect()
     }

@@ -318,9 +318,11 @@ impl Table {
             self.filtered_rows = filtered_rows;
         }
         let separator = self.layout.separator;
-        // In a comma-separated file, a lone point is a decimal point.
+        // In a comma-separated file, a lone point is a decimal point. So it is for dollars and pounds.
         let is_point = |evidence: &Evidence| {
-            separator == ',' && evidence.ambiguous().is_some_and(|cell| !cell.contains(','))
+            evidence
+                .ambiguous()
+                .is_some_and(|cell| separator == ',' && !cell.contains(',') || cell.starts_with(['$', '£']))
         };
         let decimal_choices = choose_formats(&self.plan.columns, &evidence, needs_number_format, is_point)
             .map_err(|ambiguous| ambiguous.number_error())?;

@@ -18,6 +18,7 @@ use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
+use node_tables::id_column::IdDoubt;
 use node_tables::mapping::Mapping;
 use node_tables::numbers::Decimal;
 use node_tables::proposal::ProposedMapping;
@@ -156,6 +157,10 @@ impl Setup {
         id: Option<String>,
     ) -> Result<Attributes, TableError> {
         let mut table = CustomerTable::read(export.clone(), id)?;
+        if inputs.purchases.is_some() && table.id_doubt == Some(IdDoubt::CountsRows) {
+            // The purchases refer to these numbers.
+            table.id_doubt = None;
+        }
         if inputs.products.is_some() || inputs.purchases.is_some() || inputs.basis.is_some() {
             table.skipped = self.add_consents(export, table.id_column.index, inputs.basis.is_some())?;
         }

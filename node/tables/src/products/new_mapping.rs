@@ -16,7 +16,7 @@ use serde_json::json;
 const SALE_PRICE_PARTS: &str = "saleprice specialprice discountprice discountedprice pricediscounted promoprice offerprice \
     finalprice reducedprice aktionspreis angebotspreis sonderpreis";
 const STATUS_PARTS: &str =
-    "status state availab activ enabled publish visible instock forsale sellable aktiv lieferbar";
+    "status state estado availab activ enabled publish visib instock forsale sellable aktiv lieferbar";
 /// Currencies whose countries write a decimal point.
 const POINT_CURRENCIES: [&str; 4] = ["USD", "GBP", "INR", "JPY"];
 
@@ -24,7 +24,7 @@ const POINT_CURRENCIES: [&str; 4] = ["USD", "GBP", "INR", "JPY"];
 const FALLBACKS: [(&str, &str, &str); 3] = [
     (
         "title",
-        "name title label bezeichnung",
+        "name title label bezeichnung nombre nome",
         "brand categor supplier vendor manufactur file colo length lenght",
     ),
     (
@@ -118,7 +118,7 @@ fn assign_sale_columns(export: &Export, proposal: &mut ProposedMapping) {
 
     for index in Vec::from_iter(proposal.free_columns()) {
         let name = &export.columns()[index];
-        let is_stock = has_part(name, "stock inventory bestand onhand quantity qty")
+        let is_stock = has_part(name, "stock inventory bestand existencia estoque onhand quantity qty")
             && !has_part(name, "safety low min max reorder code id manage outof per pack photo sold");
         let counts =
             Vec::from_iter(sample(export, index).filter(|_| is_stock).map(|cell| sale::count(&cell)));
@@ -151,7 +151,7 @@ fn assign_status(export: &Export, proposal: &mut ProposedMapping, index: usize) 
     cells.retain(|cell| sale::judge(name, cell).is_none());
     if !cells.is_empty() {
         proposal.warnings.push(format!(
-            "in {name}, {} count as for sale; if one is not, list it as false in the mapping's `values`, and refresh the products",
+            "in {name}, these count as for sale: {}. If one is not, list it as false in the mapping's `values`, and refresh the products",
             Vec::from_iter(cells).join(", ")
         ));
     }

@@ -16,9 +16,10 @@ pub(super) const FROM: &str = "sale_from";
 pub(super) const TO: &str = "sale_to";
 
 /// Parts of the words for a product that is not for sale, in a cell or in the name of a flag.
-pub(super) const WITHHELD_PARTS: &str = "discontinu inactive disabled archived draft deleted retired obsolete soldout outofstock \
+pub(crate) const WITHHELD_PARTS: &str = "discontinu inactive disabled archived draft deleted retired obsolete soldout outofstock \
     unavailable notavailable notactive notinstock notforsale endoflife withdrawn hidden unpublished expired ausverkauft inaktiv eingestellt";
-const OFFERED_PARTS: &str = "active available enabled publish instock lowstock live launched aktiv lieferbar";
+const OFFERED_PARTS: &str =
+    "active available enabled publish visible instock lowstock live launched aktiv lieferbar";
 
 /// The columns of one file that decide about its products' sale.
 pub(super) struct SaleColumns {

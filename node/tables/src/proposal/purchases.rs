@@ -1,9 +1,10 @@
 //! Finds the columns of an export of orders that only their cells reveal: times, states, and marks of a refund.
 
 use super::consents::spellings;
-use super::{ProposedMapping, holds_times};
+use super::{ProposedMapping, holds_times, sample};
 use crate::cell_values::{BooleanSpellings, clean_cell, is_non_text_null, is_null};
 use crate::column_names::{has_part, has_stem, is_order_name, letters};
+use crate::dates::{DateStyle, is_excel_day};
 use crate::export::Export;
 use crate::order_states::{OrderState, is_state_name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A column with such a name may mean something else: `State` is often a region.
 pub(super) const FIELDS_BY_CELLS: [&str; 3] = ["state", "order", "ends"];
 const END_STEMS: &str = "end expir until terminat churn";
+const DATE_STEMS: &str = "date dt datum fecha";
 /// Times that follow the purchase.
 const LATER_PARTS: &str = "ship deliver due updat modif return refund cancel";
 
@@ -19,6 +21,9 @@ impl ProposedMapping {
     pub(super) fn complete_purchases(&mut self, export: &Export) {
         self.assign_first("ended_at", |index, name| has_stem(name, END_STEMS) && holds_times(export, index));
         self.assign_first("at", |index, name| !has_part(name, LATER_PARTS) && holds_times(export, index));
+        self.assign_first("at", |index, name| {
+            has_stem(name, DATE_STEMS) && holds_numbered_days(export, index)
+        });
         self.assign_first("at", |index, _| holds_times(export, index));
         if self.column_of("ended_at").is_some() {
             self.settings.push(("ends", "complete".into()));
@@ -36,7 +41,7 @@ impl ProposedMapping {
         let candidates = named.filter_map(|index| {
             let cells = spellings(export, index)?;
             let has_known = cells.iter().any(|cell| OrderState::judge(cell).is_some());
-            (has_known || letters(&self.header[index]) != "state").then_some((index, cells))
+            (has_known || has_part(&self.header[index], "status")).then_some((index, cells))
         });
         let undone_count = |index| export.cells().filter(|cells| is_undone(cells.get(index))).count();
         let best = candidates.max_by_key(|(index, _)| (undone_count(*index), std::cmp::Reverse(*index)));
@@ -65,7 +70,7 @@ impl ProposedMapping {
         }
         if !unknown.is_empty() {
             self.warnings.push(format!(
-                "in {name}, {} count as done; if one is no purchase, list it as undone in the mapping's `values`",
+                "in {name}, these count as done: {}. If one is no purchase, list it as undone in the mapping's `values`",
                 unknown.join(", ")
             ));
         }
@@ -115,6 +120,13 @@ impl ProposedMapping {
             self.notes.push(format!("rows with a negative {name} are returns, and are skipped"));
         }
     }
+}
+
+/// Whether most cells are days such as 20260314, or a spreadsheet's 46095.
+fn holds_numbered_days(export: &Export, index: usize) -> bool {
+    let is_day = |cell: &String| is_excel_day(cell) || DateStyle::default().parse(cell).is_some();
+    let (days, others): (Vec<_>, Vec<_>) = sample(export, index).partition(is_day);
+    days.len() > others.len()
 }
 
 fn is_undone(cell: &str) -> bool {

@@ -110,7 +110,9 @@ impl Attributes {
             }
         }
 
-        let mut warnings = table.warnings.clone();
+        let doubt =
+            table.id_doubt.map(|doubt| format!("column {}, the customer's id, {doubt}", table.id().0));
+        let mut warnings = Vec::from_iter(doubt.into_iter().chain(table.warnings.iter().cloned()));
         warnings.extend(
             mapping
                 .settle_formats(&table.export, &schema)

@@ -5,7 +5,7 @@ use node_tables::column_plan::TableSchema;
 use node_tables::column_types::{ColumnType, InferredTypes};
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
-use node_tables::id_column::IdColumn;
+use node_tables::id_column::{IdColumn, IdDoubt};
 use node_tables::mapping::Mapping;
 use node_tables::proposal::has_stem;
 use std::collections::HashSet;
@@ -20,7 +20,8 @@ pub struct CustomerTable {
     /// The indexes of the columns that become no attributes.
     pub skipped: Vec<usize>,
     pub id_column: IdColumn,
-    /// About rows that an import would merge or reject.
+    pub id_doubt: Option<IdDoubt>,
+    /// About rows that an import would reject.
     pub warnings: Vec<String>,
     columns: Vec<(String, ColumnType)>,
 }
@@ -74,17 +75,14 @@ impl CustomerTable {
             return Err(TableError::Format(format!("two columns are called {name}; rename one")));
         }
 
-        let mut warnings = Vec::new();
-        match id_column.doubt(export.records()?) {
-            Some(doubt) if id_column.is_guess => {
-                return Err(TableError::Format(format!(
-                    "column {id_name} {doubt}, so it is not taken as the customer's id; name the column with the id: --id COLUMN"
-                )));
-            }
-            Some(doubt) => warnings.push(format!("column {id_name}, the customer's id, {doubt}")),
-            None => {}
+        let id_doubt = id_column.doubt(export.records()?);
+        if let Some(doubt) = id_doubt.filter(|_| id_column.is_guess) {
+            return Err(TableError::Format(format!(
+                "column {id_name} {doubt}, so it is not taken as the customer's id; name the column with the id: --id COLUMN"
+            )));
         }
 
+        let mut warnings = Vec::new();
         let types = InferredTypes::read(export.records()?, names.len())?;
         if types.columns[id_column.index].is_empty() {
             return Err(TableError::Format(format!("no row has a customer's id in the column {id_name}")));
@@ -96,7 +94,7 @@ impl CustomerTable {
             ));
         }
         let columns = names.iter().cloned().zip(types.columns).collect();
-        Ok(CustomerTable { export, skipped: Vec::new(), id_column, warnings, columns })
+        Ok(CustomerTable { export, skipped: Vec::new(), id_column, id_doubt, warnings, columns })
     }
 }
 

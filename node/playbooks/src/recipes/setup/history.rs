@@ -17,7 +17,7 @@ use std::collections::HashMap;
 /// Bounds the memory. Repeats of these pairs of customer and product are found in the whole file.
 const PAIRS_MAX: usize = 5_000_000;
 /// Repeats by fewer than one in so many buyers are chance: a gift, or a replacement.
-const REPEATERS_ONE_IN: u64 = 20;
+const REPEATERS_ONE_IN: u64 = 10;
 /// So many buyers, or repeaters, are evidence.
 const EVIDENCE_MIN: u64 = 5;
 

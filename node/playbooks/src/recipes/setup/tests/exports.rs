@@ -51,6 +51,9 @@ fn keys_are_found_by_their_values_and_small_numbers_need_a_name_too() {
     assert!(setup.customers_mapping.unwrap().starts_with("customer: \"patron_id\""));
     assert!(setup.products_mapping.unwrap().starts_with("id: \"Ware\""));
 
+    let compact = Setup::new(&of(BUYERS, LAMPS, "Customer,SKU,sold_dt\nann,lamp,20260105\n")).unwrap();
+    assert!(compact.notes.concat().contains("sold_dt is at"));
+
     assert!(refusal(&of(&customers("Card"), products, orders)).contains("which may be chance"));
     let lines = refusal(&of(BUYERS, LAMPS, "Order no,SKU,Quantity\nA1,lamp,1\n"));
     assert!(lines.contains("no column has the customer or the date") && lines.contains("join"), "{lines}");
@@ -139,7 +142,7 @@ fn states_are_judged_at_every_import_and_lines_inherit_them() {
 
 #[test]
 fn nothing_personal_is_said_and_special_categories_are_skipped() {
-    let customers = "Customer ID,Mobile,AnnualIncome,Monthly charges,Religion,health_status\nann,+491705550001,80000,30,x,y\n";
+    let customers = "Customer ID,Mobile,AnnualIncome,Monthly charges,Religion,health_status\nann,+491705550001,\"$80,000\",30,x,y\n";
     let setup = Setup::new(&of(customers, LAMPS, "")).unwrap();
     let playbook = compile(&setup.files, &Dictionary::default()).unwrap().playbook;
 
@@ -148,6 +151,7 @@ fn nothing_personal_is_said_and_special_categories_are_skipped() {
     explained.sort_unstable();
     assert_eq!(explained, ["email", "first_name", "language"]);
     assert!(playbook.tags.values().any(|tag| &*tag.id == "annualincome" && tag.learn));
+    assert!(!setup.warnings.concat().contains("before you import"));
     assert!(setup.warnings.concat().contains("explicit consent: Religion, health_status"));
     assert!(setup.customers_mapping.unwrap().contains("\"Religion\": skip"));
     assert_eq!(
