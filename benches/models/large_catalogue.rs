@@ -5,6 +5,9 @@
 //!
 //! Baselines in the same run: the history alone, and 30 declared affinities per offer. Budget: learned weights, and a catalogue of
 //! identical offers, take at most 1.3 times as long as that. The argument is the number of visits, by default 200,000.
+//!
+//! With `--unsold` there are 1,000 offers, and the history has lowered the last one, which nobody bought. Half of the customers
+//! are its fans, instead of 5 %.
 
 #[path = "large_catalogue/world.rs"]
 mod world;
@@ -34,11 +37,17 @@ const SAMPLING_LEVEL: u32 = 3;
 
 fn main() {
     let quick = std::env::args().any(|argument| argument == "--test");
-    let (offers, customers, batch_size) = if quick { (200, 40, 20) } else { (20_000, 40_000, 6_000) };
+    let is_unsold = std::env::args().any(|argument| argument == "--unsold");
+    let (offers, customers, batch_size) = match (quick, is_unsold) {
+        (true, _) => (200, 40, 20),
+        (false, true) => (1_000, 4_000, 2_000),
+        (false, false) => (20_000, 40_000, 6_000),
+    };
     let visits = std::env::args().find_map(|argument| argument.parse().ok());
     let visits = visits.unwrap_or(if quick { 200 } else { 200_000 });
-    let world = World::new(offers);
-    let [earlier, playbook] = [offers - 1, offers].map(|count| World::playbook(count, |_| String::new()));
+    let world = World::new(offers, if is_unsold { 50 } else { 5 });
+    let [earlier, playbook] =
+        [offers - usize::from(!is_unsold), offers].map(|count| World::playbook(count, |_| String::new()));
 
     let started_at = now();
     let mut sample = HistorySample::new(Arc::clone(&earlier));

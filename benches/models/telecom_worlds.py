@@ -1,20 +1,23 @@
 #!/usr/bin/env python3
 """Does `learning history` find the truth in simulated worlds: the revenue, the reasons, and the reaction to a purchase or a page view?
 
-    benches/models/telecom_worlds.py [operator] [upgrades] [unsold] [usage] [browsing] [tasteless] [recipes] [--seed N] [--scale 0.1]
+    benches/models/telecom_worlds.py [operator] [upgrades] [unsold] [zeros] [usage] [browsing] [tasteless] [recipes] [--seed N] [--scale 0.1]
 
-Each world is loaded through the CLI into a node of its own, and judged through the API, on decisions that do not explore.
+Each world is loaded through the CLI into a node of its own, and judged through the API, on decisions that do not explore. `zeros` needs libfaketime.
 """
 
 import argparse
 import csv
 import datetime
+import glob
 import json
 import math
+import os
 import random
 import shutil
 import sys
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -22,6 +25,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import mean
 from typing import Any
+from unittest.mock import patch
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from one_node import Node
@@ -216,6 +220,42 @@ def unsold(rng: random.Random, args: argparse.Namespace) -> None:
         print(f"unsold: of the family's mean, a week-old offer keeps {week_old / family_mean:.2f}, and a new one {new / family_mean:.2f}")
 
 
+def weekly_training(node: Node, week: int) -> str:
+    """Restarts the node in that week, and waits for the state in which its training ends."""
+    earlier = node.call("GET", "/v1/learning/history")["run"]
+    library = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0]
+    node.__exit__()
+    with patch.dict(os.environ, LD_PRELOAD=library, FAKETIME=f"+{169 * week}h", FAKETIME_DONT_FAKE_MONOTONIC="1"):
+        node.__enter__()
+
+    for _ in range(600):
+        run = node.call("GET", "/v1/learning/history")
+        if run["run"] != earlier and run["state"] in ("done", "failed"):
+            return str(run["state"])
+        time.sleep(1)
+    sys.exit("the weekly training does not end")
+
+
+def zeros(rng: random.Random, args: argparse.Namespace) -> None:
+    """The first weekly training falls on a night whose export of tags has only zeros. They are repaired before each measurement."""
+    world = Operator(rng, int(12_000 * args.scale))
+    broken = [Customer(customer.name, [0] * len(customer.tags)) for customer in world.customers]
+    with serve([product(n, value) for n, value in enumerate(world.values)], world.customers, args) as node:
+        node.command("learning", "history")
+        print(f"zeros, before: {world.judge(node)}")
+
+        load_tags(node, broken)
+        state = weekly_training(node, 1)
+        load_tags(node, world.customers)
+        print(f"zeros, after the weekly training ({state}): {world.judge(node)}")
+        print(f"zeros, after the next one ({weekly_training(node, 2)}): {world.judge(node)}")
+
+        load_tags(node, broken)
+        node.command("learning", "history")
+        load_tags(node, world.customers)
+        print(f"zeros, after a training on request: {world.judge(node)}")
+
+
 def usage(rng: random.Random, args: argparse.Namespace) -> None:
     """Thirteen add-ons depend on three of 93 tags and on a hidden appetite. Four more tags show the spend on an add-on, or nothing."""
     tastes = [(rng.gauss(-1, 0.5), rng.sample(range(93), 3)) for _ in range(13)]
@@ -318,7 +358,7 @@ def recipes(rng: random.Random, args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    worlds = {world.__name__: world for world in (operator, upgrades, unsold, usage, browsing, tasteless, recipes)}
+    worlds = {world.__name__: world for world in (operator, upgrades, unsold, zeros, usage, browsing, tasteless, recipes)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("worlds", nargs="*", metavar="WORLD", help=f"of {', '.join(worlds)}; default: all")
     parser.add_argument("--seed", type=int, default=0, metavar="N")

@@ -2,7 +2,7 @@
 //!
 //! Offers come in families of 100, with Zipf popularity. A family appeals to the quarter of customers who are highest in one tag, and to
 //! those who bought from the family before it. The app shifts each family's log-odds, which the history can't show. The last offer is added
-//! after the history was learned, and is the best for the 5 % who are fans.
+//! after the history was learned, and is the best for its fans.
 
 use compiler::compile::compile;
 use engine::inputs::Turn;
@@ -31,6 +31,7 @@ const APPEAL: f64 = 2.0;
 
 pub struct World {
     offer_count: usize,
+    fan_percent: i64,
     /// By family.
     shifts: Vec<f64>,
 }
@@ -52,10 +53,11 @@ struct Life {
 }
 
 impl World {
-    pub fn new(offer_count: usize) -> World {
+    pub fn new(offer_count: usize, fan_percent: i64) -> World {
         let mut rng = SplitMix64::new(7);
         World {
             offer_count,
+            fan_percent,
             shifts: (0..offer_count / FAMILY_SIZE).map(|_| 2.0 * rng.unit() - 1.0).collect(),
         }
     }
@@ -149,7 +151,7 @@ impl World {
     fn life(&self, n: u64) -> Life {
         let mut rng = SplitMix64::new(SplitMix64::spread(n + 1));
         let mut tags: Vec<i64> = (0..TAGS).map(|_| rng.below(100) as i64).collect();
-        tags[0] = i64::from(tags[0] < 5);
+        tags[0] = i64::from(tags[0] < self.fan_percent);
         let families = self.shifts.len();
         let mut appeals: Vec<f64> =
             (0..families).map(|family| APPEAL * f64::from(tags[1 + family] >= 75)).collect();
