@@ -9,6 +9,9 @@ use learning::history::{HistoryBody, HistoryTable, UnsoldOffer, family_means};
 use playbook::{Name, Timestamp};
 use std::collections::{BTreeMap, HashSet};
 
+/// An offer's first days don't count: customers have yet to see it, and their orders to be reported.
+const LAUNCH_DAYS: i32 = 7;
+
 /// The offers without a purchase, each with the time at which a training first saw it. None is lowered yet.
 pub(super) fn list(body: &HistoryBody, previous: Option<&HistoryTable>) -> BTreeMap<Name, UnsoldOffer> {
     let first_seen_at = |id: &Name| {
@@ -62,6 +65,7 @@ pub(super) fn lower(sample: &HistorySample, sales: &Sales<'_>, body: &mut Histor
 
 /// Counts time in purchases, so that an offer loses nothing while the feed is late or has stopped.
 fn share_after(days: &[i32], start: Option<Timestamp>) -> f32 {
-    let earlier = start.map_or(0, |start| days.partition_point(|day| *day <= start.utc_day()));
+    let launch_end = start.map(|start| start.utc_day() + LAUNCH_DAYS);
+    let earlier = launch_end.map_or(0, |end| days.partition_point(|day| *day <= end));
     (days.len() - earlier) as f32 / days.len() as f32
 }

@@ -37,9 +37,17 @@ impl World {
 fn an_unsold_offer_is_lowered_by_the_time_that_it_has_been_on_sale() {
     let since =
         |age: i32| format!("valid: {{from: '{}'}}", Timestamp::from_ms(i64::from(TODAY - age) * DAY_MS));
-    let [half_year, week, future] = [180, 7, -7].map(since);
-    let others =
-        [ONCE, ONCE, &half_year, &week, &future, "learn: false", "prior: {default: 0.07}", "group: partner"];
+    let [half_year, fortnight, week] = [180, 14, 7].map(since);
+    let others = [
+        ONCE,
+        ONCE,
+        &half_year,
+        &fortnight,
+        &week,
+        "learn: false",
+        "prior: {default: 0.07}",
+        "group: partner",
+    ];
     let keys = [&[ONCE; 10][..], &others].concat();
     let sales = |life: &mut Life<'_>| {
         long_tail(life);
@@ -51,14 +59,14 @@ fn an_unsold_offer_is_lowered_by_the_time_that_it_has_been_on_sale() {
         }
     });
 
-    let [sold_once, unsold, half_year, week, future, excluded] =
+    let [sold_once, unsold, half_year, fortnight, week, excluded] =
         [10, 11, 12, 13, 14, 15].map(|ix| world.odds(ix));
     assert!(
-        unsold < sold_once && unsold < half_year && half_year < future / 4.0,
+        unsold < sold_once && unsold < half_year && half_year < week / 4.0,
         "{unsold} {sold_once} {half_year}"
     );
-    assert!((0.6..1.0).contains(&(week / future)), "{}", week / future);
-    assert_eq!([excluded, world.odds(16), world.odds(17)], [future, 1.0, 1.0]);
+    assert!((0.5..1.0).contains(&(fortnight / week)), "{}", fortnight / week);
+    assert_eq!([excluded, world.odds(16), world.odds(17)], [week, 1.0, 1.0]);
     assert!(!world.model.knows(11), "exploration favours the offers that the history does not know");
 
     let moved = playbook_with(&[&[ONCE; 11][..], &["prior: {default: 0.07}"]].concat());
@@ -77,7 +85,7 @@ fn an_added_offer_counts_from_the_training_that_first_saw_it() {
     }
 
     let year_later = late_feed.retrain(&keys, |customer| {
-        customer.purchases.iter_mut().for_each(|(_, days)| days[0] += 366);
+        customer.purchases.iter_mut().for_each(|(_, days)| days[0] += 400);
     });
     assert_eq!(year_later.odds(12), year_later.odds(11));
 }
