@@ -56,7 +56,11 @@ impl Playbook {
     pub fn journey_goal(&self, journey: &Journey) -> Option<Goal> {
         let exit_outcome = || {
             let ends_journey = |outcome: &&OutcomeDefinition| {
-                journey.exits.iter().any(|exit| exit.on.as_ref() == Some(&outcome.on))
+                journey
+                    .exits
+                    .iter()
+                    .filter_map(|exit| exit.on.as_ref())
+                    .any(|on| outcome.event_type() == Some(on))
             };
             self.results.gains().find(ends_journey).map(|outcome| Goal::Outcome(outcome.id.clone()))
         };

@@ -36,13 +36,12 @@ pub struct ReportedSegment {
     pub matches: Rule,
 }
 
-/// An event that counts as an outcome, such as a purchase, renewal, churn or survey response.
+/// What counts as an outcome, such as a purchase, renewal, churn or survey response.
 #[derive(Debug)]
 pub struct OutcomeDefinition {
     /// The name in reports.
     pub id: Name,
-    /// The type of the event.
-    pub on: Name,
+    pub source: OutcomeSource,
     /// An optional filter.
     pub when: Option<Rule>,
     /// The outcome's amount, in any unit.
@@ -55,6 +54,24 @@ pub struct OutcomeDefinition {
     pub desired_direction: DesiredDirection,
     /// The scoring method, for survey responses.
     pub score: Option<SurveyScore>,
+}
+
+/// What reports an outcome.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OutcomeSource {
+    /// Events of this type.
+    Event(Name),
+    /// The rows of imported purchases.
+    Purchases,
+}
+
+impl OutcomeDefinition {
+    pub fn event_type(&self) -> Option<&Name> {
+        match &self.source {
+            OutcomeSource::Event(kind) => Some(kind),
+            OutcomeSource::Purchases => None,
+        }
+    }
 }
 
 /// A method of scoring survey responses. The overall score is the mean of their points.
@@ -81,6 +98,10 @@ impl SurveyScore {
 impl ResultRules {
     pub fn outcome(&self, id: &str) -> Option<&OutcomeDefinition> {
         self.outcomes.iter().find(|outcome| *outcome.id == *id)
+    }
+
+    pub fn of_purchases(&self) -> impl Iterator<Item = &OutcomeDefinition> {
+        self.outcomes.iter().filter(|outcome| outcome.source == OutcomeSource::Purchases)
     }
 
     /// The cost of a contact. Inbound impressions are free.

@@ -512,7 +512,7 @@ impl CampaignWait {
 /// A warning about a campaign.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
-    /// Advice: `no_control_group`, `faster_than_gateway`, `below_rate`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`,
+    /// Advice: `no_control_group`, `no_outcome`, `faster_than_gateway`, `below_rate`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`,
     /// `skips_customers`, `needs_approval`, `messages_refused`.
     pub code: EnumStr,
     /// The warning, with advice.

@@ -29,6 +29,8 @@ pub struct PurchaseLine {
     pub state: Option<PurchaseState>,
     /// Without it, a line without `ended_at` keeps a known end.
     pub ends: Option<PurchaseEnds>,
+    /// The line's total in the tenant's currency, which outcomes read as `data.amount`.
+    pub amount: Option<f64>,
 }
 
 /// The state of a purchase's order.
@@ -59,8 +61,8 @@ impl PurchaseLine {
             (_, Some(PurchaseEnds::Complete)) => RowMeaning::Complete,
             _ => RowMeaning::Partial,
         };
-        if !meaning.is_partial() && !ClusterVersion::V5.is_active() {
-            let detail = "undone purchases and `ends` need release 0.6; run `rapport cluster finalize` first";
+        if (!meaning.is_partial() || self.amount.is_some()) && !ClusterVersion::V5.is_active() {
+            let detail = "undone purchases, `ends` and `amount` need release 0.6; run `rapport cluster finalize` first";
             return Err(FieldError::new("not_finalized", detail));
         }
 
@@ -72,6 +74,7 @@ impl PurchaseLine {
             at: self.at.0,
             ended_at: self.ended_at.map(|time| time.0),
             meaning,
+            amount: self.amount,
         })
     }
 }

@@ -148,6 +148,7 @@ impl RowKind {
                 ("ends", Keyword),
                 ("state", OrderState),
                 ("order", Text),
+                ("amount", Number),
             ],
             RowKind::Consents => &[
                 ("purpose", Text),

@@ -8,10 +8,11 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::goals::{ACCEPTED, Goal};
 use playbook::outcomes::{
-    DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, ReportedSegment, ResultRules, SEGMENTS_MAX, SurveyScore,
+    DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, OutcomeSource, ReportedSegment, ResultRules, SEGMENTS_MAX,
+    SurveyScore,
 };
 use playbook::statistics::difference::DesiredDirection;
-use playbook::{EventType, Formula};
+use playbook::{DataField, EventType, Formula, TagKind};
 use std::collections::{BTreeMap, HashMap};
 
 /// Maximum outcomes per playbook. Each may be stored for every exposure of a customer.
@@ -129,11 +130,11 @@ fn outcome(
     cx: &mut CompileContext<'_>,
 ) -> Option<OutcomeDefinition> {
     let label = cx.enter("outcomes", &raw.id.value);
-    let (on, kind) = event_type(&raw.on, events, &label, cx)?;
-    let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, &label))?;
+    let (source, data) = source_and_data(raw, events, &label, cx)?;
+    let when = optional(&raw.when, |text| cx.rule_with_data(text, &data, &label))?;
     let mut formula = |text: &Option<Text>| {
         let Some(text) = text else { return Some(None) };
-        let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
+        let compiled = Formula::number(&text.value, &cx.scope().with_data(&data));
         cx.ok_or_report(compiled, text, &label).map(Some)
     };
     let amount = formula(&raw.amount)?;
@@ -152,6 +153,45 @@ fn outcome(
         cx.error(text.at, format!("{label} has a score and no amount"), "add amount, such as data.answer");
     }
     let id = cx.intern(&raw.id.value);
-    let on = Name::clone(on);
-    Some(OutcomeDefinition { id, on, when, amount, worth, within_ms, desired_direction: direction, score })
+    Some(OutcomeDefinition {
+        id,
+        source,
+        when,
+        amount,
+        worth,
+        within_ms,
+        desired_direction: direction,
+        score,
+    })
+}
+
+/// What the outcome counts, and the fields that its rule and formulas may read.
+fn source_and_data(
+    raw: &Raw,
+    events: &HashMap<Name, EventType>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<(OutcomeSource, BTreeMap<Name, DataField>)> {
+    match (&raw.on, &raw.from) {
+        (Some(on), None) => {
+            let (on, kind) = event_type(on, events, label, cx)?;
+            Some((OutcomeSource::Event(Name::clone(on)), kind.data.clone()))
+        }
+        (None, Some(from)) => {
+            cx.keyword(from, label, &[("purchases", ())])?;
+            let data = [
+                ("product".into(), DataField { kind: TagKind::Text, optional: false }),
+                ("amount".into(), DataField { kind: TagKind::Number, optional: true }),
+            ];
+            Some((OutcomeSource::Purchases, data.into()))
+        }
+        (Some(_), Some(from)) => cx.fail(
+            from.at,
+            format!("{label} has both on and from"),
+            "keep one, or declare an outcome for each",
+        ),
+        (None, None) => {
+            cx.fail(raw.id.at, format!("{label} counts nothing"), "add on: EVENT, or from: purchases")
+        }
+    }
 }

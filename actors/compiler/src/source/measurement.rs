@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::{Located, Text};
 use playbook::base::value::Value;
-#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
@@ -132,12 +131,12 @@ maps! {
         offer: Option<Text> = Text;
     }
 
-    /// An event that counts as an outcome.
+    /// An event or an imported purchase that counts as an outcome.
     OUTCOME: Outcome, named("outcome") {
         /// Its name.
         id: Text = Text, required;
-        /// The event.
-        on: Text = Text, required, title("event type"), names("events");
+        /// The event. Required without `from`.
+        on: Option<Text> = Text, title("event type"), names("events");
         /// Only while this holds. May read `data`.
         when: Option<Text> = Expression, title("rule");
         /// Its size, in any unit. May read `data`.
@@ -150,6 +149,8 @@ maps! {
         score: Option<Text> = OneOf(&["nps", "csat"]);
         /// What it gains, or loses if negative, in the tenant's currency. Reports add it to the net incremental value. May read `data`.
         worth: Option<Text> as omitted = Expression, title("formula");
+        /// Counts imported purchases in place of an event. Their `data` has `product`, and `amount` if the row has one.
+        from: Option<Text> as omitted = OneOf(&["purchases"]), since(ClusterVersion::V5);
     }
 
     /// A segment.

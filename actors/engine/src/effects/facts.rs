@@ -219,16 +219,28 @@ pub(crate) fn from_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<
 pub(crate) fn from_outcome(
     rule: &OutcomeDefinition,
     [amount, worth]: [Option<f64>; 2],
-    event: &Event,
+    occurrence: Occurrence<'_>,
     at: Timestamp,
 ) -> Fact {
     let body = FactFields::new()
         .with("outcome", &rule.id)
-        .with("event", &*event.kind)
+        .with_optional_field("event", rule.event_type())
         .with_optional_field("amount", amount)
         .with_optional_field("worth", worth);
-    let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
+    let personal = match occurrence {
+        Occurrence::Event(event) => {
+            FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source)
+        }
+        Occurrence::Purchase { product, .. } => FactFields::new().with("product", product),
+    };
     Fact { kind: FactKind::Outcome, at, body, personal }
+}
+
+/// What has reported an outcome.
+#[derive(Clone, Copy)]
+pub(crate) enum Occurrence<'a> {
+    Event(&'a Event),
+    Purchase { product: &'a Name, start: Timestamp },
 }
 
 /// An order's state after a change.

@@ -8,6 +8,7 @@ pub(crate) mod assignment;
 pub(crate) mod attribution;
 mod covariates;
 pub mod results;
+mod purchases;
 pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;
 pub(crate) mod funnel;

@@ -4,7 +4,8 @@
 //! see `command::assignment`.
 
 use crate::decision::ranking::arbitration;
-use crate::effects::{Effects, facts};
+use crate::effects::Effects;
+use crate::effects::facts::{self, Occurrence};
 use crate::inputs::{Event, Response, Turn};
 use crate::measurement::MeasurementMut;
 use crate::measurement::assignment::offer_reports;
@@ -23,6 +24,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
 use playbook::experiments::step_key;
 use playbook::offer::Offer;
+use playbook::outcomes::OutcomeDefinition;
 use playbook::phases::parse_report_id;
 use playbook::{Formula, Name, Timestamp};
 
@@ -288,7 +290,6 @@ impl MeasurementMut<'_> {
         counts
     }
 
-    /// An outcome event is emitted as a fact regardless of attribution.
     pub(crate) fn attribute_event(
         &mut self,
         event: &Event,
@@ -297,53 +298,65 @@ impl MeasurementMut<'_> {
         effects: &mut Effects,
     ) {
         let playbook = &*turn.active.playbook;
-        for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
-            let inputs = applied_event.rule_inputs(self);
-            if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
-                continue;
-            }
-            let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
-            let amount =
-                value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
-            let worth = value(&rule.worth);
-            let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
-            if !self.experiments_mut().results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes()))
-            {
-                continue;
-            }
-            let metric = format!("outcome:{}", rule.id).into();
-            let is_score = rule.score.is_some();
-            let report_outcome =
-                ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
-            let mut counts = self.assign_universal_holdouts(turn);
-            // A survey without an answer has no respondent.
-            if !is_score || amount.is_some() {
-                let is_observing = |membership: &ReportMembership| {
-                    membership.is_in_window(applied_event.at, rule.within_ms)
-                        && is_in_phase(membership, applied_event.at, turn)
-                };
-                let mut credit =
-                    |membership: &mut ReportMembership| counts.push(membership.credit(report_outcome));
-                self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
-                counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
-            }
-            let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
-            if worth.is_some() && playbook.objective.window_ms().is_some() {
-                let matched_trials = self
-                    .experiments_mut()
-                    .results
-                    .open_trials
-                    .record_outcome(applied_event.at, rule.within_ms);
-                if let Some(&(_, last_at)) = matched_trials.last() {
-                    let fields = |(offer, at): &(Name, Timestamp)| {
-                        FactFields::new().with("offer", offer).with("at", *at)
-                    };
-                    let trials: Vec<FactFields> = matched_trials.iter().map(fields).collect();
-                    fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
-                }
-            }
-            effects.emit(fact.with_counts(counts));
+        let is_reported =
+            |rule: &&OutcomeDefinition| rule.event_type().is_some_and(|kind| **kind == *event.kind);
+        for rule in playbook.results.outcomes.iter().filter(is_reported) {
+            self.attribute_outcome(rule, Occurrence::Event(event), applied_event, turn, effects);
         }
+    }
+
+    /// An outcome is emitted as a fact regardless of attribution.
+    pub(super) fn attribute_outcome(
+        &mut self,
+        rule: &OutcomeDefinition,
+        occurrence: Occurrence<'_>,
+        applied_event: &AppliedEvent<'_>,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let playbook = &*turn.active.playbook;
+        let inputs = applied_event.rule_inputs(self);
+        if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
+            return;
+        }
+        let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
+        let amount =
+            value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
+        let worth = value(&rule.worth);
+        let dedupe_key = match occurrence {
+            Occurrence::Event(event) => format!("{}\n{}\n{}", rule.id, event.source, event.id),
+            Occurrence::Purchase { product, start } => format!("{}\n{product}\n{}", rule.id, start.ms()),
+        };
+        if !self.experiments_mut().results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
+            return;
+        }
+        let metric = format!("outcome:{}", rule.id).into();
+        let is_score = rule.score.is_some();
+        let report_outcome = ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
+        let mut counts = self.assign_universal_holdouts(turn);
+        // A survey without an answer has no respondent.
+        if !is_score || amount.is_some() {
+            let is_observing = |membership: &ReportMembership| {
+                membership.is_in_window(applied_event.at, rule.within_ms)
+                    && is_in_phase(membership, applied_event.at, turn)
+            };
+            let mut credit =
+                |membership: &mut ReportMembership| counts.push(membership.credit(report_outcome));
+            self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
+            counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
+        }
+        let mut fact = facts::from_outcome(rule, [amount, worth], occurrence, applied_event.at);
+        if worth.is_some() && playbook.objective.window_ms().is_some() {
+            let matched_trials =
+                self.experiments_mut().results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+            if let Some(&(_, last_at)) = matched_trials.last() {
+                let fields =
+                    |(offer, at): &(Name, Timestamp)| FactFields::new().with("offer", offer).with("at", *at);
+                let trials: Vec<FactFields> = matched_trials.iter().map(fields).collect();
+                fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
+            }
+        }
+        effects.emit(fact.with_counts(counts));
     }
 
     /// Credits a reached goal to the journey's report, and to that of the run that entered the customer.

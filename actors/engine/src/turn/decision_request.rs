@@ -77,7 +77,7 @@ impl Customer {
 
     /// Catches up with what has changed without a turn: the exits of journeys, and holdings that have begun or run out.
     fn end_outdated_offers(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        self.as_profile().start_upcoming_rows(turn, effects);
+        self.start_upcoming_rows(turn, effects);
         self.as_journeys().apply_exits_before_offer(turn, effects);
 
         let chosen_at = self.recommendations.iter().map(|recommendation| recommendation.at).min();

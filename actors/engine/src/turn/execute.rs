@@ -34,10 +34,9 @@ impl Customer {
                 self.follow_tag_changes(turn, effects);
                 Reply::Tags(patched)
             }
-            Command::ImportPurchases(purchases) => {
-                Reply::Events(self.as_profile().on_imported_purchases(purchases, turn, effects))
-            }
+            Command::ImportPurchases(purchases) => Reply::Events(self.on_purchases(purchases, turn, effects)),
             Command::CorrectPurchases(correction) => {
+                self.start_upcoming_rows(turn, effects);
                 Reply::PurchasesCorrected(self.as_profile().on_correction(correction, turn, effects)?)
             }
             Command::SetMembership(membership) => {

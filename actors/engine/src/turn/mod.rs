@@ -18,6 +18,7 @@ mod replay;
 pub mod examples;
 mod execute;
 mod events;
+mod purchases;
 mod deliveries;
 pub mod decision_request;
 

@@ -60,7 +60,7 @@ impl TimerChanges {
 impl Customer {
     /// Runs all due work. Idempotent.
     pub(super) fn on_timer(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        self.as_profile().start_upcoming_rows(turn, effects);
+        self.start_upcoming_rows(turn, effects);
         self.process_due_orders(turn, effects);
         self.as_journeys().advance_due_journeys(turn, effects);
 

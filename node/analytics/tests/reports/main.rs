@@ -6,5 +6,6 @@ mod simulation;
 mod stop_rules;
 mod counting;
 mod known_answers;
+mod purchases;
 mod adjustment;
 mod error_rates;

@@ -104,6 +104,7 @@ pub(crate) fn finding(
                 "Without a control group, the campaign's effect can't be measured.",
             );
         }
+        ("no_outcome", ..) => Some(("Add an outcome", format!("{CONSOLE_PREFIX}/settings/outcomes"))),
         ("no_links_url", ..) => Some(("Set the address for links", general::PATH.to_owned())),
         ("no_language_tag", ..) => Some(("Choose the language attribute", general::PATH.to_owned())),
         ("no_unsubscribe_link", Some(key), _) => {

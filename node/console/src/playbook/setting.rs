@@ -223,7 +223,9 @@ impl Options {
                 let fields = playbook.events.values().flat_map(|event| &event.data);
                 let numbers =
                     fields.filter(|(_, field)| matches!(field.kind, TagKind::Int | TagKind::Number));
-                numbers.map(|(id, _)| (id.to_string(), format!("data.{id}"))).collect()
+                // Imported purchases have an `amount`.
+                let ids = BTreeSet::from_iter(numbers.map(|(id, _)| &**id).chain(["amount"]));
+                ids.into_iter().map(|id| (id.to_owned(), format!("data.{id}"))).collect()
             }
             Options::Metrics => {
                 playbook.results.outcomes.iter().map(|outcome| to_option(&outcome.id)).collect()

@@ -19,13 +19,13 @@ pub(super) fn outcomes(context: &PageContext) -> Vec<&OutcomeDefinition> {
     playbook.results.gains().filter(|outcome| is_money(playbook, outcome)).collect()
 }
 
-/// The revenue of all customers. Outcomes of one event type may count the same events, so only the largest of them is added.
+/// The revenue of all customers. Outcomes of one source may count the same sales, so only the largest of them is added.
 pub(super) fn total(outcomes: &[&OutcomeDefinition], activity: &KpiAnswer) -> f64 {
-    let mut by_event = BTreeMap::<&str, f64>::new();
+    let mut by_source = BTreeMap::new();
     for outcome in outcomes {
         let Some(counted) = activity.outcomes.get(&*outcome.id) else { continue };
-        let largest = by_event.entry(&outcome.on).or_insert(counted.amount);
+        let largest = by_source.entry(&outcome.source).or_insert(counted.amount);
         *largest = largest.max(counted.amount);
     }
-    by_event.values().fold(0.0, |sum, amount| sum + amount)
+    by_source.values().fold(0.0, |sum, amount| sum + amount)
 }

@@ -3,7 +3,7 @@
 use learning::InteractionTable;
 use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUser};
 use playbook::outcomes::OutcomeDefinition;
-use playbook::{Formula, Playbook, Rule};
+use playbook::{Formula, Name, Playbook, Rule};
 
 /// A bulk edit would otherwise bury the other warnings.
 const OFFERS_LISTED_MAX: usize = 20;
@@ -60,7 +60,7 @@ fn changed_setting(table: &InteractionTable, id: &str, playbooks: [&Playbook; 2]
 }
 
 /// The settings that determine what an outcome adds to a trial; `None` if it has no worth.
-fn valuation(outcome: &OutcomeDefinition) -> Option<(&str, &str, Option<&str>, i64)> {
+fn valuation(outcome: &OutcomeDefinition) -> Option<(&str, Option<&Name>, Option<&str>, i64)> {
     let worth = outcome.worth.as_ref().map(Formula::text)?;
-    Some((worth, &*outcome.on, outcome.when.as_ref().map(Rule::text), outcome.within_ms))
+    Some((worth, outcome.event_type(), outcome.when.as_ref().map(Rule::text), outcome.within_ms))
 }

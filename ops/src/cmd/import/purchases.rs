@@ -13,10 +13,11 @@ use node_tables::fields::RowKind;
 use std::path::PathBuf;
 
 pub const PURCHASES_HELP: &str = "\
-Columns are customer, product, at, and optionally ended_at. The customer owns the product in between, unless an event has \
+Columns are customer, product, at, and optionally ended_at and amount. The customer owns the product in between, unless an event has \
 ended it. A row whose state is undone, refunded or cancelled removes its purchase. Rows may come in any order, and repeating an import is harmless.
 
-Purchases enter no journey, place no order and count as no outcome. `rapport learning history` learns from them.";
+Purchases enter no journey and place no order. `rapport learning history` learns from them, and an outcome with \
+`from: purchases` counts them.";
 
 /// `rapport import purchases`.
 #[derive(Debug, Args)]

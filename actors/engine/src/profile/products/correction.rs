@@ -38,8 +38,6 @@ impl ProfileMut<'_> {
         effects: &mut Effects,
     ) -> Result<Corrected, CommandError> {
         self.convert_to_holdings();
-        self.start_upcoming_rows(turn, effects);
-
         let mut holdings = Holdings::clone(&self.holdings);
         let mut counts = Corrected { customer: self.id.clone(), removed: 0, added: 0, unknown_source: 0 };
 

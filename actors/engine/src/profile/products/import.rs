@@ -1,4 +1,4 @@
-//! An imported purchase is history: it enters no journey, places no order and counts as no outcome.
+//! An imported purchase is history: it enters no journey and places no order.
 
 use crate::effects::Effects;
 use crate::inputs::event::check_timestamp;
@@ -23,6 +23,9 @@ pub struct ImportedPurchase {
     /// Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "RowMeaning::is_partial")]
     pub meaning: RowMeaning,
+    /// Outcomes read it, and it is not stored. Since `ClusterVersion::V5`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub amount: Option<f64>,
 }
 
 /// What a row says about the purchase with its product and start. Since `ClusterVersion::V5`.
@@ -45,7 +48,7 @@ impl RowMeaning {
 
 impl ImportedPurchase {
     pub fn new(product: Name, at: Timestamp, ended_at: Option<Timestamp>) -> Self {
-        ImportedPurchase { product, at, ended_at, meaning: RowMeaning::Partial }
+        ImportedPurchase { product, at, ended_at, meaning: RowMeaning::Partial, amount: None }
     }
 
     /// Refuses a start that lies too far ahead. A product may have been bought any number of years ago.
@@ -58,6 +61,17 @@ impl ImportedPurchase {
             )),
             RowMeaning::Complete | RowMeaning::Undone => Ok(()),
         }
+    }
+
+    /// Whether it reports a purchase that has been made, and that `holdings` lack.
+    pub(crate) fn is_new(&self, holdings: &Holdings, now: Timestamp) -> bool {
+        self.meaning != RowMeaning::Undone
+            && !self.is_upcoming(now)
+            && holdings.lacks_row(&self.product, self.at)
+    }
+
+    fn is_upcoming(&self, now: Timestamp) -> bool {
+        self.meaning == RowMeaning::Complete && self.at > now
     }
 
     /// Whether it counts in place of an earlier row of its batch with the same product and start.
@@ -74,7 +88,7 @@ impl ImportedPurchase {
             RowMeaning::Undone => return holdings.remove_row(&self.product, self.at, self.ended_at),
         };
 
-        let kind = if is_complete && self.at > turn.now { ReportKind::Upcoming } else { ReportKind::Import };
+        let kind = if self.is_upcoming(turn.now) { ReportKind::Upcoming } else { ReportKind::Import };
         let report = Report::new(kind, self.at, self.ended_at, &turn.active.playbook);
         let is_reopened = is_complete && report.end.is_none() && holdings.reopen_row(&self.product, self.at);
         holdings.record(&self.product, report, turn.now) || is_reopened
@@ -90,7 +104,6 @@ impl ProfileMut<'_> {
         effects: &mut Effects,
     ) -> Vec<EventOutcome> {
         self.convert_to_holdings();
-        self.start_upcoming_rows(turn, effects);
         let outcomes = add_rows(self.holdings_mut(), rows, turn);
 
         if outcomes.contains(&EventOutcome::Accepted) {
@@ -100,13 +113,16 @@ impl ProfileMut<'_> {
         outcomes
     }
 
-    /// Runs on the customer's timer, and in case that is late before a decision or an import.
-    pub(crate) fn start_upcoming_rows(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        if self.holdings.next_start().is_some_and(|start| start <= turn.now) {
-            self.holdings_mut().start_rows(turn.now);
-            self.invalidate_recommendations();
-            effects.changed = true;
+    /// Returns the upcoming rows whose start has come.
+    pub(crate) fn start_due_rows(&mut self, now: Timestamp, effects: &mut Effects) -> Vec<ImportedPurchase> {
+        if self.holdings.next_start().is_none_or(|start| start > now) {
+            return Vec::new();
         }
+
+        self.invalidate_recommendations();
+        effects.changed = true;
+        let started = self.holdings_mut().start_rows(now);
+        started.into_iter().map(|(product, row)| ImportedPurchase::new(product, row.at, row.end)).collect()
     }
 }
 

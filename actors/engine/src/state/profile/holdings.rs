@@ -110,13 +110,29 @@ impl Holdings {
         self.products.values().filter_map(ProductReports::next_start).min()
     }
 
-    /// Lets the upcoming rows take effect whose start has come.
-    pub(crate) fn start_rows(&mut self, now: Timestamp) {
-        let reports = self.products.values_mut().flat_map(|reports| &mut reports.0);
-        for row in reports.filter(|report| report.is_upcoming() && report.at <= now) {
-            row.kind = ReportKind::Import;
+    /// Lets the upcoming rows take effect whose start has come, and returns them.
+    pub(crate) fn start_rows(&mut self, now: Timestamp) -> Vec<(Name, Report)> {
+        let mut started = Vec::new();
+        for (product, reports) in &mut self.products {
+            for row in reports.0.iter_mut().filter(|report| report.is_upcoming() && report.at <= now) {
+                row.kind = ReportKind::Import;
+                started.push((Name::clone(product), *row));
+            }
         }
         self.purchases.take();
+        started
+    }
+
+    /// Whether a row with this start is neither in effect, nor may have been evicted.
+    pub(crate) fn lacks_row(&self, product: &str, at: Timestamp) -> bool {
+        let reports = self.reports(product);
+        if reports.is_empty() {
+            return self.evicted_until < Some(at);
+        }
+
+        let is_full = reports.len() >= REPORTS_MAX;
+        let mut rows = reports.iter().filter(|report| report.kind == ReportKind::Import);
+        rows.all(|row| if is_full { row.at < at } else { row.at != at })
     }
 
     /// Takes back the end of an imported row. Returns whether it had one.

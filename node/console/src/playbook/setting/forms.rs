@@ -236,13 +236,14 @@ pub(super) const SETTINGS: &[Setting] = &[
         ],
     },
     Setting {
-        section: "outcomes", noun: "outcome", list: ("Outcomes", "settings/outcomes"), required: &["on"], template: "{}",
+        section: "outcomes", noun: "outcome", list: ("Outcomes", "settings/outcomes"), required: &[], template: "{}",
         groups: &[
             ("What counts", &[
                 ("on", "Event", Optional(Options::Events), ""),
+                ("from", "Or a file", Optional(Fixed(&[("purchases", "Imported purchases")])), "In place of an event."),
                 ("within", "Within", Duration, "After the contact. Empty: 30 days."),
                 ("better", "Aim", Select(Fixed(&[("more", "More of them"), ("less", "Fewer of them")])), ""),
-                ("amount", "Amount", Optional(Options::Amounts), "The event's field with its size."),
+                ("amount", "Amount", Optional(Options::Amounts), "The field with its size."),
                 ("worth", "Worth", Formula, "What one gains or loses in money, such as 25 or `data.amount * 0.3`."),
             ]),
             (MORE, &[

@@ -85,7 +85,7 @@ fn events(context: &PageContext, playbook: &Playbook) -> Markup {
 fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("outcomes", &playbook.results.outcomes)
         .column("Outcome", |outcome| Cell::text(capitalize(&humanize(&outcome.id))))
-        .column("Event", |outcome| Cell::text(&outcome.on))
+        .column("Event", |outcome| Cell::text(outcome.event_type().map_or("Imported purchases", |kind| kind)))
         .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
         .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))

@@ -1,6 +1,7 @@
 //! The reports about one product, and the rules by which one ends another. See docs/reference/holdings.md.
 
 use crate::state::profile::purchases::{DAYS_MAX, Days};
+use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -97,6 +98,12 @@ impl Report {
 
     pub(super) fn in_utc(kind: ReportKind, at: Timestamp) -> Self {
         Report { at, kind, end: None, day: at.utc_day(), is_date: false }
+    }
+
+    /// The day that it names, if it has no time.
+    pub(crate) fn bare_date(&self) -> Option<jiff::civil::Date> {
+        self.is_date
+            .then(|| Timestamp::from_ms(i64::from(self.day) * DAY_MS).local_date(&jiff::tz::TimeZone::UTC))
     }
 
     /// Whether it is dated from the sale on. A bare date on the sale's day is.
