@@ -420,11 +420,17 @@ pub(crate) fn warnings(
         let text = "it has no control group, so its effect can't be measured; set control_share (--control)";
         warnings.push(CampaignWarning { code: "no_control_group".into(), text: text.to_owned() });
     }
-    if has_control_group && playbook.results.outcomes.is_empty() && !is_service(&run.spec.purpose) {
+
+    let is_compared = has_control_group || run.settings.control_buckets > Some(0);
+    let journey = run.spec.journey.as_ref().and_then(|id| playbook.journeys.get(id));
+    let has_measure = !playbook.results.outcomes.is_empty()
+        || journey.is_some_and(|journey| journey.goals().next().is_some());
+    if is_compared && !has_measure && !is_service(&run.spec.purpose) {
         let text = "the playbook declares no outcome, so its effect can't be measured, not even later; first add \
             `outcomes: [{id: purchase, from: purchases}]` for imported purchases, or one with `on` for an event";
         warnings.push(CampaignWarning { code: "no_outcome".into(), text: text.to_owned() });
     }
+
     let gateway = playbook.adapter(&run.spec.channel).and_then(|adapter| adapter.rate);
     if let Some(rate) = gateway.filter(|rate| *rate < run.settings.per_second) {
         let text = format!("the gateway accepts {rate} messages per second, which limits the run's rate");

@@ -132,7 +132,7 @@ pub struct CampaignRunArgs {
     /// Preview the reach, the messages and any faults of configuration; nothing is decided or sent
     #[arg(long)]
     pub dry_run: bool,
-    /// Start without confirmation, even if there is no control group to measure the effect
+    /// Start without confirmation, even if there is no control group or outcome to measure the effect
     #[arg(long)]
     pub yes: bool,
     /// Start the run and exit without showing its progress

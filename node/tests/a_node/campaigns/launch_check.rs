@@ -111,6 +111,23 @@ fn a_fault_of_configuration_blocks_the_console_and_an_empty_audience_only_warns(
 }
 
 #[test]
+fn a_launch_warns_if_its_control_group_has_nothing_to_be_compared_on() {
+    let holdout = "holdouts: [{id: all, share: 0.1, salt: a}]";
+    let outcome = "outcomes: [{id: purchase, from: purchases}]";
+    for (more, share, expected) in
+        [("", 0.1, true), (holdout, 0.0, true), ("", 0.0, false), (outcome, 0.1, false)]
+    {
+        let tenant = Tenant::start(1, DAY, more);
+        let mut body = campaign("sms");
+        body["control_share"] = json!(share);
+        let is_found = codes(&tenant.post(CHECK, &body), false).contains(&"no_outcome");
+        let is_warned = tenant.post("/v1/campaigns", &body)["warnings"][0]["code"] == "no_outcome";
+        assert_eq!([is_found, is_warned], [expected; 2], "{more}, {share}");
+        tenant.stop();
+    }
+}
+
+#[test]
 fn messages_that_wait_for_the_morning_count_as_sent_and_journeys_count_their_entries() {
     let tenant = with_customers(NIGHT, 5);
     let check = tenant.post(CHECK, &campaign("sms"));

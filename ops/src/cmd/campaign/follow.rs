@@ -193,14 +193,15 @@ fn run_exists(client: &Client, run: &str) -> Result<bool, Failure> {
     }
 }
 
-/// Prints warnings before a run starts. On a terminal, asks for confirmation if there is no control group.
+/// Prints warnings before a run starts. On a terminal, asks for confirmation if its effect can't be measured.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
     let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, ..CampaignQuery::default() });
     let warnings = &client.post::<CampaignAnswer>(&path, &args.campaign_body(None))?.warnings;
     for warning in warnings {
         print_status(&format!("warning: {}", warning.text.show()));
     }
-    let is_unmeasured = warnings.iter().any(|warning| warning.code == "no_control_group");
+    let is_unmeasured =
+        warnings.iter().any(|warning| matches!(&*warning.code, "no_control_group" | "no_outcome"));
     if !is_unmeasured || args.yes || !stdin().is_terminal() {
         return Ok(());
     }
