@@ -188,6 +188,7 @@ pub fn summarise(world: &World, days: u64) {
     found.require(reasons.contains_key("not sent: not_in_audience"), "nobody left an audience overnight");
     found.require(!orders.contains(&0), "orders lack a kind of result");
     found.require(figures_of(&by_offer, charging::CONFIRMATION).sent > 0, "no sale was confirmed");
+    found.require(!world.books.reported_sales.is_empty(), "the feed reported no sale");
     let predicted = verdicts.get(&Verdict::MustSend).copied().unwrap_or(0);
     found.require(3 * predicted > total(&by_offer).sent, "under a third of the messages were predicted");
 }
@@ -205,6 +206,8 @@ fn check_totals(world: &World, by_origin: &Sums) {
         );
         let purchases = count(&kpis["total"]["outcomes"]["purchase"]["events"]);
         world.discrepancies.compare("purchases", &purchases, &world.books.purchases);
+        let imported = count(&kpis["total"]["outcomes"]["imported"]["events"]) as usize;
+        world.discrepancies.compare("imported purchases", &imported, &world.books.reported_sales.len());
         kpis
     };
     charging::check_ledger(world, &check("origin", by_origin));

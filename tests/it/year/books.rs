@@ -41,6 +41,8 @@ pub struct Books {
     pub purchases: u64,
     /// The imported purchases of a modem: the customer and the date.
     pub modems: Vec<(usize, String)>,
+    /// The distinct rows of the feed of ownership: the customer, and the product with its date.
+    pub reported_sales: Vec<(usize, String)>,
     pub households_with_router: BTreeSet<usize>,
     /// Addresses that replied STOP or unsubscribed, that bounced, and that are in the do-not-disturb register.
     pub stopped: BTreeSet<String>,
@@ -215,6 +217,15 @@ impl Books {
     pub fn record_purchase(&mut self, person: usize, hour: u64) {
         self.purchases += 1;
         self.credit(person, hour, PURCHASE_CENTS);
+    }
+
+    pub fn record_reported_sale(&mut self, person: usize, row: String) {
+        let is_same = |(other, known): &(usize, String)| {
+            self.survivor(*other) == self.survivor(person) && *known == row
+        };
+        if !self.reported_sales.iter().any(is_same) {
+            self.reported_sales.push((person, row));
+        }
     }
 
     pub fn merge(&mut self, duplicate: usize, survivor: usize) {

@@ -24,13 +24,17 @@ pub fn visit_shops(world: &mut World) {
     }
 }
 
-/// The feed has only the day of the sale, and no end.
+/// The feed has only the day of the sale, and no end. Each file arrives twice.
 pub fn report_tomorrow(world: &mut World, person: usize, product: String, sold_at: u64) {
     if [COVER, WEEK_PASS].contains(&product.as_str()) {
         world.after(DAY, move |world| {
             if !world.books.is_erased(person) {
-                let table = format!("customer,product,at\nc{person},{product},{}\n", date(sold_at));
-                world.site.import(&["purchases"], &table).assert_success();
+                let row = format!("{product},{}", date(sold_at));
+                let table = format!("customer,product,at\nc{person},{row}\n");
+                for _ in 0..2 {
+                    world.site.import(&["purchases"], &table).assert_success();
+                }
+                world.books.record_reported_sale(person, row);
             }
         });
     }

@@ -20,6 +20,7 @@ events:
   - {type: paid, data: {bill: string}}
 outcomes:
   - {id: purchase, on: bought, amount: data.amount, worth: data.amount}
+  - {id: imported, from: purchases}
 sources:
   - {id: shop, kind: folder, path: /nonexistent/shop, unknown_subjects: reject, mapping: {constants: {type: bought}}}
 channels:
