@@ -41,12 +41,20 @@ pub struct TableSchema {
     pub defaults: Vec<(&'static str, String)>,
     /// The zone of times without an offset, unless the mapping names one.
     pub zone: Option<TimeZone>,
+    /// The tenant's, which a table may write beside the amount of a purchase.
+    pub currency: Option<String>,
 }
 
 impl TableSchema {
     /// Rows that have only the fields of their kind.
     pub fn plain(kind: RowKind) -> TableSchema {
-        TableSchema { kind, declared_fields: FieldList::default(), defaults: Vec::new(), zone: None }
+        TableSchema {
+            kind,
+            declared_fields: FieldList::default(),
+            defaults: Vec::new(),
+            zone: None,
+            currency: None,
+        }
     }
 
     /// The fields that a playbook declares for these rows, without defaults.
@@ -65,7 +73,9 @@ impl TableSchema {
             }
             _ => FieldList::default(),
         };
-        TableSchema { kind, declared_fields, defaults: Vec::new(), zone: playbook.tenant.import_zone.clone() }
+        let zone = playbook.tenant.import_zone.clone();
+        let currency = Some(playbook.tenant.currency.to_string());
+        TableSchema { kind, declared_fields, defaults: Vec::new(), zone, currency }
     }
 
     /// The field that a column of this name stands for.
@@ -197,6 +207,9 @@ impl ColumnPlan {
         check_mapped_names(&header, mapping)?;
         let id_column = IdColumn::find(&header, mapping, subject)?;
 
+        let of_purchases = subject.currency.as_ref().filter(|_| subject.kind == RowKind::Purchases);
+        let currency = mapping.currency.as_ref().or(of_purchases);
+
         let mut columns = Vec::new();
         let mut nameless = Vec::new();
         for (index, name) in header.iter().enumerate() {
@@ -232,7 +245,7 @@ impl ColumnPlan {
             let clock_index = rule.clock.as_ref().map(find_clock).transpose()?;
             columns.push(PlannedColumn {
                 clock_index,
-                currency: mapping.currency.clone(),
+                currency: currency.cloned(),
                 has_complete_ends: mapping.has_complete_ends(),
                 ..PlannedColumn::new(index, name, rule, subject)?
             });

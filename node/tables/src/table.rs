@@ -635,7 +635,7 @@ mod tests {
             ("paid_at", FieldKind::Time),
         ];
         let declared_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-        TableSchema { kind: RowKind::Tags, declared_fields, defaults: Vec::new(), zone: None }
+        TableSchema { declared_fields, ..TableSchema::plain(RowKind::Tags) }
     }
 
     /// Parses a file of tags into one summary per row, or returns the detection error.

@@ -26,7 +26,7 @@ fn subject(kind: RowKind) -> TableSchema {
         ("t", FieldKind::Text),
     ];
     let free_fields = tags.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-    TableSchema { kind, declared_fields: free_fields, defaults: Vec::new(), zone: None }
+    TableSchema { declared_fields: free_fields, ..TableSchema::plain(kind) }
 }
 
 fn plan(kind: RowKind, mapping: &str, names: &str) -> Result<ColumnPlan, String> {

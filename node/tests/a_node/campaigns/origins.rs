@@ -3,7 +3,9 @@
 use super::tenant::Tenant;
 use super::{DAY, MORNING, NIGHT};
 use crate::{Json, json};
+use node_api::url::encode;
 use std::collections::BTreeSet;
+use tests::harness::wait_until;
 
 /// Continues the tenant's channels.
 const MORE: &str = r#"  text: {kind: webhook, url: "GATEWAY", sms: true, cost: 0.25}
@@ -191,4 +193,39 @@ fn a_missing_report_names_its_cause() {
         }
         tenant.stop();
     }
+}
+
+#[test]
+fn a_nightly_file_with_dates_and_amounts_counts_in_the_report_of_its_run() {
+    let tenant = Tenant::start(1, DAY, "outcomes: [{id: purchase, from: purchases, amount: data.amount}]");
+    tenant.populate([5.0; 4]);
+    send(&tenant, 4, "spring", &json!({}));
+
+    let mapping = "ends: complete\ncolumns: {Line total: {field: amount}}";
+    let path = format!("/v1/imports/purchases?mapping={}", encode(mapping));
+    let table = "customer;product;at;state;Line total
+c0;sale;2031-03-09;paid;100,00
+c0;sale;2031-03-10;paid;24,50 €
+c1;sale;2031-03-10;paid;
+c2;sale;2031-03-10;refunded;100,00
+c2;cover;2031-03-10;paid;100,00 USD
+c3;sale;2031-03-13;paid;
+";
+    let counted = || {
+        tenant.catch_up();
+        report(&tenant, "spring")["groups"][0]["outcomes"]["purchase"]["events"].take()
+    };
+
+    tenant.advance_to("2031-03-11T12:00:00Z");
+    for _ in 0..2 {
+        let answer =
+            tenant.client().send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json();
+        assert_eq!([&answer["rejected_count"], &counted()], [1, 2], "{answer}");
+    }
+    tenant.advance_to("2031-03-13T12:00:00Z");
+    wait_until("the upcoming row has counted", || counted() == 3);
+
+    let kpis = tenant.client().get("/v1/kpis?from=2031-03-10").json();
+    assert_eq!(kpis["total"]["outcomes"]["purchase"]["amount"], 24.5, "{kpis}");
+    tenant.stop();
 }

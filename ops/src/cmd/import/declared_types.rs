@@ -1,4 +1,4 @@
-//! The parts of the active playbook that imports need: the types of tags and event fields, the zone and the edition.
+//! The parts of the active playbook that imports need: the types of tags and event fields, the zone, the currency and the edition.
 
 use super::send::TransferArgs;
 use crate::client::{CallError, Client, TypedResponse};
@@ -20,9 +20,10 @@ struct Document {
     events: Vec<DeclaredEvent>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 struct Tenant {
     import_zone: Option<String>,
+    currency: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -68,8 +69,9 @@ fn to_schema(playbook: PlaybookSummary<Document>, kind: RowKind) -> TableSchema 
         }
         _ => FieldList::default(),
     };
-    let zone = document.tenant.and_then(|tenant| find_zone(&tenant.import_zone?));
-    TableSchema { kind, declared_fields, defaults: Vec::new(), zone }
+    let Tenant { import_zone, currency } = document.tenant.unwrap_or_default();
+    let zone = import_zone.and_then(|zone| find_zone(&zone));
+    TableSchema { kind, declared_fields, defaults: Vec::new(), zone, currency }
 }
 
 pub fn offer_ids(client: &Client) -> Result<BTreeSet<String>, CallError> {
