@@ -139,7 +139,7 @@ fn a_dry_run_reports_the_first_places_that_would_move_to_the_best_seller() {
     let (gain, loss) = (&shifts[0], &shifts[shifts.len() - 1]);
     assert_eq!(
         json!([gain["offer"], gain["after"], loss["offer"], loss["after"]]),
-        json!(["tv", 0.75, "mesh", 0.0])
+        json!(["tv", 0.75, "film", 0.0])
     );
     assert!(
         (0.15..0.35).contains(&gain["before"].as_f64().unwrap()),
