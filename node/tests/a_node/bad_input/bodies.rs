@@ -173,9 +173,9 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             format!("/v1/imports/purchases{action}"),
             json!({
                 "customer": "ann", "product": "router", "at": "2020-01-01T00:00:00Z",
-                "ended_at": "2021-01-01T00:00:00Z", "amount": 9.5
+                "ended_at": "2021-01-01T00:00:00Z", "state": "done", "ends": "complete", "amount": 9.5
             }),
-            &["ended_at", "amount"],
+            &["ended_at", "state", "ends", "amount"],
         )
     };
 
