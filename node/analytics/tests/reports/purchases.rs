@@ -140,6 +140,8 @@ const COUNTED_BASE_RATE: f64 = 0.7 * BASE_RATE;
 async fn measure(seed: u32, effect: f64) -> [bool; 2] {
     let mut tenant = Tenant::new(PLAYBOOK);
     let mut rng = SplitMix64::new(seed.into());
+    // Of the control group, and of the recipients.
+    let mut buyers = [0; 2];
     for number in 0..400 {
         tenant.now = day(97.0);
         let mut person = tenant.person(&format!("{seed}-{number}"), 30);
@@ -154,6 +156,7 @@ async fn measure(seed: u32, effect: f64) -> [bool; 2] {
         // Most who respond do so on the same day.
         dates
             .extend((is_sent && rng.random_bool(effect)).then(|| 100.0 + (3.0 * rng.unit().powi(3)).floor()));
+        buyers[usize::from(is_sent)] += u64::from(dates.iter().any(|date| (100.0..107.0).contains(date)));
         dates.sort_by(f64::total_cmp);
         for date in dates {
             tenant.now = day(date + 2.0);
@@ -163,13 +166,19 @@ async fn measure(seed: u32, effect: f64) -> [bool; 2] {
 
     tenant.now = day(110.0);
     let report = tenant.report(Campaign, "weekly").await;
+    assert_eq!(
+        ["control", "optimised"].map(|id| group(&report, id).outcomes["purchase"].count),
+        buyers,
+        "seed {seed}"
+    );
+
     let found = &group(&report, "optimised").outcomes["purchase"];
     let interval = found.low.expect("compared")..=found.high.expect("compared");
     let is_called = matches!(found.verdict, Some(ResultWord::Better | ResultWord::Worse));
     [is_called, interval.contains(&(effect * (1.0 - COUNTED_BASE_RATE)))]
 }
 
-/// At most 5 % of the runs may be wrong or fail to cover, and 20 % may miss the effect.
+/// At most 5 % of the runs may be wrong, 10 % fail to cover, and 20 % miss the effect. The intervals miss 5 % on average.
 async fn check(runs: u32) {
     let [mut wrong, mut found, mut covered] = [0; 3];
     for seed in 0..runs {
@@ -179,7 +188,7 @@ async fn check(runs: u32) {
         covered += u32::from(is_covered);
     }
     println!("imported purchases: of {runs} wrong {wrong}, covered {covered}, found {found}");
-    assert!(wrong <= runs / 20 && covered >= runs - runs / 20 && found >= runs - runs / 5);
+    assert!(wrong <= runs / 20 && covered >= runs - runs / 10 && found >= runs - runs / 5);
 }
 
 #[tokio::test]
