@@ -1,5 +1,6 @@
 //! Proposes a complete mapping for an export, from the names of its columns and from its cells.
 
+mod amounts;
 pub mod consents;
 pub mod links;
 mod purchases;
@@ -92,6 +93,7 @@ impl ProposedMapping {
             }
         } else if schema.kind == RowKind::Purchases {
             mapping.complete_purchases(export);
+            schema.currency.iter().for_each(|currency| mapping.assign_amount(export, currency));
         }
         mapping.mark_excel_days(export);
         mapping

@@ -29,6 +29,11 @@ use shop::Shop;
 pub const CATALOGUE: &str = "products";
 /// The lawful bases that can replace a consent to marketing and profiling.
 pub const BASES: [&str; 3] = ["legitimate_interest", "contract", "public_task"];
+const OUTCOME: &str = "
+# Campaigns are measured by the purchases that you import, among their recipients and their control groups.
+outcomes:
+  - {id: purchase, from: purchases, amount: data.amount}
+";
 const PLAYBOOK_FILE: &str = "playbook.yaml";
 
 /// The operator's files and choices.
@@ -91,7 +96,11 @@ impl Setup {
             }
             None => Attributes::derive(None),
         };
-        let policies = inputs.basis.as_deref().map(|basis| setup.declare_basis(basis)).unwrap_or_default();
+        let mut sections =
+            inputs.basis.as_deref().map(|basis| setup.declare_basis(basis)).unwrap_or_default();
+        if inputs.purchases.is_some() {
+            sections += OUTCOME;
+        }
 
         // The users' texts are inserted last, so that nothing in them is replaced.
         let playbook = |currency: &str, offers: &str| {
@@ -107,7 +116,7 @@ impl Setup {
             };
             vec![(
                 PLAYBOOK_FILE.to_owned(),
-                [head, &attributes.declarations(), &tail.replace("OFFERS", offers), &policies].concat(),
+                [head, &attributes.declarations(), &tail.replace("OFFERS", offers), &sections].concat(),
             )]
         };
         if let Some(export) = &inputs.products {
@@ -127,8 +136,10 @@ impl Setup {
         }
 
         if let Some((export, mut mapping)) = purchases {
+            mapping.assign_amount(export, &setup.currency);
             setup.report("purchases", export, &mapping);
-            match history::check(export, &mapping, None) {
+            let stated = Mapping { currency: Some(setup.currency.clone()), ..Mapping::default() };
+            match history::check(export, &mapping, stated) {
                 Ok(table) => mapping.settings.extend(table.settled_formats),
                 Err(error) => setup.warnings.push(format!("before you import the purchases: {error}")),
             }

@@ -10,7 +10,7 @@ use crate::order_states::{OrderState, is_state_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A column with such a name may mean something else: `State` is often a region.
-pub(super) const FIELDS_BY_CELLS: [&str; 3] = ["state", "order", "ends"];
+pub(super) const FIELDS_BY_CELLS: [&str; 4] = ["state", "order", "ends", "amount"];
 const END_STEMS: &str = "end expir until terminat churn";
 const DATE_STEMS: &str = "date dt datum fecha";
 /// Times that follow the purchase.

@@ -50,13 +50,15 @@ impl Tally {
     }
 }
 
+/// `stated` may have a currency, and a format of dates.
 pub(super) fn check(
     export: &Export,
-    mapping: &ProposedMapping,
-    dates: Option<DateStyle>,
+    proposal: &ProposedMapping,
+    stated: Mapping,
 ) -> Result<Table, TableError> {
-    let mapping = Mapping::parse(&mapping.to_string()).map_err(TableError::Format)?;
-    export.table(&Mapping { dates, ..mapping }, &TableSchema::plain(RowKind::Purchases))
+    let mapping = Mapping::parse(&proposal.to_string()).map_err(TableError::Format)?;
+    let mapping = Mapping { currency: stated.currency, dates: stated.dates, ..mapping };
+    export.table(&mapping, &TableSchema::plain(RowKind::Purchases))
 }
 
 /// For each product, whether its owners have no use for another. Most have too few purchases to show that, so their family decides.
@@ -66,8 +68,8 @@ pub(super) fn find_lasting(
     file: &ProductFile,
 ) -> Result<Vec<bool>, TableError> {
     // Whether two days differ does not depend on the order of day and month.
-    let table =
-        check(export, mapping, None).or_else(|_| check(export, mapping, Some(DateStyle::default())))?;
+    let day_first = Mapping { dates: Some(DateStyle::default()), ..Mapping::default() };
+    let table = check(export, mapping, Mapping::default()).or_else(|_| check(export, mapping, day_first))?;
     let tallies = count(export, &table, file)?;
 
     let column = file.columns.iter().position(|column| column == "family");

@@ -183,3 +183,24 @@ fn another_basis_needs_every_objection_to_be_understood() {
     );
     assert!(Setup::new(&of(BUYERS, LAMPS, "")).unwrap().consent_mappings.is_empty());
 }
+
+#[test]
+fn the_amount_is_that_of_a_line_and_never_costs_a_purchase() {
+    let amount_of = |columns: &str, first: &str, second: &str| {
+        let orders = format!(
+            "Customer;SKU;Date;{columns}\nann;lamp;2026-01-01;{first}\nann;desk;2026-01-01;{second}\n"
+        );
+        let setup = Setup::new(&of("", LAMPS, &orders)).unwrap();
+        assert!(
+            setup.files[0].1.contains("from: purchases")
+                && !setup.warnings.concat().contains("before you import")
+        );
+        let mapping = Mapping::parse(&setup.purchases_mapping.unwrap()).unwrap();
+        mapping.listed_columns().find(|name| mapping.target(name) == Some("amount")).cloned()
+    };
+    assert_eq!(amount_of("Total;Price", "110;20,50 €", "110;89,50 €").as_deref(), Some("Price"));
+    assert_eq!(amount_of("Total;Qty;Price", "40;2;20", "90;1;90").as_deref(), Some("Total"));
+    assert_eq!(amount_of("Total;Qty;Price", "130;2;20", ";1;90"), None);
+    assert_eq!(amount_of("Amount", "20 USD", "90"), None);
+    assert_eq!(amount_of("Amount", "1.200", "90"), None);
+}
