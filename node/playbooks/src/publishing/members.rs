@@ -6,6 +6,7 @@ use crate::versions::build_features::check_build;
 use crate::{PlaybookError, Playbooks};
 use cluster::NodeId;
 use cluster::options::Timings;
+use cluster::state::Refusal;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use node_api::limits::elide_middle;
@@ -60,15 +61,17 @@ async fn compile_error(playbooks: &Playbooks, id: &str) -> Result<Option<String>
 /// Waits until a majority of the running members, this one included, have compiled a playbook. Returns those that have not.
 ///
 /// # Errors
-/// [`PlaybookError::MemberFailed`] and [`PlaybookError::MembersLate`].
+/// [`PlaybookError::MemberFailed`], [`PlaybookError::MembersLate`] and [`PlaybookError::Refused`].
 pub(crate) async fn compile_everywhere(router: &Router, id: &str) -> Result<Vec<String>, PlaybookError> {
     let compile = async |node| router.relay(&node, WorkKind::Compile, id.into(), COMPILE_TIMEOUT).await.ok();
-    wait_for_majority(|| running_peers(router), compile).await
+    let has_leader = || router.node().ownership().view().leader.is_some();
+    wait_for_majority(|| running_peers(router), has_leader, compile).await
 }
 
 /// `compile` returns a member's compile error, which is empty after a success. `None` is silence.
 async fn wait_for_majority(
     running_peers: impl Fn() -> Vec<NodeId>,
+    has_leader: impl Fn() -> bool,
     compile: impl AsyncFn(NodeId) -> Option<Vec<u8>>,
 ) -> Result<Vec<String>, PlaybookError> {
     let deadline = Instant::now() + MAJORITY_TIMEOUT;
@@ -96,6 +99,10 @@ async fn wait_for_majority(
         let late = Vec::from_iter(late(&compiled).iter().map(NodeId::to_string));
         if late.len() * 2 <= peers.len() {
             return Ok(late);
+        }
+        // Without a leader, dead members still count as running, and nothing could be committed.
+        if !has_leader() {
+            return Err(PlaybookError::Refused(Refusal::NoLeader));
         }
         if Instant::now() + COMPILE_RETRY_PAUSE >= deadline {
             return Err(PlaybookError::MembersLate(late));
@@ -147,7 +154,7 @@ mod tests {
             Some(Vec::new())
         };
 
-        let outcome = match wait_for_majority(|| peers.clone(), compile).await {
+        let outcome = match wait_for_majority(|| peers.clone(), || true, compile).await {
             Ok(late) => format!("late: {}", late.join(", ")),
             Err(PlaybookError::MembersLate(late)) => format!("refused: {}", late.join(", ")),
             Err(error) => panic!("{error}"),
