@@ -30,6 +30,7 @@ scylla:
 # Secrets that must exist before the installation.
 secrets:
   scylla: rapport-scylla        # keys `user` and `password`; the role needs CREATE, SELECT and MODIFY. Empty: no password
+  scyllaBulk: ""                # keys `user` and `password`: the role of bulk work and scans. Empty: the same role
   scyllaTls: ""                 # key `ca.crt`: the CA of the servers' certificates. Empty: no TLS
   scyllaClient: ""              # keys `tls.crt` and `tls.key`, for servers that require a client certificate
   admin: rapport-admin          # key `token`: the admin token

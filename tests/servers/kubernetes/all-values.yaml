@@ -13,6 +13,7 @@ podSecurityContext: {runAsUser: 1001, fsGroup: null}
 securityContext: {readOnlyRootFilesystem: true}
 scylla: {servers: "db1:9042,db2:9042", keyspace: crm, copies: 1}
 secrets:
+  scyllaBulk: db-bulk
   scyllaTls: db-ca
   scyllaClient: db-client
   http: front

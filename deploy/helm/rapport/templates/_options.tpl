@@ -32,9 +32,11 @@ A container's variables, each once. In rising priority: the options in `.default
   {{- if get $.secrets $what }}{{ $layers = append $layers $files }}{{ end }}
 {{- end }}
 {{- $env := dict }}
-{{- with $secret := .secrets.scylla }}
-  {{- range list "user" "password" }}
-    {{- $_ := set $env (print "SCYLLA_" . | upper) (printf "valueFrom: {secretKeyRef: {name: %q, key: %s}}" $secret .) }}
+{{- range $prefix, $secret := dict "SCYLLA_" .secrets.scylla "SCYLLA_BULK_" .secrets.scyllaBulk }}
+  {{- if $secret }}
+    {{- range list "user" "password" }}
+      {{- $_ := set $env (print $prefix . | upper) (printf "valueFrom: {secretKeyRef: {name: %q, key: %s}}" $secret .) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- range append $layers .values.options }}
