@@ -123,7 +123,7 @@ fn other_sections(file: &ProductFile) -> String {
     );
 
     let mut sizes = HashMap::new();
-    for product in &file.products {
+    for product in file.products.iter().filter(|product| product.is_available) {
         let family =
             position("family").map(|index| &product.cells[index]).filter(|family| !family.is_empty());
         *sizes.entry(family.unwrap_or(&product.id)).or_insert(0) += 1;

@@ -204,3 +204,10 @@ fn the_amount_is_that_of_a_line_and_never_costs_a_purchase() {
     assert_eq!(amount_of("Amount", "20 USD", "90"), None);
     assert_eq!(amount_of("Amount", "1.200", "90"), None);
 }
+
+#[test]
+fn a_family_that_is_sold_out_does_not_shorten_the_list() {
+    let rows = (0..40).map(|number| format!("p{number},P,F{0},9,{0}\n", number % 5));
+    let products = format!("SKU,Name,Category,Price,Stock\n{}", String::from_iter(rows));
+    assert!(Setup::new(&of("", &products, "")).unwrap().files[0].1.contains("family_max: 4"));
+}
