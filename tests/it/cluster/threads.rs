@@ -7,6 +7,9 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs;
 
+const SINGLE_THREADS: [&str; 7] =
+    ["peers-control", "delivery", "analytics", "scans", "timers", "feeds", "imports"];
+
 #[test]
 fn large_nodes_serve_import_and_count_on_named_threads() {
     tests::needs!("cql");
@@ -27,10 +30,15 @@ fn large_nodes_serve_import_and_count_on_named_threads() {
     traffic.end().audit(fleet.node(1).client());
 
     if cfg!(target_os = "linux") {
-        let threads = until("the list of threads", || thread_counts(fleet.node(0).pid()));
-        let pools = ["http", "turns", "peers", "cql"].map(|name| threads.get(name).copied());
-        assert_eq!(pools, [16, 16, 8, 16].map(Some), "{threads:?}");
-        for name in ["peers-control", "delivery", "analytics", "scans", "timers", "feeds", "imports"] {
+        // A runtime's temporary threads for blocking calls, such as the lookup of a host, have its name too.
+        let threads = until("pools of 16, 16, 8 and 16 threads", || {
+            thread_counts(fleet.node(0).pid()).filter(|threads| {
+                let pools = ["http", "turns", "peers", "cql"].map(|name| threads.get(name).copied());
+                pools == [16, 16, 8, 16].map(Some)
+                    && SINGLE_THREADS.iter().all(|name| threads.get(*name) <= Some(&1))
+            })
+        });
+        for name in SINGLE_THREADS {
             assert_eq!(threads.get(name), Some(&1), "{name}: {threads:?}");
         }
     }
