@@ -22,8 +22,8 @@ fn a_folder_on_the_new_release_reaches_the_customers_of_the_previous_one() {
         "{{id: crm, kind: folder, path: incoming, rows: tags, settle: 1s, node: {}}}",
         fleet.name(NEW)
     );
-    fs::write(playbook.join("all.yaml"), format!("tags: [{{id: score, type: int}}]\nsources: [{source}]\n"))
-        .unwrap();
+    let sections = "tags: [{id: score, type: int}]\noffers: [{id: pass, value: {clv: 1}}]";
+    fs::write(playbook.join("all.yaml"), format!("{sections}\nsources: [{source}]\n")).unwrap();
     publish(&fleet, &playbook);
     let rows = String::from_iter((0..CUSTOMERS).map(|number| format!("c{number},{number}\n")));
     fs::write(folder.join("scores.csv"), format!("customer,score\n{rows}")).unwrap();
