@@ -140,7 +140,7 @@ impl Attribute {
         Attribute { id, kind, declaration, column: None, reason: column_type.reason_for_text() }
     }
 
-    /// What the customers' table holds is not said to anybody until its user words a reason.
+    /// No reason or script names a column of the customers' table until the user writes a reason for it.
     fn with_column(self, column: &str) -> Attribute {
         let keys = self.declaration.strip_suffix('}').unwrap_or(&self.declaration);
         // Only a recipe's attribute has a reason, as its last key.
