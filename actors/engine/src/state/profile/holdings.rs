@@ -26,6 +26,9 @@ pub struct Holdings {
     evicted_until: Option<Timestamp>,
     #[serde(skip)]
     purchases: OnceLock<Purchases>,
+    /// Every decision asks for it, and a customer can have thousands of products.
+    #[serde(skip)]
+    next_start: OnceLock<Option<Timestamp>>,
 }
 
 impl PartialEq for Holdings {
@@ -107,7 +110,7 @@ impl Holdings {
 
     /// The earliest start of an upcoming row.
     pub(crate) fn next_start(&self) -> Option<Timestamp> {
-        self.products.values().filter_map(ProductReports::next_start).min()
+        *self.next_start.get_or_init(|| self.products.values().filter_map(ProductReports::next_start).min())
     }
 
     /// Lets the upcoming rows take effect whose start has come, and returns them.
@@ -119,7 +122,7 @@ impl Holdings {
                 started.push((Name::clone(product), *row));
             }
         }
-        self.purchases.take();
+        self.forget_derived();
         started
     }
 
@@ -202,7 +205,12 @@ impl Holdings {
         if reports.0.is_empty() {
             self.products.remove(product);
         }
-        self.purchases.take();
+        self.forget_derived();
         is_changed
+    }
+
+    fn forget_derived(&mut self) {
+        self.purchases.take();
+        self.next_start.take();
     }
 }
