@@ -3,8 +3,10 @@
 use super::Inputs;
 use super::shop::KPI;
 use node_tables::TableError;
+use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
+use node_tables::id_column::IdColumn;
 use node_tables::mapping::Mapping;
 use node_tables::products::propose;
 use node_tables::proposal::ProposedMapping;
@@ -27,18 +29,16 @@ pub(super) fn link(
     let mut questions = Vec::new();
 
     if let Some(customers) = &inputs.customers {
-        let named = inputs
-            .customer_id
-            .as_ref()
-            .map(|id| Mapping { customer: Some(id.clone()), ..Mapping::default() });
-        let preferred = match &named {
-            Some(named) => {
-                Vec::from_iter(customers.columns().iter().position(|name| named.is_id_column(name)))
-            }
-            None => ProposedMapping::empty(customers, RowKind::Tags).id_candidates(),
+        let named = Mapping { customer: inputs.customer_id.clone(), ..Mapping::default() };
+        let allows_other_keys = named.customer.is_none();
+        let preferred = if allows_other_keys {
+            ProposedMapping::empty(customers, RowKind::Tags).id_candidates()
+        } else {
+            let id = IdColumn::find(customers.columns(), &named, &TableSchema::plain(RowKind::Tags));
+            vec![id.map_err(|error| (RowKind::Tags, TableError::Format(error)))?.index]
         };
         let taken = times.iter().copied().chain(mapping.column_of("product")).collect();
-        let hints = LinkHints { preferred, allows_other_keys: named.is_none(), expected: mapping.id, taken };
+        let hints = LinkHints { preferred, allows_other_keys, expected: mapping.id, taken };
 
         let link = find_link(customers, purchases, &hints);
         questions.extend(link.and_then(|link| question(link, customers, purchases, "Customer ID")));

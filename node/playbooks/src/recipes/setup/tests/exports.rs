@@ -211,3 +211,13 @@ fn a_family_that_is_sold_out_does_not_shorten_the_list() {
     let products = format!("SKU,Name,Category,Price,Stock\n{}", String::from_iter(rows));
     assert!(Setup::new(&of("", &products, "")).unwrap().files[0].1.contains("family_max: 4"));
 }
+
+#[test]
+fn a_misspelled_id_is_blamed_on_the_customers_and_not_on_their_orders() {
+    let exports = of(BUYERS, LAMPS, "Customer,SKU,Date\nann,lamp,2026-01-05\n");
+    let (kind, error) =
+        Setup::new(&Inputs { customer_id: Some("Custmer".to_owned()), ..exports }).unwrap_err();
+
+    assert_eq!(kind, RowKind::Tags);
+    assert_eq!(error.to_string(), "no column is called Custmer; the file has Customer ID, Email");
+}
