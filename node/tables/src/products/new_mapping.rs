@@ -120,11 +120,8 @@ fn assign_sale_columns(export: &Export, proposal: &mut ProposedMapping) {
         let name = &export.columns()[index];
         let is_stock = has_part(name, "stock inventory bestand existencia estoque onhand quantity qty")
             && !has_part(name, "safety low min max reorder code id manage outof per pack photo sold");
-        let counts =
-            Vec::from_iter(sample(export, index).filter(|_| is_stock).map(|cell| sale::count(&cell)));
 
-        // A shop that does not count its stock exports zeros.
-        if !counts.contains(&None) && counts.iter().any(|count| *count > Some(0.0)) {
+        if is_stock && holds_counts(export, index) {
             proposal.rules[index] = json!({"field": sale::STOCK});
         } else if (has_part(name, STATUS_PARTS) || has_part(name, sale::WITHHELD_PARTS))
             && !has_part(name, "tax")
@@ -188,6 +185,12 @@ fn holds_amounts(export: &Export, index: usize) -> bool {
     let is_amount = |cell: &str| amount(cell, Decimal::Point).or(amount(cell, Decimal::Comma)).is_some();
     sample(export, index).take(1).all(|cell| is_amount(&cell))
         && !has_part(&export.columns()[index], "date start end")
+}
+
+/// A shop that does not count its stock exports zeros.
+fn holds_counts(export: &Export, index: usize) -> bool {
+    let counts = Vec::from_iter(sample(export, index).map(|cell| sale::count(&cell)));
+    !counts.contains(&None) && counts.iter().any(|count| *count > Some(0.0))
 }
 
 fn may_hold_times(export: &Export, index: usize) -> bool {

@@ -59,9 +59,9 @@ impl Setup {
         let others = (0..export.columns().len()).filter(|index| {
             *index != id && (!used.contains(index) || columns.iter().any(|column| column.index == *index))
         });
-        let unclear = others.filter(|index| ConsentColumn::is_unclear(export, *index));
+        let unclear = others.filter(|index| has_basis && ConsentColumn::is_unclear(export, *index));
         let unclear = Vec::from_iter(unclear.map(|index| export.columns()[index].as_str())).join(", ");
-        if has_basis && !unclear.is_empty() {
+        if !unclear.is_empty() {
             return Err(TableError::Format(format!(
                 "another lawful basis would override the objections that these columns may hold: {unclear}. Give each a name such as \
                 Marketing consent or Do not contact, with yes and no as its cells, or remove it"
