@@ -57,6 +57,8 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
     };
     upload(&table);
     browser.see("This file changes nothing");
+    upload("SKU,Status\nCover-1,active\nCover-2,parked\n");
+    browser.see("in Status, these count as for sale: parked");
     upload(&table.replace("Cover 3,Cover,23.9", "Cover 3,Cover,11.5"));
     browser.see("Prices vanish or halve");
     browser.check_page("product-table-changes");

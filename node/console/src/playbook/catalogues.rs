@@ -22,7 +22,7 @@ use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::ids::unique_slug;
 use node_tables::mapping::Mapping;
-use node_tables::products::new_mapping::new_mapping;
+use node_tables::products::new_mapping::{new_mapping, warn_of_missing};
 use node_tables::products::{ProductFile, spreadsheet};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
@@ -70,9 +70,10 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
         (catalogue.to_owned(), before.clone(), upload.export.clone(), (context.core.clock)());
     let refresh = run_blocking(&form, "file", move || {
         let conventions = conventions(&files);
-        let proposal = new_mapping(&export, &Mapping::default(), &conventions.kpi)?;
+        let mut proposal = new_mapping(&export, &Mapping::default(), &conventions.kpi)?;
         let file = ProductFile::read_new(&export, &proposal, &conventions, now)?;
         if !catalogues(&files).iter().any(|entry| entry.id.value == id) {
+            warn_of_missing(&export, &mut proposal);
             let stem =
                 unique_slug(&id, |stem| files.iter().any(|(name, _)| name.split('.').next() == Some(stem)));
             files.push((
@@ -80,9 +81,12 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
                 declaration(&id, &format!("{stem}.csv"), &first_defaults(&file, &conventions.kpi)),
             ));
         }
-        Ok((file.description.clone(), Refresh::new(&files, &id, file, now).map_err(TableError::Format)?))
+
+        let description = file.description.clone();
+        let refresh = Refresh::new(&files, &id, file, now).map_err(TableError::Format)?;
+        Ok((description, proposal.warnings, refresh))
     });
-    let Some((description, refresh)) = refresh.await else { return list_page(&context, &form) };
+    let Some((description, warnings, refresh)) = refresh.await else { return list_page(&context, &form) };
 
     let may_save = refresh.files != before && refresh.errors.is_empty();
     if may_save && form.text("do") == "save" && (refresh.objections.is_empty() || form.has("force")) {
@@ -98,6 +102,7 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
             @if refresh.files.len() > before.len() {
                 (ui::notice(Tone::Info, "The catalogue is new. An acceptance orders nothing until its defaults name an order."))
             }
+            @for warning in &warnings { (ui::notice(Tone::Warn, html! { "Products: " bdi { (warning) } "." })) }
             (changes(&context, &refresh))
             (upload.preview())
             @for line in description.lines() { p.quiet { bdi { (capitalize(line)) } "." } }

@@ -53,6 +53,17 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
         proposal.assign(index, "price");
     }
 
+    proposal.mark_excel_days(export);
+    if let Some(decimal) =
+        given.decimal.map_or_else(|| settle_decimal(export, &proposal), |given| Ok(Some(given)))?
+    {
+        proposal.settings.push(("decimal", if decimal == Decimal::Comma { "," } else { "." }.into()));
+    }
+    Ok(proposal)
+}
+
+/// For a new catalogue. An existing one keeps the columns that a file lacks.
+pub fn warn_of_missing(export: &Export, proposal: &mut ProposedMapping) {
     let is_named_by_id = proposal.id.is_some_and(|id| has_part(&export.columns()[id], "name title"));
     if proposal.column_of("title").is_none() && !is_named_by_id {
         proposal.warnings.push(
@@ -64,14 +75,6 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
             "no column is named like their price, so they are ordered without one; call one Price".to_owned(),
         );
     }
-
-    proposal.mark_excel_days(export);
-    if let Some(decimal) =
-        given.decimal.map_or_else(|| settle_decimal(export, &proposal), |given| Ok(Some(given)))?
-    {
-        proposal.settings.push(("decimal", if decimal == Decimal::Comma { "," } else { "." }.into()));
-    }
-    Ok(proposal)
 }
 
 /// Lines about the columns that a new mapping would apply, and this one skips.
@@ -148,7 +151,7 @@ fn assign_status(export: &Export, proposal: &mut ProposedMapping, index: usize) 
     cells.retain(|cell| sale::judge(name, cell).is_none());
     if !cells.is_empty() {
         proposal.warnings.push(format!(
-            "in {name}, these count as for sale: {}. If one is not, list it as false in the mapping's `values`, and refresh the products",
+            "in {name}, these count as for sale: {}. If one is not, write inactive for it in the file, or list it as false in a mapping's `values`, and refresh the products",
             Vec::from_iter(cells).join(", ")
         ));
     }

@@ -8,7 +8,7 @@ use compiler::compile::compile;
 use node_tables::TableError;
 use node_tables::export::Export;
 use node_tables::mapping::Mapping;
-use node_tables::products::new_mapping::new_mapping;
+use node_tables::products::new_mapping::{new_mapping, warn_of_missing};
 use node_tables::products::{ProductFile, usual_currency};
 use node_tables::proposal::ProposedMapping;
 use playbook::base::timestamp::DAY_MS;
@@ -43,6 +43,7 @@ impl Setup {
     ) -> Result<(), TableError> {
         let export = shop.export;
         let mut proposal = new_mapping(export, &shop.given, KPI)?;
+        warn_of_missing(export, &mut proposal);
         if let Some(currency) = usual_currency(export, &proposal).filter(|_| inputs.currency.is_none()) {
             currency.clone_into(&mut self.currency);
         }
