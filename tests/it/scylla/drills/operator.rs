@@ -168,7 +168,7 @@ impl Operator {
     /// One for each node that has written to the journal.
     fn journal_files(&self) -> Vec<String> {
         let paths = fs::read_dir(self.offsite.path()).unwrap().map(|file| file.unwrap().path());
-        let journals = paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "journal"));
+        let journals = paths.filter(|path| path.file_prefix().is_some_and(|prefix| prefix == "journal"));
         journals.map(|path| path.to_str().unwrap().to_owned()).collect()
     }
 
