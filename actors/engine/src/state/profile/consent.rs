@@ -13,6 +13,7 @@ use playbook::lawful::{DefaultBases, needs_consent};
 use playbook::{Playbook, Timestamp, Vocabulary};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The purpose for profiling. Without it, decisions use only the request context.
 pub const PROFILING: &str = "profiling";
@@ -130,7 +131,8 @@ impl Consents {
             })
         };
         if record.state.is_opt_out() && is_same_name(&record.channel, ANY_CHANNEL) {
-            return self.records.iter().any(|other| is_contradicted(&other.channel));
+            let channels = BTreeSet::from_iter(self.records.iter().map(|other| &other.channel));
+            return channels.into_iter().any(|channel| is_contradicted(channel));
         }
         is_contradicted(&record.channel)
     }
@@ -156,12 +158,11 @@ impl Consents {
         // A source may reverse its denial for the grant's channel, and with it those for the siblings.
         let is_reversal = same_purpose().any(|record| is_own_denial(record) && overlaps(record, undated));
 
+        let grants = Vec::from_iter(same_purpose().filter(|record| record.state == ConsentState::Granted));
         let is_granted_since = |opt_out: &ConsentRecord, channel: &str| {
-            same_purpose().any(|record| {
-                record.state == ConsentState::Granted
-                    && precedence(record) > precedence(opt_out)
-                    && covers(&record.channel, channel)
-            })
+            grants
+                .iter()
+                .any(|grant| precedence(grant) > precedence(opt_out) && covers(&grant.channel, channel))
         };
         let holds_on = |opt_out: &ConsentRecord, channel: &str| {
             applies(opt_out, channel, Some(playbook)) && !is_granted_since(opt_out, channel)
