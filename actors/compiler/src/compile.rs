@@ -83,7 +83,7 @@ const CANONICAL_BYTES_MAX: usize = 256 << 20;
 /// Default limit on offers of one family in a decision.
 const FAMILY_MAX_DEFAULT: usize = 3;
 /// Upper limit on required approvals.
-const APPROVALS_MAX: usize = 5;
+const APPROVALS_MAX: i64 = 5;
 
 /// A compiled playbook with its warnings.
 #[derive(Debug)]
@@ -546,12 +546,7 @@ fn family_max(source: &Source, cx: &mut CompileContext<'_>) -> usize {
 }
 
 fn approvals(key: &str, raw: Option<&Located<i64>>, cx: &mut CompileContext<'_>) -> usize {
-    let Some(raw) = raw else { return 0 };
-    usize::try_from(raw.value).ok().filter(|count| *count <= APPROVALS_MAX).unwrap_or_else(|| {
-        let fix = format!("give a number from 0 to {APPROVALS_MAX}");
-        cx.error(raw.at, format!("{key} is {}", raw.value), fix);
-        0
-    })
+    raw.and_then(|raw| cx.check_range(raw, 0, APPROVALS_MAX, key)).unwrap_or(0) as usize
 }
 
 fn canonical(source: &Source) -> Vec<u8> {

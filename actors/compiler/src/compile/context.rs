@@ -516,13 +516,13 @@ impl<'a> CompileContext<'a> {
     }
 
     /// Checks that a number is within `min..=max`.
-    pub fn check_range(
+    pub fn check_range<T: Copy + PartialOrd + Display>(
         &mut self,
-        number: &Located<f64>,
-        min: f64,
-        max: f64,
+        number: &Located<T>,
+        min: T,
+        max: T,
         label: impl Display,
-    ) -> Option<f64> {
+    ) -> Option<T> {
         if (min..=max).contains(&number.value) {
             return Some(number.value);
         }

@@ -188,13 +188,8 @@ fn stop_rule(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Stop
 /// Returns `None` if the number is invalid, and `Some(None)` if it is unset.
 fn contacts_max(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Option<u32>> {
     let Some(limit) = &raw.contacts_max else { return Some(None) };
-    match u32::try_from(limit.value) {
-        Ok(number @ 1..) => Some(Some(number)),
-        _ => {
-            let message = format!("{label}: contacts_max is {}", limit.value);
-            cx.fail(limit.at, message, format!("give a number from 1 to {}", u32::MAX))
-        }
-    }
+    let number = cx.check_range(limit, 1, i64::from(u32::MAX), format_args!("{label}: contacts_max"))?;
+    Some(Some(number as u32))
 }
 
 /// Returns `None` if the budget is invalid, and `Some(None)` if it is unset.

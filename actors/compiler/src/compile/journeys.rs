@@ -646,7 +646,8 @@ impl JourneyCompiler<'_, '_> {
             }
         };
         let then = self.target(&raw.then, cx);
-        let times_max = optional(&raw.max, |max| repeat_limit(max, label, cx))?;
+        let times_max = optional(&raw.max, |max| cx.check_range(max, 1, 100, format_args!("{label}: max")))?;
+        let times_max = times_max.map(|times| times as u32);
         let counts_from_sending = raw.from.as_ref().is_some_and(|from| from.value == "sent");
         Some(NoResponseTransition { after_ms: after_ms?, counts_from_sending, then: then?, times_max })
     }
@@ -884,14 +885,6 @@ fn reentry_unit(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option
         cx.error(text.at, format!("{label}: reentry is {}", text.value), fix);
     }
     unit
-}
-
-fn repeat_limit(max: &Located<i64>, label: &str, cx: &mut CompileContext<'_>) -> Option<u32> {
-    let times = u32::try_from(max.value).ok().filter(|times| (1..=100).contains(times));
-    if times.is_none() {
-        cx.error(max.at, format!("{label}: max is {}", max.value), "give a number from 1 to 100");
-    }
-    times
 }
 
 /// A step's source position, for diagnostics about the step graph.

@@ -134,10 +134,7 @@ fn cost(
 
 fn limit(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderLimit> {
     let raw = order.limit.as_ref()?;
-    if !(0..=LIMIT_MAX).contains(&raw.count.value) {
-        let message = format!("{label}: the count of its limit is {}", raw.count.value);
-        return cx.fail(raw.count.at, message, format!("give a number from 0 to {LIMIT_MAX}"));
-    }
+    let count = cx.check_range(&raw.count, 0, LIMIT_MAX, format_args!("{label}: the count of its limit"))?;
     let window = match (&raw.calendar, &raw.rolling) {
         (None, None) => CapWindow::Lifetime,
         (Some(unit), None) => CapWindow::Calendar(cx.keyword(unit, label, &CalendarUnit::NAMES)?),
@@ -150,7 +147,7 @@ fn limit(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderL
             );
         }
     };
-    Some(OrderLimit { count: raw.count.value as usize, window })
+    Some(OrderLimit { count: count as usize, window })
 }
 
 fn budget(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderBudget> {

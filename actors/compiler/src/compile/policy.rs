@@ -221,10 +221,7 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
 
     let is_quota = subject == Some(CapSubject::OfferTotal);
     let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
-    if !(0..=limit_max).contains(&raw.limit.value) {
-        let message = format!("{label}: the limit is {}", raw.limit.value);
-        cx.error(raw.limit.at, message, format!("give a number from 0 to {limit_max}"));
-    }
+    cx.check_range(&raw.limit, 0, limit_max, format_args!("{label}: the limit"));
 
     let choices = [
         ("reserved", CountedContacts::Reserved),

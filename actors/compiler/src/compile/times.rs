@@ -126,10 +126,7 @@ pub fn best_hour(source: &Source, cx: &mut CompileContext<'_>) -> Option<BestHou
     }
     let mut bounded = |setting: &Option<Located<i64>>, name: &str, max: i64| {
         let setting = setting.as_ref()?;
-        if !(0..=max).contains(&setting.value) {
-            let message = format!("{label}: {name} is {}", setting.value);
-            cx.error(setting.at, message, format!("give a number from 0 to {max}"));
-        }
+        cx.check_range(setting, 0, max, format_args!("{label}: {name}"));
         Some(setting.value.clamp(0, max))
     };
     let observations_min =
