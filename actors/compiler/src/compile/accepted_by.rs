@@ -75,13 +75,7 @@ fn compile_event(
 ) -> Option<(Name, Option<Rule>, Option<Formula>)> {
     let (name, kind) = event_type(event_name, events, label, cx)?;
     let when = optional(&raw.when, |text| cx.rule_with_data(text, &kind.data, label))?;
-    let sum = match &raw.sum {
-        Some(text) => {
-            let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
-            Some(cx.ok_or_report(compiled, text, label)?)
-        }
-        None => None,
-    };
+    let sum = optional(&raw.sum, |text| cx.formula_with_data(Formula::number, text, &kind.data, label))?;
     Some((Name::clone(name), when, sum))
 }
 

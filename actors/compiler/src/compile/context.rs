@@ -352,6 +352,18 @@ impl<'a> CompileContext<'a> {
         Some(formula)
     }
 
+    /// Compiles a formula that may also read an event's data. `compile` decides its type.
+    pub fn formula_with_data<T: ReadsTags>(
+        &mut self,
+        compile: impl FnOnce(&str, &Scope<'_>) -> Result<T, Vec<RuleError>>,
+        text: &Text,
+        data: &BTreeMap<Name, DataField>,
+        label: impl Display,
+    ) -> Option<T> {
+        let compiled = compile(&text.value, &self.scope.with_data(data));
+        self.ok_or_report(compiled, text, label)
+    }
+
     /// Compiles a formula of any type over customer and event data.
     pub fn value_formula(
         &mut self,
@@ -359,8 +371,7 @@ impl<'a> CompileContext<'a> {
         data: &BTreeMap<Name, DataField>,
         label: &str,
     ) -> Option<Formula> {
-        let compiled = Formula::any_type(&text.value, &self.scope.with_data(data));
-        let formula = self.ok_or_report(compiled, text, label)?;
+        let formula = self.formula_with_data(Formula::any_type, text, data, label)?;
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
         self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
         Some(formula)

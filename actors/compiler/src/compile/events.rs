@@ -2,12 +2,12 @@
 
 mod derivation;
 
-use super::context::CompileContext;
+use super::context::{CompileContext, optional};
 use crate::source::{Event, Source, Text, UPDATE_OPERATIONS, Update as RawUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
 use playbook::{
-    DataField, Derived, EventChange, EventType, FoldOp, Formula, Rule, Tag, TagKind, TagNumber, Update,
+    DataField, Derived, EventChange, EventType, FoldOp, Formula, Tag, TagKind, TagNumber, Update,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -128,15 +128,9 @@ impl<'a> UpdateCompiler<'a> {
         kinds: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<Update> {
-        let when = self.when(cx);
+        let when = optional(&self.raw.when, |text| cx.rule_with_data(text, self.data, &self.label));
         let change = self.change(cx, kinds, causes);
         Some(Update { when: when?, change: change? })
-    }
-
-    /// Returns `None` if the condition is invalid, and `Some(None)` if there is none.
-    fn when(&self, cx: &mut CompileContext<'_>) -> Option<Option<Rule>> {
-        let Some(text) = &self.raw.when else { return Some(None) };
-        cx.rule_with_data(text, self.data, &self.label).map(Some)
     }
 
     fn change(
@@ -157,8 +151,7 @@ impl<'a> UpdateCompiler<'a> {
         };
         if let "own" | "disown" = operation.as_str() {
             self.check_parameters(operation, cx)?;
-            let compiled = Formula::text_value(&text.value, &cx.scope().with_data(self.data));
-            let product = cx.ok_or_report(compiled, text, &self.label)?;
+            let product = cx.formula_with_data(Formula::text_value, text, self.data, &self.label)?;
             return Some(if operation == "own" {
                 EventChange::Own(product)
             } else {
@@ -228,14 +221,11 @@ impl<'a> UpdateCompiler<'a> {
         derivation: Option<&Derived>,
         cx: &mut CompileContext<'_>,
     ) -> Option<EventChange> {
-        let scope = cx.scope().with_data(self.data);
         let number = tag.number;
         match operation {
             "set" | "last" => {
-                let compiled = Formula::for_tag(&text.value, &scope, number);
-                return cx
-                    .ok_or_report(compiled, text, &self.label)
-                    .map(|formula| EventChange::Set(number, formula));
+                let compiled = Formula::for_tag(&text.value, &cx.scope().with_data(self.data), number);
+                return Some(EventChange::Set(number, cx.ok_or_report(compiled, text, &self.label)?));
             }
             "unset" | "count" if text.value != "true" => {
                 return cx.fail(
@@ -247,10 +237,8 @@ impl<'a> UpdateCompiler<'a> {
             "unset" => return Some(EventChange::Unset(number)),
             "dwell" => return self.dwell(number, cx),
             "distinct" => {
-                let compiled = Formula::any_type(&text.value, &scope);
-                return cx
-                    .ok_or_report(compiled, text, &self.label)
-                    .map(|formula| EventChange::Distinct(number, formula));
+                let formula = cx.formula_with_data(Formula::any_type, text, self.data, &self.label)?;
+                return Some(EventChange::Distinct(number, formula));
             }
             _ if !matches!(tag.kind, TagKind::Int | TagKind::Number) => {
                 let message =
@@ -259,16 +247,13 @@ impl<'a> UpdateCompiler<'a> {
             }
             _ => {}
         }
+        let scope = cx.scope().with_data(self.data);
         let compiled = Formula::number(if operation == "count" { "1" } else { &text.value }, &scope);
         let formula = cx.ok_or_report(compiled, text, &self.label)?;
         if operation == "crosses" {
-            let percent_of = match self.raw.terms.get("of") {
-                Some(base) => {
-                    let compiled = Formula::number(&base.value, &scope);
-                    Some(cx.ok_or_report(compiled, base, &self.label)?)
-                }
-                None => None,
-            };
+            let base = self.raw.terms.get("of");
+            let percent_of =
+                optional(&base, |base| cx.formula_with_data(Formula::number, base, self.data, &self.label))?;
             return Some(EventChange::Crosses { tag: number, amount: formula, percent_of });
         }
         Some(match (operation, derivation) {
@@ -296,9 +281,7 @@ impl<'a> UpdateCompiler<'a> {
         }
 
         let mut degrees = |name: &str| {
-            let text = self.raw.terms.get(name)?;
-            let compiled = Formula::number(&text.value, &cx.scope().with_data(self.data));
-            cx.ok_or_report(compiled, text, &self.label)
+            cx.formula_with_data(Formula::number, self.raw.terms.get(name)?, self.data, &self.label)
         };
         let lat = degrees("lat");
         let lon = degrees("lon");
@@ -325,11 +308,9 @@ impl<'a> UpdateCompiler<'a> {
         let mut key = None;
         let mut cause_key = None;
         if let Some(on) = self.raw.terms.get("on") {
-            let compiled_key = Formula::any_type(&on.value, &cx.scope().with_data(self.data));
-            key = Some(cx.ok_or_report(compiled_key, on, &self.label)?);
-            let compiled_cause_key = Formula::any_type(&on.value, &cx.scope().with_data(data));
-            cause_key =
-                Some(cx.ok_or_report(compiled_cause_key, on, format_args!("{} near {event}", self.label))?);
+            key = Some(cx.formula_with_data(Formula::any_type, on, self.data, &self.label)?);
+            let label = format!("{} near {event}", self.label);
+            cause_key = Some(cx.formula_with_data(Formula::any_type, on, data, label)?);
         }
         let cause_change = EventChange::Cause { tag: tag.number, key: cause_key };
         causes.push((event, Update { when: None, change: cause_change }));

@@ -346,10 +346,7 @@ impl JourneyCompiler<'_, '_> {
             }
             (_, None) => Reentry::Never,
         };
-        let key = optional(&entry.key, |key| {
-            let compiled = Formula::one_or_list(&key.value, &cx.scope().with_data(data));
-            cx.ok_or_report(compiled, key, &label).map(EntryKey)
-        })?;
+        let key = optional(&entry.key, |key| cx.formula_with_data(Formula::one_or_list, key, data, &label))?;
         let within_ms =
             optional(&entry.within, |text| cx.duration(text, &label))?.unwrap_or(EVENT_AGE_DEFAULT_MS);
         let restarts = entry.restart.as_ref().is_some_and(|flag| flag.value);
@@ -361,7 +358,7 @@ impl JourneyCompiler<'_, '_> {
             on: entry.on.as_ref().map(|on| on.value.as_str().into()),
             when,
             reentry,
-            key,
+            key: key.map(EntryKey),
             restarts,
             within_ms,
         })

@@ -113,8 +113,7 @@ fn cost(
 ) -> Option<Formula> {
     let label = format!("{label}, cost");
     cx.value_formula(text, event_fields, &label)?;
-    let compiled = Formula::number(&text.value, &cx.scope().with_data(event_fields));
-    let formula = cx.ok_or_report(compiled, text, &label)?;
+    let formula = cx.formula_with_data(Formula::number, text, event_fields, &label)?;
     if formula.reads_private() {
         return cx.fail(
             text.at,

@@ -132,13 +132,8 @@ fn outcome(
     let label = cx.enter("outcomes", &raw.id.value);
     let (source, data) = source_and_data(raw, events, &label, cx)?;
     let when = optional(&raw.when, |text| cx.rule_with_data(text, &data, &label))?;
-    let mut formula = |text: &Option<Text>| {
-        let Some(text) = text else { return Some(None) };
-        let compiled = Formula::number(&text.value, &cx.scope().with_data(&data));
-        cx.ok_or_report(compiled, text, &label).map(Some)
-    };
-    let amount = formula(&raw.amount)?;
-    let worth = formula(&raw.worth)?;
+    let amount = optional(&raw.amount, |text| cx.formula_with_data(Formula::number, text, &data, &label))?;
+    let worth = optional(&raw.worth, |text| cx.formula_with_data(Formula::number, text, &data, &label))?;
     let within_ms =
         optional(&raw.within, |text| cx.duration(text, &label))?.unwrap_or(DEFAULT_OUTCOME_WINDOW_MS);
     if let Some(text) = raw.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {

@@ -1,7 +1,7 @@
 //! Determines how an update derives its tag, and validates the update's parameters.
 
 use super::UpdateCompiler;
-use crate::compile::context::CompileContext;
+use crate::compile::context::{CompileContext, optional};
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthSelector, WindowFold};
@@ -69,10 +69,7 @@ impl UpdateCompiler<'_> {
             let group = parameter("fences").map(|group| group.value.as_str().into());
             return Some(Some(Derived::Dwell { stay_ms, group }));
         }
-        let window_ms = match parameter("window") {
-            Some(window) => Some(cx.duration(window, label)?),
-            None => None,
-        };
+        let window_ms = optional(&parameter("window"), |window| cx.duration(window, label))?;
         let derived = match (operation, window_ms) {
             ("avg", Some(window_ms)) => Derived::Mean { window_ms },
             ("max", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Max },
