@@ -234,12 +234,7 @@ impl<'a> CompileContext<'a> {
     fn check_names_in(&mut self, expr: &Expr, origin: ContactOrigin, at: FilePosition, label: &dyn Display) {
         self.refer_to_compared_names(expr);
         for error in self.rule_vocabulary.check(expr, origin) {
-            self.diagnostics.report_tolerated(
-                "unknown_name",
-                at,
-                format!("{label}: {}", error.message),
-                error.fix,
-            );
+            self.report_unknown_name(at, format!("{label}: {}", error.message), error.fix);
         }
     }
 
@@ -404,27 +399,21 @@ impl<'a> CompileContext<'a> {
             }
             Err(errors) => {
                 for error in errors {
-                    self.diagnostics.error_with(
-                        "invalid_rule",
-                        at,
-                        format!("{label}: {}", error.message),
-                        error.fix,
-                    );
+                    self.report_rule_error("invalid_rule", at, &label, error);
                 }
                 None
             }
         }
     }
 
+    fn report_rule_error(&mut self, code: &str, at: FilePosition, label: &dyn Display, error: RuleError) {
+        self.diagnostics.error_with(code, at, format!("{label}: {}", error.message), error.fix);
+    }
+
     /// Reports a function that is too new for the cluster.
     pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = parse::check_version(rule, self.diagnostics.allowed_version(at)) {
-            self.diagnostics.error_with(
-                "needs_version",
-                at,
-                format!("{about}: {}", fault.message),
-                fault.fix,
-            );
+            self.report_rule_error("needs_version", at, about, fault);
         }
     }
 
@@ -455,12 +444,7 @@ impl<'a> CompileContext<'a> {
     /// Reports a filter that is too new for the cluster.
     pub fn check_filters(&mut self, text: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = placeholder::check_version(text, self.diagnostics.allowed_version(at)) {
-            self.diagnostics.error_with(
-                "needs_version",
-                at,
-                format!("{about}: {}", fault.message),
-                fault.fix,
-            );
+            self.report_rule_error("needs_version", at, about, fault);
         }
     }
 
