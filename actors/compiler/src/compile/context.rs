@@ -6,7 +6,7 @@ use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::map_halves;
 use crate::source::{Located, Offer, Source, Text};
-use crate::text::{DiagnosticSink, FilePosition, nearest, typo_correction};
+use crate::text::{DiagnosticSink, FilePosition, typo_correction};
 use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
@@ -160,7 +160,7 @@ impl<'a> CompileContext<'a> {
         if self.diagnostics.is_full() {
             return None;
         }
-        let fix = suggest(&id.value, self.tags.keys().copied(), "declare it under tags");
+        let fix = self.tag_suggestion(&id.value);
         self.tag_error(id.at, &id.value, format!("{label}: unknown tag {}", id.value), fix);
         None
     }
@@ -180,9 +180,9 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.is_errors_only()
     }
 
-    /// The declared tag id most similar to `id`, for suggestions.
-    pub fn nearest_tag(&self, id: &str) -> Option<&'a str> {
-        nearest(id, self.tags.keys().copied())
+    /// The fix for an unknown tag id.
+    pub fn tag_suggestion(&self, id: &str) -> String {
+        suggest(id, self.tags.keys().copied(), "declare it under tags")
     }
 
     /// Compiles a rule that has no access to event data.
@@ -458,10 +458,8 @@ impl<'a> CompileContext<'a> {
         if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text.value) {
             return Some(*value);
         }
-        let fix = match nearest(&text.value, choices.iter().map(|(name, _)| *name)) {
-            Some(suggestion) => format!("did you mean {suggestion}?"),
-            None => format!("use {}", choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")),
-        };
+        let names = Vec::from_iter(choices.iter().map(|(name, _)| *name));
+        let fix = suggest(&text.value, names.iter().copied(), &format!("use {}", names.join(", ")));
         self.error(text.at, format!("{label}: {} is not known", text.value), fix);
         None
     }

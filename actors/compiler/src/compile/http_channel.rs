@@ -3,7 +3,8 @@
 use super::context::CompileContext;
 use crate::source::http_channel::{HttpKeys, ResponseRule as RawRule, TextMap};
 use crate::source::{Channel as Raw, Text};
-use crate::text::{FilePosition, nearest};
+use crate::text::FilePosition;
+use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::http_channel::{
     Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, ReceiptMapping, ReplyMapping, ResponseRule,
@@ -157,15 +158,9 @@ impl Compiler<'_, '_> {
                 let fix = "use default: 'TEXT', or phone: with 'e164', 'digits' or 'national'";
                 self.error(text.at, &format!("a filter of {} is not known", placeholder.source), fix);
             } else if !is_known {
-                let fix = match nearest(placeholder.name, valid_names()) {
-                    Some(suggestion) => format!("did you mean {suggestion}?"),
-                    None => {
-                        format!(
-                            "use content.FIELD, data.FIELD or {}",
-                            valid_names().collect::<Vec<_>>().join(", ")
-                        )
-                    }
-                };
+                let names = Vec::from_iter(valid_names());
+                let otherwise = format!("use content.FIELD, data.FIELD or {}", names.join(", "));
+                let fix = suggest(placeholder.name, names, &otherwise);
                 self.error(text.at, &format!("the placeholder {} is not known", placeholder.name), &fix);
             } else if placeholder.name == "to" && !self.has_address {
                 self.error(

@@ -40,17 +40,12 @@ pub fn kpis(source: &Source) -> BTreeMap<&str, usize> {
 
 /// Resolves the active KPI. At least one offer must have a value in it; each offer without one gets a warning.
 pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, cx: &mut CompileContext<'_>) -> Name {
-    let keys: BTreeSet<&str> = kpis.keys().copied().collect();
+    let keys: Vec<&str> = kpis.keys().copied().collect();
     let raw = source.kpi.clone().unwrap_or(Text { value: "clv".into(), at: FilePosition::START });
     let active = raw.value.as_str();
-    if !keys.is_empty() && !keys.contains(active) {
-        let fix = match nearest(active, keys.iter().copied()) {
-            Some(suggestion) => format!("did you mean {suggestion}?"),
-            None => format!(
-                "set kpi: {{active: ..}} to one of {}",
-                keys.into_iter().collect::<Vec<_>>().join(", ")
-            ),
-        };
+    if !keys.is_empty() && !kpis.contains_key(active) {
+        let otherwise = format!("set kpi: {{active: ..}} to one of {}", keys.join(", "));
+        let fix = suggest(active, keys, &otherwise);
         cx.error(raw.at, format!("no offer has a value in the active KPI {active}"), fix);
         return active.into();
     }

@@ -404,11 +404,7 @@ fn check_journey_placeholder(
         return Some(invalid_placeholder_error(name, "{{ t.<tag> }} or {{ event.<field> }}"));
     };
     let Some(number) = cx.tag_number(id) else {
-        let suggestion = cx.nearest_tag(id).map(|suggestion| format!("did you mean {suggestion}?"));
-        return Some((
-            format!("unknown tag {id}"),
-            suggestion.unwrap_or_else(|| "declare it under tags".into()),
-        ));
+        return Some((format!("unknown tag {id}"), cx.tag_suggestion(id)));
     };
     if let Some(basis) = cx.forbidding_basis(number, purpose) {
         let fix = format!("remove it: it is restricted to {}", basis.purposes.join(", "));

@@ -2,8 +2,8 @@
 
 use super::context::CompileContext;
 use crate::source::Source;
-use crate::text::nearest;
 use playbook::EventType;
+use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::web::WebAccess;
 use std::collections::HashMap;
@@ -24,9 +24,8 @@ pub fn web(source: &Source, events: &HashMap<Name, EventType>, cx: &mut CompileC
             cx.refer("events", kind);
             access.events.insert(kind.into());
         } else {
-            let suggestion = nearest(kind, source.events.iter().map(|event| event.id.value.as_str()));
-            let fix = suggestion
-                .map_or("declare it under events".into(), |suggestion| format!("did you mean {suggestion}?"));
+            let declared = source.events.iter().map(|event| event.id.value.as_str());
+            let fix = suggest(kind, declared, "declare it under events");
             cx.unresolved(event.at, format!("web: event {kind} is not declared"), fix);
         }
     }
