@@ -398,19 +398,14 @@ impl Rule {
     /// Whether the rule tests for absence, as `!has(t.x)` and `!owns('x')` do. That can't be decided for an unreadable customer.
     #[inline]
     pub fn tests_for_absence(&self) -> bool {
-        let mut found = self.reads_history()
-            || self.predicates().iter().any(|predicate| matches!(predicate.test, Test::AbsentOr(_)));
-        let mut visitor = |node: &expr::Expr| found |= matches!(node, expr::Expr::HasTag(_));
-        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
-        found
+        self.reads_history()
+            || self.predicates().iter().any(|predicate| matches!(predicate.test, Test::AbsentOr(_)))
+            || self.rest().is_some_and(|rest| rest.any_node(|node| matches!(node, expr::Expr::HasTag(_))))
     }
 
     /// Whether the rule has `has(c.x)`, which is false, not unknown, without a request.
     pub fn tests_for_context(&self) -> bool {
-        let mut found = false;
-        let mut visitor = |node: &expr::Expr| found |= matches!(node, expr::Expr::HasContext(_));
-        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
-        found
+        self.rest().is_some_and(|rest| rest.any_node(|node| matches!(node, expr::Expr::HasContext(_))))
     }
 
     /// Whether the rule can be true only if the tag is present.
@@ -423,10 +418,7 @@ impl Rule {
     /// Whether the rule depends on the current time.
     #[inline]
     pub fn reads_clock(&self) -> bool {
-        let mut is_read = false;
-        let mut visitor = |node: &expr::Expr| is_read |= node.reads_clock();
-        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
-        is_read
+        self.rest().is_some_and(|rest| rest.any_node(expr::Expr::reads_clock))
     }
 
     /// The rule as its author wrote it. Not for agents: it may name private tags.
@@ -516,8 +508,7 @@ impl Formula {
 
     /// The value of a constant formula; `None` if it has inputs, depends on the [`Arithmetic`] or cannot be computed.
     pub fn constant(&self) -> Option<f64> {
-        let mut reads = false;
-        self.0.code.visit(&mut |node| reads |= node.reads_input());
+        let reads = self.0.code.any_node(expr::Expr::reads_input);
         let value = self.value(&NoInputs(Arithmetic::Decimal));
         if reads || value != self.value(&NoInputs(Arithmetic::Binary)) { None } else { value }
     }

@@ -110,11 +110,7 @@ fn check_origin_tests(expr: &Expr, at: FilePosition, label: &str, cx: &mut Compi
     }
 
     for (name, path) in ORIGIN_FIELDS {
-        let mut tests_presence = false;
-        expr.visit(&mut |node| {
-            tests_presence |= matches!(node, Expr::HasContext(tested) if **tested == *path);
-        });
-        if tests_presence {
+        if expr.any_node(|node| matches!(node, Expr::HasContext(tested) if **tested == *path)) {
             let message = format!("{label}: has(c.{name}) is always true");
             cx.report_unknown_name(at, message, format!("write c.{name} != ''"));
         }

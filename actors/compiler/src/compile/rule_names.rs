@@ -152,13 +152,9 @@ fn text_of(literal: &Literal) -> Option<&str> {
 
 /// Whether a rule compares `c.kind` with the kind of external contacts.
 fn mentions_external_kind(expr: &Expr) -> bool {
-    let mut found = false;
-    expr.visit(&mut |node| {
-        found |= text_comparisons(node)
-            .iter()
-            .any(|(field, text)| *field == "kind" && is_same_name(text, EXTERNAL));
-    });
-    found
+    expr.any_node(|node| {
+        text_comparisons(node).iter().any(|(field, text)| *field == "kind" && is_same_name(text, EXTERNAL))
+    })
 }
 
 fn misspelt_field(path: &str) -> Option<RuleError> {

@@ -174,19 +174,12 @@ impl<'a> ExprFormatter<'a> {
 
     /// If a value is reported, its presence need not be.
     fn is_read_elsewhere(&self, presence_test: &Expr, root: &Expr) -> bool {
-        let mut read = false;
-        root.visit(&mut |node| {
-            read |= node != presence_test
-                && node.direct_tag().is_some()
-                && node.direct_tag() == presence_test.direct_tag();
-        });
-        read
+        let tag = presence_test.direct_tag();
+        tag.is_some() && root.any_node(|node| node != presence_test && node.direct_tag() == tag)
     }
 
     fn reads_private(&self, expr: &Expr) -> bool {
-        let mut private = false;
-        expr.visit(&mut |node| private |= self.is_private(node));
-        private
+        expr.any_node(|node| self.is_private(node))
     }
 
     fn format_redacted(&self, expr: &Expr) -> String {

@@ -166,6 +166,13 @@ impl Expr {
         }
     }
 
+    /// Whether this node or any node below it satisfies the predicate.
+    pub fn any_node(&self, predicate: impl Fn(&Expr) -> bool) -> bool {
+        let mut found = false;
+        self.visit(&mut |node| found |= predicate(node));
+        found
+    }
+
     /// Whether no owner of the product can get this outcome.
     pub fn rules_out_owning(&self, product: &str, outcome: bool) -> bool {
         let does = |part: &Expr| part.rules_out_owning(product, outcome);
@@ -232,10 +239,8 @@ impl Expr {
             Expr::Any(parts) if !outcome => parts.iter().any(|part| part.requires_tag(tag, outcome)),
             Expr::All(parts) | Expr::Any(parts) => parts.iter().all(|part| part.requires_tag(tag, outcome)),
             other => {
-                let mut reads = false;
                 let tests_presence = |part: &Expr| matches!(part, Expr::HasTag(_) | Expr::InListAudience(_));
-                other.visit(&mut |part| reads |= part.direct_tag() == Some(tag) && !tests_presence(part));
-                reads
+                other.any_node(|part| part.direct_tag() == Some(tag) && !tests_presence(part))
             }
         }
     }

@@ -86,12 +86,7 @@ pub(super) fn may_become_true_with_time(condition: &Expr) -> bool {
         {
             false
         }
-        _ => {
-            let mut reads_clock = false;
-            condition
-                .visit(&mut |node| reads_clock |= node.reads_clock() && !matches!(node, Expr::Responded(_)));
-            reads_clock
-        }
+        _ => condition.any_node(|node| node.reads_clock() && !matches!(node, Expr::Responded(_))),
     }
 }
 
