@@ -37,15 +37,7 @@ impl RecordFilter {
 
     /// The paths of the fields that it reads.
     pub fn fields(&self) -> Vec<Name> {
-        let mut fields = Vec::new();
-        if let Some(expr) = self.rule.rest() {
-            expr.visit(&mut |part| {
-                if let Expr::Data(path) | Expr::HasData(path) = part {
-                    fields.push(Name::clone(path));
-                }
-            });
-        }
-        fields
+        self.rule.reads_data()
     }
 
     /// Whether a record passes, given a lookup of its fields.
