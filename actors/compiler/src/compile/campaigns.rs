@@ -86,23 +86,14 @@ fn is_entirely_below(left: &Test, right: &Test) -> bool {
     let (Test::Compare(below, upper_bound), Test::Compare(above, lower_bound)) = (left, right) else {
         return false;
     };
-    let (Some(upper_bound), Some(lower_bound)) = (number(upper_bound), number(lower_bound)) else {
-        return false;
-    };
+    let bounds = [upper_bound, lower_bound].map(|bound| bound.scalar().as_number());
+    let [Some(upper_bound), Some(lower_bound)] = bounds else { return false };
     match (below, above) {
         (Comparison::LessOrEqual, Comparison::GreaterOrEqual) => upper_bound < lower_bound,
         (Comparison::Less | Comparison::LessOrEqual, Comparison::Greater | Comparison::GreaterOrEqual) => {
             upper_bound <= lower_bound
         }
         _ => false,
-    }
-}
-
-fn number(literal: &Literal) -> Option<f64> {
-    match literal {
-        Literal::Int(int) => Some(*int as f64),
-        Literal::Number(number) => Some(*number),
-        _ => None,
     }
 }
 

@@ -242,11 +242,7 @@ enum Limit {
 /// Returns `None` unless the test is a numeric inequality with a limit small enough for integers and floats to compare alike.
 fn limit(test: &Test) -> Option<Limit> {
     let Test::Compare(comparison, literal) = test else { return None };
-    let limit = match literal {
-        Literal::Int(int) => *int as f64,
-        Literal::Number(number) => *number,
-        _ => return None,
-    };
+    let limit = literal.scalar().as_number()?;
     if limit.abs() >= (1u64 << 53) as f64 {
         return None;
     }
