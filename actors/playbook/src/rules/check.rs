@@ -28,6 +28,16 @@ enum ExprType {
 }
 
 impl ExprType {
+    /// The type of a plain value of this kind. An enum's values are written as texts.
+    fn from_kind(kind: TagKind) -> ExprType {
+        match kind {
+            TagKind::Int | TagKind::Number => ExprType::Number,
+            TagKind::Bool => ExprType::Bool,
+            TagKind::Text | TagKind::Enum => ExprType::Text,
+            TagKind::Time => ExprType::Time,
+        }
+    }
+
     fn description(self) -> &'static str {
         match self {
             ExprType::Bool => "true or false",
@@ -108,21 +118,13 @@ impl Checker<'_> {
     }
 
     fn check_for_tag(&mut self, tree: &RuleTree, tag: TagNumber) -> Option<Expr> {
-        let expected = match self.scope.dictionary.kind(tag)? {
-            TagKind::Int | TagKind::Number => ExprType::Number,
-            TagKind::Bool => ExprType::Bool,
-            TagKind::Text => ExprType::Text,
-            TagKind::Time => ExprType::Time,
-            TagKind::Enum => {
-                if let RuleTree::Text(value) = tree
-                    && self.scope.dictionary.enum_value(tag, value).is_none()
-                {
-                    return self.fail_unknown_enum_value(tag, value);
-                }
-                ExprType::Text
-            }
-        };
-        self.check_as(tree, expected)
+        let kind = self.scope.dictionary.kind(tag)?;
+        if let (TagKind::Enum, RuleTree::Text(value)) = (kind, tree)
+            && self.scope.dictionary.enum_value(tag, value).is_none()
+        {
+            return self.fail_unknown_enum_value(tag, value);
+        }
+        self.check_as(tree, ExprType::from_kind(kind))
     }
 
     fn infer(&mut self, tree: &RuleTree) -> Option<(Expr, ExprType)> {

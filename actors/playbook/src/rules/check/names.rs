@@ -12,13 +12,8 @@ impl Checker<'_> {
         match path {
             [root, id] if root == "t" => {
                 let (tag, kind) = self.tag(id)?;
-                let found = match kind {
-                    TagKind::Int | TagKind::Number => ExprType::Number,
-                    TagKind::Bool => ExprType::Bool,
-                    TagKind::Text => ExprType::Text,
-                    TagKind::Time => ExprType::Time,
-                    TagKind::Enum => ExprType::Enum(tag),
-                };
+                let found =
+                    if kind == TagKind::Enum { ExprType::Enum(tag) } else { ExprType::from_kind(kind) };
                 Some((Expr::Tag(tag, kind), found))
             }
             [root, rest @ ..] if root == "c" && !rest.is_empty() => {
@@ -93,11 +88,8 @@ impl Checker<'_> {
         let Some(fields) = self.scope.data else {
             return self.fail(format!("data.{name} is read outside an event"), "use a tag");
         };
-        match fields.get(name).map(|field| field.kind) {
-            Some(TagKind::Int | TagKind::Number) => Some(ExprType::Number),
-            Some(TagKind::Bool) => Some(ExprType::Bool),
-            Some(TagKind::Text | TagKind::Enum) => Some(ExprType::Text),
-            Some(TagKind::Time) => Some(ExprType::Time),
+        match fields.get(name) {
+            Some(field) => Some(ExprType::from_kind(field.kind)),
             None => {
                 let fix = match nearest(name, fields.keys().map(|key| &**key)) {
                     Some(suggestion) => format!("did you mean data.{suggestion}?"),
