@@ -210,12 +210,10 @@ impl Parser<'_> {
         let mut left = self.sum()?;
         loop {
             let comparison = match self.peek() {
-                Some(Token::Symbol("==")) => Some(Comparison::Equal),
-                Some(Token::Symbol("!=")) => Some(Comparison::NotEqual),
-                Some(Token::Symbol("<")) => Some(Comparison::Less),
-                Some(Token::Symbol("<=")) => Some(Comparison::LessOrEqual),
-                Some(Token::Symbol(">")) => Some(Comparison::Greater),
-                Some(Token::Symbol(">=")) => Some(Comparison::GreaterOrEqual),
+                Some(Token::Symbol(symbol)) => match Comparison::from_name(symbol) {
+                    None => return Ok(left),
+                    comparison => comparison,
+                },
                 Some(Token::Name(name)) if name == "in" => None,
                 _ => return Ok(left),
             };
@@ -229,23 +227,21 @@ impl Parser<'_> {
 
     /// `a + b`, `a - b`
     fn sum(&mut self) -> ParseResult {
-        self.arithmetic([("+", Operation::Add), ("-", Operation::Subtract)], Parser::product)
+        self.arithmetic([Operation::Add, Operation::Subtract], Parser::product)
     }
 
     /// `a * b`, `a / b`
     fn product(&mut self) -> ParseResult {
-        self.arithmetic([("*", Operation::Multiply), ("/", Operation::Divide)], Parser::unary)
+        self.arithmetic([Operation::Multiply, Operation::Divide], Parser::unary)
     }
 
     fn arithmetic(
         &mut self,
-        operations: [(&'static str, Operation); 2],
+        operations: [Operation; 2],
         parse_operand: impl Fn(&mut Self) -> ParseResult,
     ) -> ParseResult {
         let mut left = parse_operand(self)?;
-        while let Some(operation) =
-            operations.iter().find_map(|(symbol, operation)| self.eat(symbol).then_some(*operation))
-        {
+        while let Some(operation) = operations.into_iter().find(|operation| self.eat(operation.as_str())) {
             left = binary_node(left, parse_operand(self)?, |left, right| {
                 RuleTree::Arithmetic(operation, left, right)
             })?;
