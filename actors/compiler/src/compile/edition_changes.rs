@@ -1,19 +1,15 @@
 //! Lists the effects of moving a playbook to a later edition.
 
-use super::lower;
+use super::{ReadFiles, lower, read};
 use crate::edition::{self, Edition};
-use crate::source::{self, Located};
-use crate::text::{self, DiagnosticSink, FilePosition};
+use crate::source::Located;
+use crate::text::{DiagnosticSink, FilePosition};
 use playbook::{Diagnostic, Dictionary, Severity};
-use std::cell::RefCell;
 
 /// For the files of a valid playbook: a warning for each default or rule that `target` would change, then the errors that it would report.
 pub fn edition_changes(files: &[(String, String)], target: Edition) -> Vec<Diagnostic> {
-    let mut findings = DiagnosticSink::default();
-    let nodes = text::read_all(files, &mut findings);
-    let sink = RefCell::new(findings);
-    let mut source = source::read_files(&nodes, files, &sink);
-    let mut findings = sink.into_inner().fork();
+    let ReadFiles { mut source, sink, .. } = read(files, DiagnosticSink::default());
+    let mut findings = sink.fork();
     let current = Edition::from_source(&source);
     if target <= current {
         return Vec::new();
