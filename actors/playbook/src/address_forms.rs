@@ -10,27 +10,20 @@ pub(crate) const PREFIX_COUNTRIES: [&str; 3] = ["AR", "BR", "MX"];
 /// Mexico's former prefixes `1`, `01`, `044` and `045`, after normalization.
 const MEXICAN_PREFIXES: [&str; 3] = ["1", "44", "45"];
 
-/// The phone number format that a gateway expects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PhoneStyle {
-    /// `+491701234567`
-    E164,
-    /// `491701234567`
-    Digits,
-    /// `01701234567`
-    National,
+crate::string_enum! {
+    /// The phone number format that a gateway expects.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum PhoneStyle {
+        /// `+491701234567`
+        E164 = "e164",
+        /// `491701234567`
+        Digits = "digits",
+        /// `01701234567`
+        National = "national",
+    }
 }
 
 impl PhoneStyle {
-    pub fn from_name(name: &str) -> Option<Self> {
-        match name {
-            "e164" => Some(PhoneStyle::E164),
-            "digits" => Some(PhoneStyle::Digits),
-            "national" => Some(PhoneStyle::National),
-            _ => None,
-        }
-    }
-
     /// `None` unless the text is a phone number with one reading. `country` applies to national numbers.
     pub fn format(self, number: &str, country: Option<&str>) -> Option<String> {
         let e164 = crate::phone::parse(number, country)?;

@@ -55,15 +55,17 @@ crate::string_enum! {
     }
 }
 
-/// Which contacts a cap counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CountedContacts {
-    /// Outbound contacts, from their reservation.
-    Reserved,
-    /// Outbound contacts and inbound impressions.
-    Shown,
-    /// Acceptances, in whichever channel. Only for a total over all customers.
-    Accepted,
+crate::string_enum! {
+    /// Which contacts a cap counts.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum CountedContacts {
+        /// Outbound contacts, from their reservation.
+        Reserved = "reserved",
+        /// Outbound contacts and inbound impressions.
+        Shown = "shown",
+        /// Acceptances, in whichever channel. Only for a total over all customers.
+        Accepted = "accepted",
+    }
 }
 
 /// A rule that suppresses offers after certain responses.

@@ -31,15 +31,17 @@ pub struct Smpp {
     pub permanent_statuses: Vec<u32>,
 }
 
-/// How a text of several parts is submitted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Concatenation {
-    /// Each part with a user data header.
-    Udh,
-    /// Each part with the `sar_*` optional parameters.
-    Sar,
-    /// Whole, in `message_payload`. The SMSC splits it.
-    Payload,
+crate::string_enum! {
+    /// How a text of several parts is submitted.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Concatenation {
+        /// Each part with a user data header.
+        Udh = "udh",
+        /// Each part with the `sar_*` optional parameters.
+        Sar = "sar",
+        /// Whole, in `message_payload`. The SMSC splits it.
+        Payload = "message_payload",
+    }
 }
 
 /// An account at an SMSC.

@@ -223,13 +223,8 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
     cx.check_range(&raw.limit, 0, limit_max, format_args!("{label}: the limit"));
 
-    let choices = [
-        ("reserved", CountedContacts::Reserved),
-        ("shown", CountedContacts::Shown),
-        ("accepted", CountedContacts::Accepted),
-    ];
     let counts = match &raw.counts {
-        Some(text) => cx.keyword(text, &label, &choices),
+        Some(text) => cx.keyword(text, &label, &CountedContacts::NAMES),
         None => Some(CountedContacts::Reserved),
     };
 

@@ -82,12 +82,7 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
     let source_type = settings.address_type("source", sender_type(sender.as_deref().unwrap_or_default()));
     let destination_type = settings.address_type("destination", [1, 1]);
 
-    let modes = [
-        ("udh", Concatenation::Udh),
-        ("sar", Concatenation::Sar),
-        ("message_payload", Concatenation::Payload),
-    ];
-    let concatenation = settings.keyword("concatenation", &modes);
+    let concatenation = settings.keyword("concatenation", &Concatenation::NAMES);
     let has_receipt_per_part = settings.keyword("part_receipts", &[("all", true), ("one", false)]);
     let permanent_statuses: Option<Vec<u32>> =
         settings.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
