@@ -142,26 +142,9 @@ fn strip_accent(ch: char) -> impl Iterator<Item = char> {
         'ù' | 'ú' | 'û' | 'ü' | 'ū' | 'ů' | 'ű' | 'ų' => "u",
         'ý' | 'ÿ' => "y",
         'ź' | 'ż' | 'ž' => "z",
-        _ => return FoldedChars::Unchanged(Some(ch)),
+        _ => return Some(ch).into_iter().chain("".chars()),
     };
-    FoldedChars::Replaced(replacement.chars())
-}
-
-/// Yields an unchanged character, or its replacement.
-enum FoldedChars {
-    Unchanged(Option<char>),
-    Replaced(std::str::Chars<'static>),
-}
-
-impl Iterator for FoldedChars {
-    type Item = char;
-
-    fn next(&mut self) -> Option<char> {
-        match self {
-            FoldedChars::Unchanged(ch) => ch.take(),
-            FoldedChars::Replaced(chars) => chars.next(),
-        }
-    }
+    None.into_iter().chain(replacement.chars())
 }
 
 #[cfg(test)]
