@@ -531,8 +531,7 @@ fn located_offers(offers: &[Offer]) -> Vec<usize> {
 
 /// Placements for which some offer has a content of its own.
 fn content_placements(offers: &[Offer]) -> BTreeSet<Name> {
-    let variants =
-        offers.iter().filter_map(|offer| offer.extras.as_ref()).flat_map(|extras| &extras.variants);
+    let variants = offers.iter().flat_map(Offer::variants);
     let contents = offers.iter().map(|offer| &offer.content).chain(variants.map(|variant| &variant.content));
     contents.flat_map(|content| content.keys()).filter(|key| key.contains(':')).map(Name::from).collect()
 }
@@ -590,7 +589,7 @@ fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<pla
         tags.extend(rule.reads_tags());
     }
     tags.extend(offer.value.iter().flat_map(|value| value.reads_tags()));
-    let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| &variant.content);
+    let variants = offer.variants().iter().map(|variant| &variant.content);
     for content in std::iter::once(&offer.content).chain(variants) {
         content.for_each_template(|text| {
             tags.extend(texts::tags_read(

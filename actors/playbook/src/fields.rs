@@ -62,6 +62,5 @@ pub const PLAN_FIELDS: [&str; 2] = ["volume", "price"];
 
 /// Whether a formula of the offer reads the offer's plan, so that it differs from the same formula elsewhere.
 pub fn reads_plan_fields(formula: &Formula, offer: &Offer) -> bool {
-    let has_plan = offer.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
-    has_plan && formula.reads_context().iter().any(|path| PLAN_FIELDS.contains(&&**path))
+    offer.price_plan().is_some() && formula.reads_context().iter().any(|path| PLAN_FIELDS.contains(&&**path))
 }

@@ -149,7 +149,7 @@ pub fn order_key(offer: &Offer) -> &Name {
 }
 
 fn may_have_placeholders(offer: &Offer) -> bool {
-    let variants = || offer.extras.iter().flat_map(|extras| &extras.variants);
+    let variants = || offer.variants().iter();
     let mut contents = variants().map(|variant| &variant.content).chain([&offer.content]);
     let mut titles = variants().filter_map(|variant| variant.title.as_ref()).chain([&offer.title]);
     contents.any(Contents::may_have_placeholders) || titles.any(|title| title.contains("{{"))
@@ -170,7 +170,7 @@ fn text_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
             .map(|key| (key.to_owned(), contents.get(key).map(|content| content.value().is_blank())))
             .collect()
     };
-    let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| {
+    let variants = offer.variants().iter().map(|variant| {
         let is_untitled = variant.title.as_ref().map(|title| *title == offer.id);
         (variant.language.clone(), variant.tone.clone(), is_untitled, blanks(&variant.content))
     });

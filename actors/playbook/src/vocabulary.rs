@@ -158,8 +158,7 @@ impl Vocabulary {
         let lacks_purpose = self.purposes.is_unknown(&record.purpose);
         let lacks_channel = self.lacks_channel(&record.channel)
             || is_wildcard && self.channels.find(&record.channel).is_none();
-        let is_opt_out = matches!(record.state, ConsentState::Denied | ConsentState::Withdrawn);
-        if !is_opt_out || !lacks_purpose && !lacks_channel {
+        if !record.state.is_opt_out() || !lacks_purpose && !lacks_channel {
             return Vec::new();
         }
         let purposes = if lacks_purpose {

@@ -136,8 +136,7 @@ fn tag_reads(
         reads.extend(id.and_then(|id| cx.tag_number(id)).map(|tag| (tag, trigger.at.at, "trigger")));
     }
     if let Some(plan_id) = extras.and_then(|extras| extras.price_plan.as_ref()) {
-        let plan = offer.extras.as_ref().and_then(|extras| extras.price_plan.as_deref());
-        let formulas = plan.map(|plan| [&plan.volume.formula, &plan.price.formula]);
+        let formulas = offer.price_plan().map(|plan| [&plan.volume.formula, &plan.price.formula]);
         let tags = formulas.into_iter().flatten().flat_map(|formula| formula.reads_tags());
         reads.extend(tags.map(|tag| (tag, plan_id.at, "price plan")));
     }

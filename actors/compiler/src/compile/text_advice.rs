@@ -62,11 +62,7 @@ pub fn lint_offer_texts(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: 
         );
     }
     let is_guaranteed = |tag: TagNumber| requires_tag(offer, tag);
-    let unit = offer
-        .extras
-        .as_ref()
-        .and_then(|extras| extras.price_plan.as_ref())
-        .map(|plan| plan.unit.chars().count());
+    let unit = offer.price_plan().map(|plan| plan.unit.chars().count());
     let variants = raw.extras.iter().flat_map(|extras| &extras.variants);
     let variants = variants.map(|variant| (&variant.content, variant.language.as_ref()));
     for (contents, language) in [(&raw.content, None)].into_iter().chain(variants) {
@@ -174,15 +170,14 @@ fn sends_messages(name: &str, channel: &Channel) -> bool {
 
 /// Whether only customers who have the tag can get the offer.
 fn requires_tag(offer: &Offer, tag: TagNumber) -> bool {
-    let rules = [&offer.eligible, &offer.applicable, &offer.suitable];
     let extras = offer.extras.as_deref();
-    let plan = extras.and_then(|extras| extras.price_plan.as_deref());
+    let plan = offer.price_plan();
     let formulas =
         offer.value.iter().chain(extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage));
     let formulas =
         formulas.chain(plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]));
     let trigger = extras.and_then(|extras| extras.trigger.as_ref()).map(|trigger| &trigger.at);
-    rules.into_iter().flatten().any(|rule| rule.requires_tag(tag))
+    offer.rules().any(|rule| rule.requires_tag(tag))
         || formulas.flat_map(|formula| formula.reads_tags()).any(|other| other == tag)
         || matches!(trigger, Some(TriggerTime::Tag(other)) if *other == tag)
 }
