@@ -1,7 +1,7 @@
 //! The offer section: defaults, ranges, rules, values in the active KPI, affinities and templates.
 
 use super::accepted_by;
-use super::context::CompileContext;
+use super::context::{CompileContext, optional};
 use super::extras::{FitRule, extras};
 use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
@@ -14,6 +14,7 @@ use crate::edition::replace_name;
 use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
+use playbook::affinity::{PROBABILITY_MIN, logit};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
@@ -25,9 +26,6 @@ use playbook::{Affinity, Contents, EventType, Formula, Partner, Tag, TagKind, Ta
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Display;
 use std::sync::Arc;
-
-/// Minimum distance of a probability from 0 and 1, where log-odds are infinite.
-const PROBABILITY_MIN: f64 = 1e-6;
 
 /// How many offers have a value in each KPI.
 pub fn kpis(source: &Source) -> BTreeMap<&str, usize> {
@@ -342,13 +340,8 @@ fn curve(
             "give the width of a step, such as a standard deviation",
         );
     }
-    let mean_logit = match &raw.mean {
-        Some(mean) => {
-            let mean = probability(mean, format_args!("{label}: mean"), cx)?;
-            (mean / (1.0 - mean)).ln()
-        }
-        None => 0.0,
-    };
+    let mean = optional(&raw.mean, |mean| probability(mean, format_args!("{label}: mean"), cx))?;
+    let mean_logit = mean.map_or(0.0, logit);
     Some(Affinity::Number { tag: tag.number, weight, center: center.value, scale: scale.value, mean_logit })
 }
 
