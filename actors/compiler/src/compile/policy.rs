@@ -79,25 +79,18 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         tenant.currency = currency.value.as_str().into();
     }
 
-    if let Some(id) = &raw.zone_tag
-        && let Some(tag) = cx.tag(id, "tenant")
-    {
-        if tag.kind != TagKind::Text {
-            let message = format!("zone_tag {} is {}", tag.id, tag.kind.as_str());
-            cx.error(id.at, message, "name a string tag that holds an IANA name");
+    let mut tag_of_kind = |id: Option<&Text>, key: &str, kind: TagKind, fix: &str| {
+        let id = id?;
+        let tag = cx.tag(id, "tenant")?;
+        if tag.kind != kind {
+            cx.error(id.at, format!("{key} {} is {}", tag.id, tag.kind.as_str()), fix);
         }
-        tenant.zone_tag = Some(tag.number);
-    }
-
-    if let Some(id) = &raw.bill_day_tag
-        && let Some(tag) = cx.tag(id, "tenant")
-    {
-        if tag.kind != TagKind::Int {
-            let message = format!("bill_day_tag {} is {}", tag.id, tag.kind.as_str());
-            cx.error(id.at, message, "name an int tag that holds a day of the month");
-        }
-        tenant.bill_day_tag = Some(tag.number);
-    }
+        Some(tag.number)
+    };
+    let fix = "name a string tag that holds an IANA name";
+    tenant.zone_tag = tag_of_kind(raw.zone_tag.as_ref(), "zone_tag", TagKind::Text, fix);
+    let fix = "name an int tag that holds a day of the month";
+    tenant.bill_day_tag = tag_of_kind(raw.bill_day_tag.as_ref(), "bill_day_tag", TagKind::Int, fix);
 
     if let Some(country) = raw.country.as_ref().filter(|country| !is_country(&country.value)) {
         let message = format!("tenant: country {} is not known", country.value);
