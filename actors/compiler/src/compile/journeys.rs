@@ -310,7 +310,7 @@ impl JourneyCompiler<'_, '_> {
             Some(on) => &self.event(on, cx)?.data,
             None => &no_data,
         };
-        let when = optional(&entry.when, |text| self.rule(text, data, cx))?;
+        let when = optional(&entry.when, |text| rule(text, data, &self.label, cx))?;
         let daily_minute =
             optional(&entry.daily, |text| entry_checks::daily_minute(text, entry, &label, cx))?;
         if entry.on.is_none()
@@ -376,7 +376,7 @@ impl JourneyCompiler<'_, '_> {
         };
         Some(ExitCondition {
             on: exit.on.as_ref().map(|on| on.value.as_str().into()),
-            when: optional(&exit.when, |text| self.rule(text, data, cx))?,
+            when: optional(&exit.when, |text| rule(text, data, &self.label, cx))?,
             goal: exit.goal.as_ref().map(|goal| goal.value.as_str().into()),
         })
     }
@@ -489,7 +489,7 @@ impl JourneyCompiler<'_, '_> {
             (None, Some(until), None) => self.until(until, label, cx)?,
             (None, None, Some(event)) => {
                 let data = &self.event(event, cx)?.data;
-                let when = optional(&wait.when, |text| self.rule(text, data, cx))?;
+                let when = optional(&wait.when, |text| rule(text, data, &self.label, cx))?;
                 WaitCondition::Event { kind: event.value.as_str().into(), when }
             }
             _ => {
@@ -539,11 +539,7 @@ impl JourneyCompiler<'_, '_> {
         let mut branches = Vec::new();
         let data = self.events.iter().flat_map(|event| event.data.clone()).collect();
         for branch in &step.branch {
-            let when = optional(&branch.when, |text| {
-                let rule = cx.rule_with_data(text, &data, label)?;
-                cx.check_rule_unrestricted(&rule, text.at, label);
-                Some(rule)
-            })?;
+            let when = optional(&branch.when, |text| rule(text, &data, label, cx))?;
             branches.push((when, self.target(&branch.then, cx)?));
         }
         if branches.last().is_none_or(|(when, _)| when.is_some()) {
@@ -826,18 +822,18 @@ impl JourneyCompiler<'_, '_> {
         }
         event_type
     }
+}
 
-    /// Compiles a rule that may read an event's data.
-    fn rule(
-        &self,
-        text: &Text,
-        data: &BTreeMap<Name, DataField>,
-        cx: &mut CompileContext<'_>,
-    ) -> Option<Rule> {
-        let rule = cx.rule_with_data(text, data, &self.label)?;
-        cx.check_rule_unrestricted(&rule, text.at, &self.label);
-        Some(rule)
-    }
+/// Compiles a rule that may read an event's data, but no purpose-restricted tag.
+fn rule(
+    text: &Text,
+    data: &BTreeMap<Name, DataField>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Rule> {
+    let rule = cx.rule_with_data(text, data, label)?;
+    cx.check_rule_unrestricted(&rule, text.at, label);
+    Some(rule)
 }
 
 /// Reports `answers`, `arbitrate` and `from` where they would have no effect.
