@@ -880,11 +880,6 @@ fn reentry_unit(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option
     unit
 }
 
-/// A step's source position, for diagnostics about the step graph.
-fn step_position(journey: &raw::Journey, ix: usize) -> FilePosition {
-    journey.path[ix].id.at
-}
-
 /// Such as `data.text`, `number(t.score)`, `now()` or `{{ t.name }}`.
 fn looks_like_formula(text: &str) -> bool {
     let is_path =

@@ -69,7 +69,7 @@ pub fn check_layouts(source: &Source, cx: &mut CompileContext<'_>) {
 
 /// Applies layouts to the offer's e-mails.
 pub fn apply_offer_layouts<'a>(offer: &'a Offer, cx: &mut CompileContext<'_>) -> Cow<'a, Offer> {
-    let smtp = SmtpChannels::for_offer(cx.source, offer);
+    let smtp = SmtpChannels::new(cx.source, &offer.channels);
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
     let mut contents = offer.content.values().chain(variants.flat_map(|variant| variant.content.values()));
     if smtp.is_empty() && !contents.any(|content| is_mail(&content.value)) {

@@ -1,6 +1,5 @@
 //! Checks a journey's step graph.
 
-use super::step_position;
 use crate::compile::context::CompileContext;
 use crate::source::journeys as raw;
 use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
@@ -10,12 +9,7 @@ pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>)
     let reachable = journey.reachable_from(0, JourneyStep::transitions);
     for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reachable.contains(ix)) {
         let message = format!("journey {}: step {} is unreachable", journey.id, step.id);
-        cx.warning(
-            "unreachable_step",
-            step_position(raw, ix),
-            message,
-            "add a transition to it, or remove it",
-        );
+        cx.warning("unreachable_step", raw.path[ix].id.at, message, "add a transition to it, or remove it");
     }
     for (ix, step) in journey.steps.iter().enumerate() {
         let is_in_cycle = immediate_transitions(step)
@@ -24,7 +18,7 @@ pub fn check(journey: &Journey, raw: &raw::Journey, cx: &mut CompileContext<'_>)
             .any(|next| next == ix || journey.reachable_from(next, immediate_transitions).contains(&ix));
         if is_in_cycle {
             let message = format!("journey {}: step {} is in a loop that never waits", journey.id, step.id);
-            cx.error(step_position(raw, ix), message, "put a step with wait: {for: ..} in the loop");
+            cx.error(raw.path[ix].id.at, message, "put a step with wait: {for: ..} in the loop");
             return;
         }
     }

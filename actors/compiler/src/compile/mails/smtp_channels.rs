@@ -1,6 +1,6 @@
 //! Finds the contents that SMTP channels send, and turns a `default` content into an e-mail for a channel with a `layout`.
 
-use crate::source::{Located, Offer, Source, Text};
+use crate::source::{Located, Source, Text};
 use playbook::Value;
 use playbook::base::case_folding::is_same_name;
 use playbook::contents::ANY_CHANNEL;
@@ -20,10 +20,6 @@ impl<'a> SmtpChannels<'a> {
         let channels =
             source.channels.iter().filter(|(name, channel)| channel.kind.value == "smtp" && is_named(name));
         SmtpChannels(channels.map(|(name, channel)| (name.as_str(), channel.server.get("layout"))).collect())
-    }
-
-    pub fn for_offer(source: &'a Source, offer: &Offer) -> Self {
-        SmtpChannels::new(source, &offer.channels)
     }
 
     pub fn is_empty(&self) -> bool {
