@@ -33,8 +33,7 @@ impl<'a> Fields<'a> {
         diagnostics: &'a RefCell<DiagnosticSink>,
     ) -> Option<Self> {
         let NodeKind::Map(entries) = &node.kind else {
-            let message = format!("{label} is {}", node.type_description());
-            diagnostics.borrow_mut().error_with("wrong_type", node.at, message, "write a map: {key: value}");
+            report_wrong_type(label, node, "write a map: {key: value}", diagnostics);
             return None;
         };
         let noun_and_id = declared
@@ -384,10 +383,15 @@ impl<'a> Fields<'a> {
     }
 
     fn type_error<T>(&self, key: &str, node: &Node, expected: &str) -> Option<T> {
-        let message = format!("{key} of {} is {}", self.label, node.type_description());
-        self.diagnostics.borrow_mut().error_with("wrong_type", node.at, message, format!("give {expected}"));
+        let subject = format!("{key} of {}", self.label);
+        report_wrong_type(&subject, node, &format!("give {expected}"), self.diagnostics);
         None
     }
+}
+
+pub(super) fn report_wrong_type(subject: &str, node: &Node, fix: &str, sink: &RefCell<DiagnosticSink>) {
+    let message = format!("{subject} is {}", node.type_description());
+    sink.borrow_mut().error_with("wrong_type", node.at, message, fix);
 }
 
 fn is_null(node: &Node) -> bool {

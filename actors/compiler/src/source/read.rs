@@ -1,7 +1,7 @@
 //! Reads parsed files into the sections of a playbook.
 
 use super::declare::FromFields;
-use super::fields::Fields;
+use super::fields::{Fields, report_wrong_type};
 use super::keys::PLAYBOOK;
 use super::shape::{Keys, Shape};
 use super::{Located, Offer, Source, Text, catalogues};
@@ -185,12 +185,7 @@ fn whole_number(name: &str, node: &Node, diagnostics: &RefCell<DiagnosticSink>) 
     if let NodeKind::Int(value) = node.kind {
         return Some(Located { value, at: node.at });
     }
-    diagnostics.borrow_mut().error_with(
-        "wrong_type",
-        node.at,
-        format!("{name} is {}", node.type_description()),
-        "give a whole number",
-    );
+    report_wrong_type(name, node, "give a whole number", diagnostics);
     None
 }
 
@@ -225,12 +220,7 @@ fn read_maps<T>(
         _ => ("replies,", "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}"),
     };
     let NodeKind::Map(entries) = &node.kind else {
-        diagnostics.borrow_mut().error_with(
-            "wrong_type",
-            node.at,
-            format!("{section} is {}", node.type_description()),
-            fix,
-        );
+        report_wrong_type(section, node, fix, diagnostics);
         return BTreeMap::new();
     };
 
