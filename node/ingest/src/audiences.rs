@@ -3,7 +3,7 @@
 //! Each member stores the number of the last load that included it. A replacement takes the next number and stages its customers. After the
 //! commit, a scan adds them and removes the members with a lower number. Without a commit, nothing changes.
 
-use crate::batches::{self, CommandQueue};
+use crate::batches;
 use crate::lines::group_by_customer;
 use crate::list_sizes;
 use actix_web::web;
@@ -15,7 +15,7 @@ use node_api::audience::{
     AudiencesAnswer, CUSTOMERS_MAX,
 };
 use node_api::scan::{EngagedQuery, ListFilter};
-use node_runtime::call_error::{Applied, CallError};
+use node_runtime::call_error::Applied;
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
@@ -29,7 +29,6 @@ use playbook::Name;
 use playbook::audiences::{Audience, AudienceLabel};
 use playbook::base::customer_id::CustomerId;
 use serde_json::json;
-use std::collections::VecDeque;
 use std::time::Duration;
 
 path_parameter!(AudiencePath, "id", "the audience's id");
@@ -223,18 +222,13 @@ async fn apply(
     audience: &Name,
     changes: Vec<(CustomerId, MembershipChange)>,
 ) -> Result<AudienceChangeAnswer, Problem> {
-    let numbered =
-        changes.into_iter().enumerate().map(|(index, (customer, change))| (customer, (index, change)));
-    let queue = |(customer, changes): (_, Vec<_>)| MemberQueue {
-        audience,
-        customer,
-        waiting: changes.into(),
-        replies: Vec::new(),
-    };
-    let queues = group_by_customer(numbered.collect()).into_iter().map(queue).collect();
+    let numbered = changes.into_iter().enumerate().map(|(index, (customer, change))| {
+        (customer, (index, Command::SetMembership(Membership { audience: Name::clone(audience), change })))
+    });
+    let by_customer = group_by_customer(numbered.collect());
+    let commands = by_customer.into_iter().map(|(customer, commands)| (customer, commands.into_iter()));
     let mut replies = Vec::new();
-    batches::run_queues(core, queues, Applied::No, |queue: MemberQueue<'_>| replies.extend(queue.replies))
-        .await;
+    batches::run_commands(core, commands, Applied::No, |_, index, reply| replies.push((index, reply))).await;
     if !replies.is_empty() {
         list_sizes::invalidate(core).await?;
     }
@@ -252,29 +246,6 @@ async fn apply(
     response.unknown_indexes.sort_unstable();
     response.unknown = response.unknown_indexes.len() as u64;
     Ok(response)
-}
-
-/// The changes for one id, each with its index in the request.
-struct MemberQueue<'a> {
-    audience: &'a Name,
-    customer: CustomerId,
-    waiting: VecDeque<(usize, MembershipChange)>,
-    replies: Vec<(usize, Result<Reply, CallError>)>,
-}
-
-impl CommandQueue for MemberQueue<'_> {
-    fn customer(&self) -> &CustomerId {
-        &self.customer
-    }
-
-    fn next(&mut self) -> Option<Command> {
-        let (_, change) = *self.waiting.front()?;
-        Some(Command::SetMembership(Membership { audience: Name::clone(self.audience), change }))
-    }
-
-    fn record_reply(&mut self, response: Result<Reply, CallError>) {
-        self.replies.extend(self.waiting.pop_front().map(|(index, _)| (index, response)));
-    }
 }
 
 pub(crate) fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {

@@ -43,6 +43,52 @@ pub async fn run_queues<Q: CommandQueue>(
     created
 }
 
+/// Like [`run_queues`], for commands that are each sent whether or not the earlier ones failed. A command has a label, such as its
+/// index in the request, which `on_reply` receives with the reply.
+pub async fn run_commands<L, I: Iterator<Item = (L, Command)>>(
+    core: &Core,
+    by_customer: impl Iterator<Item = (CustomerId, I)>,
+    earlier: Applied,
+    mut on_reply: impl FnMut(&CustomerId, L, Result<Reply, CallError>),
+) -> u64 {
+    let queues = by_customer.map(|(customer, waiting)| LabelledQueue {
+        customer,
+        waiting,
+        sent: None,
+        replies: Vec::new(),
+    });
+    let on_finished = |LabelledQueue { customer, replies, .. }: LabelledQueue<L, I>| {
+        for (label, reply) in replies {
+            on_reply(&customer, label, reply);
+        }
+    };
+    run_queues(core, queues.collect(), earlier, on_finished).await
+}
+
+struct LabelledQueue<L, I> {
+    customer: CustomerId,
+    waiting: I,
+    /// The label of the command that has no reply yet.
+    sent: Option<L>,
+    replies: Vec<(L, Result<Reply, CallError>)>,
+}
+
+impl<L, I: Iterator<Item = (L, Command)>> CommandQueue for LabelledQueue<L, I> {
+    fn customer(&self) -> &CustomerId {
+        &self.customer
+    }
+
+    fn next(&mut self) -> Option<Command> {
+        let (label, command) = self.waiting.next()?;
+        self.sent = Some(label);
+        Some(command)
+    }
+
+    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
+        self.replies.extend(self.sent.take().map(|label| (label, reply)));
+    }
+}
+
 /// Sends the first command of each queue together, then the second of each queue that has one, and so on.
 async fn run_batch<Q: CommandQueue>(core: &Core, mut queues: Vec<Q>, earlier: Applied) -> (Vec<Q>, u64) {
     let mut created = 0;

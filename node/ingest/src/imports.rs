@@ -12,7 +12,6 @@ mod tag_lines;
 pub(crate) mod source_lines;
 
 use crate::batches;
-use crate::batches::CommandQueue;
 use crate::events::{EventTally, REJECTED_LISTED_MAX};
 use crate::import_history;
 use crate::import_relay::{ImportFormat, PartialResult};
@@ -250,29 +249,34 @@ trait Change: Sized {
 }
 
 impl Change for Command {
+    /// Each line has its own turn. A failed line does not block later ones.
     async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
         if let Some(active) = core.node.playbook() {
             let commands = changes.iter().flat_map(|(_, commands)| commands);
             commands
                 .for_each(|(_, command)| tally.record_normalised_names(command, &active.playbook.vocabulary));
         }
-        let queues = changes.into_iter().map(|(customer, commands)| LineQueue {
-            customer,
-            waiting: commands.into_iter(),
-            last_index: 0,
-            last_consent: None,
-            results: Vec::new(),
-        });
-        let earlier = tally.earlier_attempt;
-        let on_finished = |LineQueue { customer, results, .. }: LineQueue| {
-            for (index, consent, result) in results {
+        let label = |(index, command): (u64, Command)| {
+            let consent = match &command {
+                Command::PutConsents(records) => records.first().map(|record| record.state),
+                _ => None,
+            };
+            ((index, consent), command)
+        };
+        let calls =
+            changes.into_iter().map(|(customer, commands)| (customer, commands.into_iter().map(label)));
+        let created = batches::run_commands(
+            core,
+            calls,
+            tally.earlier_attempt,
+            |customer, (index, consent), result| {
                 if let Ok(reply) = &result {
                     tally.count_effect(reply, consent);
                 }
-                tally.add(index, &customer, result);
-            }
-        };
-        let created = batches::run_queues(core, queues.collect(), earlier, on_finished).await;
+                tally.add(index, customer, result);
+            },
+        )
+        .await;
         tally.response.created += created;
     }
 }
@@ -432,37 +436,6 @@ fn parse_customer_id(id: &str) -> Result<CustomerId, BadLine> {
     }
     let detail = "customer must be 1 to 128 bytes without control characters";
     CustomerId::new(id).ok_or_else(|| invalid("bad_customer_id", detail.into()))
-}
-
-/// One customer's lines, each in its own turn. A failed line does not block later ones.
-struct LineQueue {
-    customer: CustomerId,
-    waiting: std::vec::IntoIter<(u64, Command)>,
-    /// The line whose command was sent last.
-    last_index: u64,
-    /// The state in that line, if it is a consent.
-    last_consent: Option<ConsentState>,
-    results: Vec<(u64, Option<ConsentState>, Result<Reply, CallError>)>,
-}
-
-impl CommandQueue for LineQueue {
-    fn customer(&self) -> &CustomerId {
-        &self.customer
-    }
-
-    fn next(&mut self) -> Option<Command> {
-        let (index, command) = self.waiting.next()?;
-        self.last_index = index;
-        self.last_consent = match &command {
-            Command::PutConsents(records) => records.first().map(|record| record.state),
-            _ => None,
-        };
-        Some(command)
-    }
-
-    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
-        self.results.push((self.last_index, self.last_consent, reply));
-    }
 }
 
 /// Maximum examples of normalised names. A tool uses only a few spellings per field.

@@ -1,6 +1,6 @@
 //! Removes or replaces imported purchases. Nothing is applied before the whole body has arrived, and each customer takes one turn.
 
-use super::purchases::{PurchaseCall, PurchaseLines};
+use super::purchases::PurchaseLines;
 use super::rejected_line;
 use crate::events::REJECTED_LISTED_MAX;
 use crate::import_body::{SniffedBody, acquire_permit};
@@ -16,6 +16,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
+use std::iter;
 
 type Rows = BTreeMap<CustomerId, Vec<ImportedPurchase>>;
 
@@ -79,23 +80,20 @@ async fn call_each(
 ) -> Result<Vec<(CustomerId, Corrected)>, Problem> {
     let is_dry_run = calls.iter().all(|(_, correction)| correction.is_dry_run);
     let others = if is_dry_run { Applied::No } else { Applied::Maybe };
-    let queues = calls.into_iter().map(|(customer, correction)| PurchaseCall {
-        customer,
-        indexes: Vec::new(),
-        command: Some(Command::CorrectPurchases(correction)),
-        reply: None,
-    });
+    let commands = calls
+        .into_iter()
+        .map(|(customer, correction)| (customer, iter::once(((), Command::CorrectPurchases(correction)))));
 
     let mut results = Vec::new();
-    let collect = |call: PurchaseCall| {
-        results.push(match call.reply {
-            Some(Ok(Reply::PurchasesCorrected(counts))) => Ok((call.customer, counts)),
-            Some(Ok(Reply::Refused(refusal))) => Err(Problem::invalid(refusal.code, refusal.detail)),
-            Some(Err(error)) => Err(error.after(others).into()),
-            _ => Err(reply::unexpected_reply()),
+    batches::run_commands(core, commands, Applied::No, |customer, (), result| {
+        results.push(match result {
+            Ok(Reply::PurchasesCorrected(counts)) => Ok((customer.clone(), counts)),
+            Ok(Reply::Refused(refusal)) => Err(Problem::invalid(refusal.code, refusal.detail)),
+            Ok(_) => Err(reply::unexpected_reply()),
+            Err(error) => Err(error.after(others).into()),
         });
-    };
-    batches::run_queues(core, queues.collect(), Applied::No, collect).await;
+    })
+    .await;
     results.into_iter().collect()
 }
 

@@ -1,7 +1,7 @@
 //! The lines of an import of purchases. A customer's lines of one batch share a turn, since a customer may have thousands.
 
 use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_customer_id, read_object};
-use crate::batches::{self, CommandQueue};
+use crate::batches;
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
 use engine::inputs::event::EventOutcome;
@@ -13,6 +13,7 @@ use node_api::strict;
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
+use std::iter;
 
 #[derive(Clone)]
 pub(super) struct PurchaseLines;
@@ -48,61 +49,41 @@ fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLin
 impl Change for ImportedPurchase {
     async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
         let calls = changes.into_iter().map(|(customer, lines)| {
-            let (indexes, purchases) = lines.into_iter().unzip();
-            PurchaseCall {
-                customer,
-                indexes,
-                command: Some(Command::ImportPurchases(purchases)),
-                reply: None,
-            }
+            let (indexes, purchases): (Vec<u64>, _) = lines.into_iter().unzip();
+            (customer, iter::once((indexes, Command::ImportPurchases(purchases))))
         });
         let created =
-            batches::run_queues(core, calls.collect(), tally.earlier_attempt, |call| call.count(tally)).await;
+            batches::run_commands(core, calls, tally.earlier_attempt, |customer, indexes, reply| {
+                count(tally, customer, indexes, reply);
+            })
+            .await;
         tally.response.created += created;
     }
 }
 
-/// One customer's lines.
-pub(super) struct PurchaseCall {
-    pub customer: CustomerId,
-    pub indexes: Vec<u64>,
-    pub command: Option<Command>,
-    pub reply: Option<Result<Reply, CallError>>,
-}
-
-impl PurchaseCall {
-    fn count<F>(self, tally: &mut ImportTally<F>) {
-        match self.reply.expect("a drained queue has its reply") {
-            Ok(Reply::Events(outcomes)) => {
-                for (index, outcome) in self.indexes.into_iter().zip(outcomes) {
-                    match outcome {
-                        EventOutcome::Accepted => tally.response.applied += 1,
-                        EventOutcome::Duplicate => tally.response.unchanged += 1,
-                        EventOutcome::Rejected(refusal) => {
-                            tally.add(index, &self.customer, Ok(Reply::Refused(refusal)));
-                        }
+/// Counts the outcomes of one customer's lines.
+fn count<F>(
+    tally: &mut ImportTally<F>,
+    customer: &CustomerId,
+    indexes: Vec<u64>,
+    reply: Result<Reply, CallError>,
+) {
+    match reply {
+        Ok(Reply::Events(outcomes)) => {
+            for (index, outcome) in indexes.into_iter().zip(outcomes) {
+                match outcome {
+                    EventOutcome::Accepted => tally.response.applied += 1,
+                    EventOutcome::Duplicate => tally.response.unchanged += 1,
+                    EventOutcome::Rejected(refusal) => {
+                        tally.add(index, customer, Ok(Reply::Refused(refusal)));
                     }
                 }
             }
-            failure => {
-                for index in self.indexes {
-                    tally.add(index, &self.customer, failure.clone());
-                }
+        }
+        failure => {
+            for index in indexes {
+                tally.add(index, customer, failure.clone());
             }
         }
-    }
-}
-
-impl CommandQueue for PurchaseCall {
-    fn customer(&self) -> &CustomerId {
-        &self.customer
-    }
-
-    fn next(&mut self) -> Option<Command> {
-        self.command.take()
-    }
-
-    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
-        self.reply = Some(reply);
     }
 }

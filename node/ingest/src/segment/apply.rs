@@ -4,7 +4,7 @@
 //! links ids or changes tags. The identity rules are in [`actors::serving::identity`].
 
 use super::call::{Call, IdLink, Sender, proof_needed};
-use crate::batches::{CommandQueue, run_queues};
+use crate::batches::run_commands;
 use crate::events::apply_each;
 use crate::metrics;
 use crate::recent_events::RecentEvents;
@@ -16,7 +16,7 @@ use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use node_api::limits::{FieldError, elide_middle};
 use node_api::segment::{RejectedCall, SegmentAnswer};
-use node_runtime::call_error::{Applied, CallError};
+use node_runtime::call_error::Applied;
 use node_runtime::routing::Priority;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
@@ -26,6 +26,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, SEGMENT_SOURCE};
 use playbook::{Name, Timestamp, Value};
 use std::collections::{HashMap, HashSet};
+use std::iter;
 
 /// Maximum rejected calls listed in a response.
 const LISTED_MAX: usize = 100;
@@ -278,11 +279,16 @@ async fn record_subject_kinds(core: &Core, calls: &[Call]) -> Result<SubjectKind
             .filter_map(|call| call.subject.as_ref());
         let ids: HashSet<&CustomerId> =
             subjects.filter(|(_, kind, _)| *kind == claimed_kind).map(|(id, ..)| id).collect();
-        let queues =
-            ids.into_iter().map(|id| SubjectKindQueue { id: id.clone(), claimed_kind, kind: None }).collect();
+        let command = || Command::Identity(Box::new(IdentityStep::RecordIdKind(claimed_kind)));
+        let commands = ids.into_iter().map(|id| (id.clone(), iter::once(((), command()))));
         let mut results = Vec::new();
-        run_queues(core, queues, Applied::No, |SubjectKindQueue { id, kind, .. }| {
-            results.extend(kind.map(|kind| (id, kind)));
+        run_commands(core, commands, Applied::No, |id, (), result| {
+            let kind = match result {
+                Ok(Reply::Identity(IdentityReply::Kind(kind))) => Ok(kind),
+                Ok(_) => Err(reply::unexpected_reply()),
+                Err(error) => Err(Problem::from(error)),
+            };
+            results.push((id.clone(), kind));
         })
         .await;
         for (id, kind) in results {
@@ -294,31 +300,4 @@ async fn record_subject_kinds(core: &Core, calls: &[Call]) -> Result<SubjectKind
         }
     }
     Ok(kinds)
-}
-
-/// The single command that records and returns one subject's id kind.
-struct SubjectKindQueue {
-    id: CustomerId,
-    claimed_kind: IdKind,
-    kind: Option<Result<IdKind, Problem>>,
-}
-
-impl CommandQueue for SubjectKindQueue {
-    fn customer(&self) -> &CustomerId {
-        &self.id
-    }
-
-    fn next(&mut self) -> Option<Command> {
-        self.kind
-            .is_none()
-            .then(|| Command::Identity(Box::new(IdentityStep::RecordIdKind(self.claimed_kind))))
-    }
-
-    fn record_reply(&mut self, response: Result<Reply, CallError>) {
-        self.kind = Some(match response {
-            Ok(Reply::Identity(IdentityReply::Kind(kind))) => Ok(kind),
-            Ok(_) => Err(reply::unexpected_reply()),
-            Err(error) => Err(error.into()),
-        });
-    }
 }

@@ -1,22 +1,23 @@
 //! Applies a source's rows according to its `unknown_subjects`, and counts the customers that they create.
 
 use super::{EventStatus, SourceRow};
-use crate::batches::{CommandQueue, run_queues};
+use crate::batches::run_commands;
 use crate::events::apply_each;
 use crate::imports::source_lines;
 use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::RETIRED_EVENT;
 use engine::inputs::event::Event;
-use engine::turn::{Command, Reply};
+use engine::turn::Reply;
 use node_api::limits::FieldError;
-use node_runtime::call_error::{Applied, CallError};
+use node_runtime::call_error::Applied;
 use node_runtime::routing::id_normalisation::lookup_command;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
 use playbook::sources::{SourceRows, UnknownSubjects};
 use std::collections::{HashMap, HashSet};
+use std::iter;
 use std::sync::Arc;
 
 /// Returns the result of each row, and the number of customers created.
@@ -91,41 +92,21 @@ pub(crate) async fn check_subjects<'a>(
     }
 
     let subjects: HashSet<&CustomerId> = subjects.collect();
-    let checks =
-        subjects.into_iter().map(|subject| SubjectCheck { subject: subject.clone(), reply: None }).collect();
+    let checks = subjects.into_iter().map(|subject| (subject.clone(), iter::once(((), lookup_command()))));
     let mut failures = HashMap::new();
-    let on_finished = |check: SubjectCheck| {
-        let status = match check.reply {
-            Some(Ok(Reply::Identity(IdentityReply::NotFound))) => {
+    run_commands(core, checks, Applied::No, |subject, (), reply| {
+        let status = match reply {
+            Ok(Reply::Identity(IdentityReply::NotFound)) => {
                 let detail =
                     "no customer has this id; import the customer or the alias, and send the event again";
                 EventStatus::Refused(FieldError::new("unknown_subject", detail))
             }
-            Some(Err(error)) if !error.needs_operator() => EventStatus::Retry(error.to_string()),
+            Err(error) if !error.needs_operator() => EventStatus::Retry(error.to_string()),
             // An unreadable customer exists, and applying the event reports the error.
             _ => return,
         };
-        failures.insert(check.subject, status);
-    };
-    run_queues(core, checks, Applied::No, on_finished).await;
+        failures.insert(subject.clone(), status);
+    })
+    .await;
     failures
-}
-
-struct SubjectCheck {
-    subject: CustomerId,
-    reply: Option<Result<Reply, CallError>>,
-}
-
-impl CommandQueue for SubjectCheck {
-    fn customer(&self) -> &CustomerId {
-        &self.subject
-    }
-
-    fn next(&mut self) -> Option<Command> {
-        self.reply.is_none().then(lookup_command)
-    }
-
-    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
-        self.reply = Some(reply);
-    }
 }
