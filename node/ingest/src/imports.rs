@@ -18,7 +18,7 @@ use crate::import_relay::{ImportFormat, PartialResult};
 use crate::lines;
 use crate::lines::{Line, LineFormat};
 use actix_web::{HttpRequest, web};
-use aliases::AliasLines;
+use aliases::ALIAS_LINES;
 use body::{apply_body, parse_mapping};
 use engine::offers::response_window::REPEATED;
 use engine::profile::undated;
@@ -46,8 +46,8 @@ use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
 use playbook::sources::UnknownSubjects;
 use playbook::{Timestamp, Vocabulary};
-use purchases::PurchaseLines;
-use responses::ResponseLines;
+use purchases::PURCHASE_LINES;
+use responses::RESPONSE_LINES;
 use serde::de::DeserializeOwned;
 use source_lines::Admission;
 use tag_lines::TagLines;
@@ -74,7 +74,7 @@ pub async fn aliases(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::new(AliasLines);
+    let mut tally = ImportTally::new(ALIAS_LINES);
     import_rows(&request, &core, payload, &query, RowKind::Aliases, &mut tally).await?;
     tally.into_response()
 }
@@ -86,7 +86,7 @@ pub async fn contacts(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::new(ContactLines);
+    let mut tally = ImportTally::new(CONTACT_LINES);
     import_rows(&request, &core, payload, &query, RowKind::Contacts, &mut tally).await?;
     tally.into_response()
 }
@@ -98,7 +98,7 @@ pub async fn responses(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::new(ResponseLines);
+    let mut tally = ImportTally::new(RESPONSE_LINES);
     import_rows(&request, &core, payload, &query, RowKind::Responses, &mut tally).await?;
     tally.into_response()
 }
@@ -110,7 +110,7 @@ pub async fn purchases(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::new(PurchaseLines);
+    let mut tally = ImportTally::new(PURCHASE_LINES);
     import_rows(&request, &core, payload, &query, RowKind::Purchases, &mut tally).await?;
     tally.into_response()
 }
@@ -196,10 +196,10 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
         ImportFormat::Tags { header } => {
             apply(core, TagLines::for_relay(active, header).ok()?, source, lines).await
         }
-        ImportFormat::Aliases => apply(core, AliasLines, source, lines).await,
-        ImportFormat::Responses => apply(core, ResponseLines, source, lines).await,
-        ImportFormat::Purchases => apply(core, PurchaseLines, source, lines).await,
-        ImportFormat::Contacts => apply(core, ContactLines, source, lines).await,
+        ImportFormat::Aliases => apply(core, ALIAS_LINES, source, lines).await,
+        ImportFormat::Responses => apply(core, RESPONSE_LINES, source, lines).await,
+        ImportFormat::Purchases => apply(core, PURCHASE_LINES, source, lines).await,
+        ImportFormat::Contacts => apply(core, CONTACT_LINES, source, lines).await,
         ImportFormat::Consents { now, mapping, marker } => {
             apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, source, lines).await
         }
@@ -281,12 +281,6 @@ impl Change for Command {
     }
 }
 
-impl ImportLines for ContactLines {
-    fn format(&self) -> ImportFormat {
-        ImportFormat::Contacts
-    }
-}
-
 impl ImportLines for ConsentLines {
     fn format(&self) -> ImportFormat {
         ImportFormat::Consents { now: self.now, mapping: self.mapping_text.clone(), marker: self.marker }
@@ -297,20 +291,35 @@ impl ImportLines for ConsentLines {
     }
 }
 
+/// A format whose lines are each a JSON object `L`, which describes the change `C` by itself.
 #[derive(Clone)]
-struct ContactLines;
+struct ObjectLines<L, C> {
+    format: ImportFormat,
+    validate: fn(L) -> Result<(CustomerId, C), BadLine>,
+}
 
-impl LineFormat for ContactLines {
-    type Parsed = Command;
+const CONTACT_LINES: ObjectLines<ContactLine, Command> =
+    ObjectLines { format: ImportFormat::Contacts, validate: contact_command };
+
+impl<L: DeserializeOwned + Clone + 'static, C: Change + Clone + Send + 'static> ImportLines
+    for ObjectLines<L, C>
+{
+    fn format(&self) -> ImportFormat {
+        self.format.clone()
+    }
+}
+
+impl<L: DeserializeOwned + 'static, C: Send + 'static> LineFormat for ObjectLines<L, C> {
+    type Parsed = C;
     type Rejected = RejectedLine;
 
-    fn parse(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, C), RejectedLine> {
         let index = line.index;
-        read_object(line).and_then(contact_command).map_err(|invalid| invalid.into_rejected(index))
+        read_object(line).and_then(self.validate).map_err(|invalid| invalid.into_rejected(index))
     }
 
-    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
-        contact_command(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, C)> {
+        (self.validate)(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
     }
 }
 

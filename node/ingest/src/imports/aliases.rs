@@ -1,14 +1,12 @@
 //! The lines of an import of aliases. Each takes several turns, and repeating it completes one that was interrupted.
 
-use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_customer_id, read_object};
+use super::{BadLine, ByCustomer, Change, ImportTally, ObjectLines, parse_customer_id};
 use crate::import_relay::ImportFormat;
-use crate::lines::{Line, LineFormat};
 use actors::serving::identity::{self, IdentityChange};
 use engine::turn::Reply;
 use futures_util::{StreamExt, stream};
 use node_api::identity::AliasBody;
-use node_api::import::{AliasLine, RejectedLine};
-use node_api::strict;
+use node_api::import::AliasLine;
 use node_customers::recycled_numbers;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::id_normalisation::{is_unknown_id, lookup_command};
@@ -23,9 +21,10 @@ use std::sync::Arc;
 /// Customers whose aliases are added at once, so that their turns share commits.
 const CUSTOMERS_IN_PARALLEL: usize = 64;
 
-#[derive(Clone)]
-pub(super) struct AliasLines;
+pub(super) const ALIAS_LINES: ObjectLines<AliasLine, NewAlias> =
+    ObjectLines { format: ImportFormat::Aliases, validate };
 
+#[derive(Clone)]
 pub(super) struct NewAlias {
     alias: CustomerId,
     line: Option<Name>,
@@ -34,26 +33,6 @@ pub(super) struct NewAlias {
 enum AliasOutcome {
     Unchanged,
     Added { is_new_customer: bool },
-}
-
-impl ImportLines for AliasLines {
-    fn format(&self) -> ImportFormat {
-        ImportFormat::Aliases
-    }
-}
-
-impl LineFormat for AliasLines {
-    type Parsed = NewAlias;
-    type Rejected = RejectedLine;
-
-    fn parse(&self, line: Line) -> Result<(CustomerId, NewAlias), RejectedLine> {
-        let index = line.index;
-        read_object(line).and_then(validate).map_err(|invalid| invalid.into_rejected(index))
-    }
-
-    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, NewAlias)> {
-        validate(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
-    }
 }
 
 impl Change for NewAlias {

@@ -1,6 +1,6 @@
 //! Removes or replaces imported purchases. Nothing is applied before the whole body has arrived, and each customer takes one turn.
 
-use super::purchases::PurchaseLines;
+use super::purchases::PURCHASE_LINES;
 use super::rejected_line;
 use crate::events::REJECTED_LISTED_MAX;
 use crate::import_body::{SniffedBody, acquire_permit};
@@ -115,7 +115,7 @@ async fn read_rows(
         }
 
         let mut parsed =
-            lines::parse_lines(core, PurchaseLines, batch, REJECTED_LISTED_MAX - response.rejected.len())
+            lines::parse_lines(core, PURCHASE_LINES, batch, REJECTED_LISTED_MAX - response.rejected.len())
                 .await?;
         for (customer, rows) in parsed.by_customer {
             for (index, row) in rows {

@@ -1,42 +1,19 @@
 //! The lines of an import of purchases. A customer's lines of one batch share a turn, since a customer may have thousands.
 
-use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_customer_id, read_object};
+use super::{BadLine, ByCustomer, Change, ImportTally, ObjectLines, parse_customer_id};
 use crate::batches;
 use crate::import_relay::ImportFormat;
-use crate::lines::{Line, LineFormat};
 use engine::inputs::event::EventOutcome;
 use engine::profile::products::ImportedPurchase;
 use engine::turn::{Command, Reply};
-use node_api::import::RejectedLine;
 use node_api::purchase::PurchaseLine;
-use node_api::strict;
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use std::iter;
 
-#[derive(Clone)]
-pub(super) struct PurchaseLines;
-
-impl ImportLines for PurchaseLines {
-    fn format(&self) -> ImportFormat {
-        ImportFormat::Purchases
-    }
-}
-
-impl LineFormat for PurchaseLines {
-    type Parsed = ImportedPurchase;
-    type Rejected = RejectedLine;
-
-    fn parse(&self, line: Line) -> Result<(CustomerId, ImportedPurchase), RejectedLine> {
-        let index = line.index;
-        read_object(line).and_then(validate).map_err(|invalid| invalid.into_rejected(index))
-    }
-
-    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, ImportedPurchase)> {
-        validate(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
-    }
-}
+pub(super) const PURCHASE_LINES: ObjectLines<PurchaseLine, ImportedPurchase> =
+    ObjectLines { format: ImportFormat::Purchases, validate };
 
 fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLine> {
     let customer = parse_customer_id(&line.customer)?;

@@ -2,8 +2,8 @@
 //!
 //! The rows are divided into queues by customer. Each queue has one batch in flight, which is relayed and parsed as an import's is.
 
-use super::aliases::AliasLines;
-use super::purchases::PurchaseLines;
+use super::aliases::ALIAS_LINES;
+use super::purchases::PURCHASE_LINES;
 use super::tag_lines::TagLines;
 use super::{ByCustomer, ConsentLines, ImportLines, ImportTally, rejected_line};
 use crate::import_relay::{customer_hash, distribute};
@@ -47,8 +47,8 @@ pub(crate) async fn apply(
     let responses = async {
         match rows {
             SourceRows::Tags => apply_as(core, TagLines::for_relay(active, header)?, policy, &lines).await,
-            SourceRows::Aliases => apply_as(core, AliasLines, policy, &lines).await,
-            SourceRows::Purchases => apply_as(core, PurchaseLines, policy, &lines).await,
+            SourceRows::Aliases => apply_as(core, ALIAS_LINES, policy, &lines).await,
+            SourceRows::Purchases => apply_as(core, PURCHASE_LINES, policy, &lines).await,
             SourceRows::Consents => {
                 let marker = Some(undated::marker(random::nonce()));
                 apply_as(core, ConsentLines::new((core.clock)(), marker, active, None)?, policy, &lines).await
