@@ -17,7 +17,7 @@ use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use serde::de::DeserializeOwned;
@@ -115,7 +115,7 @@ impl RecentEvents {
     }
 
     fn push(&self, event: RecentEvent) {
-        let mut buffer = self.lock_buffer();
+        let mut buffer = self.buffer.lock();
         let kind = usize::from(event.code.is_some());
         if let Some(code) = &event.code {
             *buffer.codes.entry(code.clone()).or_default() += 1;
@@ -128,13 +128,9 @@ impl RecentEvents {
         buffer.events[kind].push_back((number, event));
     }
 
-    fn lock_buffer(&self) -> MutexGuard<'_, EventBuffer> {
-        self.buffer.lock()
-    }
-
     /// Drops expired events and returns a copy of the rest.
     fn snapshot(&self, now: Timestamp) -> EventBuffer {
-        let mut buffer = self.lock_buffer();
+        let mut buffer = self.buffer.lock();
         buffer.retain(|event| now.since_ms(event.at.0) < RETENTION_MS);
         buffer.clone()
     }
@@ -209,7 +205,7 @@ async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
         let deletions = erased.iter().map(|key| row(EVENTS, key, version, Vec::new(), now));
         core.store.write_rows(deletions.collect(), now.ms()).await?;
     }
-    for (events, stored) in recent.lock_buffer().events.iter_mut().zip(buffer.numbers) {
+    for (events, stored) in recent.buffer.lock().events.iter_mut().zip(buffer.numbers) {
         events.retain(|(number, _)| *number > stored);
     }
     Ok(())
@@ -240,7 +236,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
     };
     let is_for_customer =
         |event: &RecentEvent| ids.iter().any(|id| event.customer.as_deref() == Some(id.as_str()));
-    recent.lock_buffer().retain(|event| !is_for_customer(event) && !mentions(event));
+    recent.buffer.lock().retain(|event| !is_for_customer(event) && !mentions(event));
     if core.router.peers().is_none() {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! The lag and errors of this node's sources, for operators.
 
 use crate::metrics;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
 use tracing::{info, warn};
@@ -27,12 +27,12 @@ pub struct SourceStatus {
 
 impl SourceHealth {
     pub fn statuses(&self) -> BTreeMap<Name, SourceStatus> {
-        self.sources().clone()
+        self.0.lock().clone()
     }
 
     /// Updates a source's status and its gauges.
     pub fn update(&self, source: &Name, change: impl FnOnce(&mut SourceStatus)) {
-        let mut sources = self.sources();
+        let mut sources = self.0.lock();
         let status = sources.entry(Name::clone(source)).or_default();
         change(status);
         metrics::set_source_gauges(source, status.partitions, status.lag, status.last_error.is_none());
@@ -40,7 +40,7 @@ impl SourceHealth {
 
     /// Sets or clears a source's error. Logs once when it stalls and once when it resumes.
     pub fn set_error(&self, source: &Name, error: Option<String>) {
-        let previous = self.sources().get(source).and_then(|status| status.last_error.clone());
+        let previous = self.0.lock().get(source).and_then(|status| status.last_error.clone());
         match (&previous, &error) {
             (None, Some(error)) => warn!(%source, error, "a source is stalled"),
             (Some(_), None) => info!(%source, "the source has resumed"),
@@ -51,11 +51,7 @@ impl SourceHealth {
 
     /// Removes a source that this node no longer reads.
     pub fn remove(&self, source: &Name) {
-        self.sources().remove(source);
+        self.0.lock().remove(source);
         metrics::set_source_gauges(source, 0, 0, true);
-    }
-
-    fn sources(&self) -> MutexGuard<'_, BTreeMap<Name, SourceStatus>> {
-        self.0.lock()
     }
 }
