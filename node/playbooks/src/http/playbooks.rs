@@ -7,7 +7,6 @@ use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages
 use crate::versions::active_files::{active_id, check_base, uploaded_files};
 use crate::versions::catalogue_versions::authored_id;
 use crate::versions::destinations::new_addresses;
-use crate::versions::lineage::Changes;
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
@@ -431,9 +430,7 @@ pub async fn changes(
     query: web::Query<ChangesQuery>,
     PlaybookPath(id): PlaybookPath,
 ) -> ApiResult<ChangesAnswer> {
-    let Changes { from, changed, patch, items } =
-        core.state::<Playbooks>().changes(&id, query.into_inner().from).await?;
-    Ok(reply::json(&ChangesAnswer { id, from, changed, patch, items }))
+    Ok(reply::json(&core.state::<Playbooks>().changes(&id, query.into_inner().from).await?))
 }
 
 /// `GET /v1/playbooks/{id}/files`

@@ -7,7 +7,7 @@ use crate::files::edits::item_changes;
 use crate::files::patch::patch;
 use crate::{AcceptedPlaybook, PlaybookError, Playbooks, run_blocking};
 use compiler::source::Source;
-use node_api::playbook_edit::ItemChange;
+use node_api::playbook::ChangesAnswer;
 use node_web::Core;
 use node_web::masks::TagMask;
 use node_web::masks::drafts::HiddenTagUsage;
@@ -17,22 +17,9 @@ use std::sync::Arc;
 /// How far a chain of drafts is followed back.
 const CHAIN_LENGTH_MAX: usize = 1_000;
 
-/// The differences between a playbook and its base.
-#[derive(Debug)]
-pub struct Changes {
-    /// The id of the base.
-    pub from: String,
-    /// The sections that differ, each with its item ids.
-    pub changed: Vec<String>,
-    /// A patch for `git apply`; `None` if either playbook is stored only in canonical form.
-    pub patch: Option<String>,
-    /// The items that differ; none without a patch.
-    pub items: Vec<ItemChange>,
-}
-
 impl Playbooks {
     /// Compares a playbook with `from`, which defaults to the uploaded playbook at the start of its chain of drafts.
-    pub async fn changes(&self, id: &str, from: Option<String>) -> Result<Changes, PlaybookError> {
+    pub async fn changes(&self, id: &str, from: Option<String>) -> Result<ChangesAnswer, PlaybookError> {
         let from = match from {
             Some(from) => from,
             None => self.root_ancestor(id).await?,
@@ -45,7 +32,7 @@ impl Playbooks {
             files.map(|(before, after)| (patch(&before, &after), item_changes(&before, &after))).unzip()
         };
         let (patch, items) = run_blocking(compare).await?;
-        Ok(Changes { from, changed, patch, items: items.unwrap_or_default() })
+        Ok(ChangesAnswer { id: id.to_owned(), from, changed, patch, items: items.unwrap_or_default() })
     }
 
     /// Rejects a playbook that would undo changes that its author has not seen.
