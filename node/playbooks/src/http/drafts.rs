@@ -83,8 +83,7 @@ pub async fn edit(
     loop {
         let mut draft = with_edits(&core, &caller, &id, &edits, base_id.as_deref()).await?;
         draft.name = name.clone().unwrap_or(draft.name);
-        let base = draft.base.clone();
-        match Box::pin(rebuild(&request, &core, &caller, draft, base)).await? {
+        match Box::pin(rebuild(&request, &core, &caller, draft)).await? {
             Err(ConcurrentChange) if attempts < ATTEMPTS_MAX => attempts += 1,
             saved => return Ok(reply::json(&saved?)),
         }
@@ -191,26 +190,24 @@ pub async fn remove_item(
         ));
     }
     // Keep the draft's base, so that conflicts can be removed one at a time.
-    let base = draft.base.clone();
-    let saved = Box::pin(rebuild(&request, &core, &caller, draft, base)).await??;
+    let saved = Box::pin(rebuild(&request, &core, &caller, draft)).await??;
     Ok(reply::json(&saved))
 }
 
-/// Applies a changed draft to `base`, and stores the resulting version and then the draft.
+/// Applies a changed draft to its base, and stores the resulting version and then the draft.
 async fn rebuild(
     request: &HttpRequest,
     core: &Core,
     caller: &Caller,
     mut draft: Draft,
-    base: String,
 ) -> Result<Result<DraftAnswer, ConcurrentChange>, Problem> {
     let playbooks = core.state::<Playbooks>();
     audit_summary(request, Some(&draft.name));
     ensure_not_scheduled(core, &draft).await?;
-    let files = playbooks.draft_files(&draft, &base).await?;
+    let files = playbooks.draft_files(&draft, &draft.base).await?;
     // Edits that change nothing must not store the base as a draft of itself.
-    let unchanged = playbooks.uploaded_files(&base).await?.filter(|uploaded| uploaded.files == files);
-    let base_id = unchanged.map_or_else(|| Some(base.clone()), |uploaded| uploaded.base_id);
+    let unchanged = playbooks.uploaded_files(&draft.base).await?.filter(|uploaded| uploaded.files == files);
+    let base_id = unchanged.map_or_else(|| Some(draft.base.clone()), |uploaded| uploaded.base_id);
     let accepted = playbooks.accept_draft(UploadedFiles { files, base_id }).await?;
     audit_new_addresses(request, core, &accepted.playbook);
     let previous_version = std::mem::replace(&mut draft.version, accepted.playbook.id.to_string());
@@ -219,7 +216,6 @@ async fn rebuild(
         draft.authors.push(author);
     }
     draft.is_submitted &= previous_version == draft.version;
-    draft.base = base;
     save(core, Some(previous_version).filter(|id| !id.is_empty()), draft).await
 }
 

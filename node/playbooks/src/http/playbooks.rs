@@ -102,12 +102,12 @@ pub async fn store(
         audit_dry_run(request);
         let checked = playbooks.check(upload.uploaded.files).await?;
         let breaks = report_breakages(core, Candidate::Compiled(&checked)).await;
-        return Ok(PlaybookAnswer { breaks, ..playbook_response(&checked, false, false) });
+        return Ok(PlaybookAnswer { breaks, ..playbook_response(&checked, false) });
     }
     let base_id = upload.uploaded.base_id.as_deref().map(|id| authored_id(id).to_owned());
     let accepted = playbooks.accept(upload.uploaded).await?;
     let id = &accepted.playbook.id;
-    let mut response = playbook_response(&accepted, true, false);
+    let mut response = playbook_response(&accepted, true);
     info!(playbook = %id, "stored a playbook");
     response.breaks = report_breakages(core, Candidate::Stored(id)).await;
     let by = caller.token().map(|token| Person::from_token(token));
@@ -207,10 +207,7 @@ pub async fn activate(
     audit_new_addresses(&request, &core, &playbook);
     require_import_rights(&caller, &core, &playbook)?;
     audit_version_summary(&request, &core, &id).await?;
-    let scheduled_at = match &query.at {
-        None => None,
-        Some(at) => future_activation_time(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
-    };
+    let scheduled_at = future_activation_time(&core, &playbook, query.at.as_deref())?;
     let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
     if !query.accept_breaks {
         refuse_lost_protections(&core, authored_id(&id), &breaks).await?;
@@ -456,11 +453,11 @@ async fn playbook_summary(core: &Core, id: &str, activated: ActivationReport) ->
     Ok(reply::json_bytes(core.state::<Playbooks>().with_source(id, summary).await?))
 }
 
-fn playbook_response(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> PlaybookAnswer {
+fn playbook_response(accepted: &AcceptedPlaybook, stored: bool) -> PlaybookAnswer {
     PlaybookAnswer {
         id: accepted.playbook.id.to_string(),
         stored,
-        active,
+        active: false,
         scheduled_at: None,
         approvals_missing: 0,
         offers: accepted.playbook.offers.len(),
