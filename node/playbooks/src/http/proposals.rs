@@ -74,7 +74,7 @@ pub async fn withdraw(
     partner_id: Result<PartnerPath, Problem>,
 ) -> ApiResult<ProposalsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let partner = authorized_partner(&partner_id?.0, &playbook, &caller)?;
+    let partner = partner_view(&partner_id?.0, &playbook, &caller)?.partner;
     core.state::<Playbooks>().proposal_document(&partner.id).delete().await?;
     list(core, caller).await
 }
@@ -133,7 +133,7 @@ pub async fn refuse(
     body: Body<RefusalBody>,
 ) -> ApiResult<ProposalAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let partner = authorized_partner(&partner_id?.0, &playbook, &caller)?;
+    let partner = partner_view(&partner_id?.0, &playbook, &caller)?.partner;
     let body = body.read(&core).await?;
     limits::check_name("reason", &body.reason, 256)?;
     core.state::<Playbooks>().refuse_proposal(&partner.id, &body.reason).await?;
@@ -199,27 +199,21 @@ pub async fn audience(
     }))
 }
 
-/// The view of the playbook for the partner in the path.
+/// The view of the playbook for the partner in the path, if the caller may act for it.
 pub(super) fn partner_view<'p>(
     id: &str,
     playbook: &'p Playbook,
     caller: &Caller,
 ) -> Result<PartnerView<'p>, Problem> {
-    Ok(PartnerView { playbook, partner: authorized_partner(id, playbook, caller)? })
-}
-
-/// Looks up the partner in the path, and checks that the caller may act for it.
-fn authorized_partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p Partner, Problem> {
     if !caller.may_act_for(id) {
         let detail = format!("this token's role is {}, and not partner:{id}", caller.role());
         return Err(Problem::forbidden("forbidden", detail));
     }
-    playbook.partners.iter().find(|partner| *partner.id == *id).ok_or_else(|| {
-        Problem::not_found(
-            "unknown_partner",
-            format!("the active playbook has no partner {id} under partners"),
-        )
-    })
+    let Some(partner) = playbook.partners.iter().find(|partner| *partner.id == *id) else {
+        let detail = format!("the active playbook has no partner {id} under partners");
+        return Err(Problem::not_found("unknown_partner", detail));
+    };
+    Ok(PartnerView { playbook, partner })
 }
 
 fn to_response(partner: &Partner, proposal: Proposal, is_published: bool) -> ProposalAnswer {
