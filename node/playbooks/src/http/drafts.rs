@@ -1,5 +1,6 @@
 //! Named drafts over HTTP.
 
+use super::edits::{ItemPath, SectionPath};
 use super::playbooks::{
     after_activation, approvals, audit_new_addresses, future_activation_time, require_import_rights,
 };
@@ -25,8 +26,6 @@ use node_web::request::Body;
 use node_web::{Core, path_parameter};
 
 path_parameter!(DraftPath, "id", "the draft's id");
-path_parameter!(SectionPath, "section", "the section");
-path_parameter!(ItemPath, "item", "the item's id");
 
 /// Bounded because listing drafts reads them all.
 const DRAFTS_MAX: usize = 200;

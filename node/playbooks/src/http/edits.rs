@@ -1,6 +1,6 @@
 //! Single items of a playbook over HTTP: reading and changing them.
 
-use super::playbooks::{Upload, approvals, store};
+use super::playbooks::{PlaybookPath, Upload, approvals, store};
 use crate::files::edits::{find_item, item_changes};
 use crate::files::patch::patch;
 use crate::versions::active_files::{EditedFiles, active_id, edit_files, load_files};
@@ -19,7 +19,6 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
 
-path_parameter!(PlaybookPath, "id", "the playbook's id");
 path_parameter!(SectionPath, "section", "the section");
 path_parameter!(ItemPath, "item", "the item's id");
 

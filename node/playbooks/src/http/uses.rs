@@ -1,5 +1,6 @@
 //! Routes that show what depends on the playbook.
 
+use super::playbooks::PlaybookPath;
 use crate::review::breaks::{Candidate, find_breakages};
 use crate::review::uses::find_uses;
 use crate::{Playbooks, run_blocking};
@@ -8,9 +9,7 @@ use node_api::uses::{BreaksAnswer, UsedSection, UsesAnswer, UsesQuery};
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::reply::{self, ApiResult};
-use node_web::{Core, dependents, path_parameter};
-
-path_parameter!(PlaybookPath, "id", "the playbook's id");
+use node_web::{Core, dependents};
 
 /// `GET /v1/playbooks/active/uses`
 pub async fn list(
