@@ -53,17 +53,13 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
     if let Some(handle) = &*installed {
         return Ok(handle.clone());
     }
-    let recorder_error = |error: metrics_exporter_prometheus::BuildError| NodeError::System {
-        resource: "a metrics recorder",
-        detail: error.to_string(),
-    };
     let handle = PrometheusBuilder::new()
         .set_buckets(&COUNT_BUCKETS)
         .and_then(|builder| {
             builder.set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &DURATION_BUCKETS)
         })
         .and_then(PrometheusBuilder::install_recorder)
-        .map_err(recorder_error)?;
+        .map_err(|error| NodeError::system("a metrics recorder", &error))?;
     crate::metrics::describe();
     crate::metrics::set_build_info();
     describe();
