@@ -94,25 +94,23 @@ pub async fn check(
         }
     }
     let mut response = TagDriftAnswer::default();
-    let id_drift = |code: &'static str, detail: &str| ColumnDrift {
-        tag: "customer".to_owned(),
+    let drift = |tag: &str, code: &'static str, detail: &str| ColumnDrift {
+        tag: tag.to_owned(),
         code: code.into(),
         detail: detail.to_owned(),
     };
     if rows.is_empty() {
-        response.drifted.push(id_drift("emptied", "the sample has no readable row"));
+        response.drifted.push(drift("customer", "emptied", "the sample has no readable row"));
     } else if known_rows * 2 < rows.len() && has_customers(&core).await? {
-        response
-            .drifted
-            .push(id_drift("unknown", "most ids are unknown; check their format, such as leading zeros"));
+        response.drifted.push(drift(
+            "customer",
+            "unknown",
+            "most ids are unknown; check their format, such as leading zeros",
+        ));
     }
     for (tag, column) in columns {
         if let Some((code, detail)) = column.drift() {
-            response.drifted.push(ColumnDrift {
-                tag: tag.to_owned(),
-                code: code.into(),
-                detail: detail.to_owned(),
-            });
+            response.drifted.push(drift(tag, code, detail));
         } else if !column.is_comparable() {
             response.not_compared.push(tag.to_owned());
         }
