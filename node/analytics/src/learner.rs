@@ -25,7 +25,6 @@ pub mod model_files;
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, idle_with_timeout};
 use crate::metrics;
 use accumulation::ModelStats;
-use actors::serving::options::Clock;
 use examples::{CACHE_TTL, Examples};
 use histories::Histories;
 use lateness::MissedLabels;
@@ -37,8 +36,7 @@ use learning::supplement::{Safeguards, TableSupplement};
 use learning::tiers::{Fallback, TierFault};
 use learning::uplift::EffectModel;
 use node_runtime::blocking::spawn_blocking;
-use node_runtime::jobs::{Job, JobContext, Jobs};
-use node_runtime::routing::NodeState;
+use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
@@ -50,7 +48,7 @@ use std::cell::Cell;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Store, StoreError};
+use storage::StoreError;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use training::round::{ChallengerChecks, Training, challenger_models};
@@ -72,29 +70,19 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 /// Starts the training job, and the job that loads the latest table on every node.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
-    let learner = |core: &Core| Learner {
-        node: Arc::clone(&core.node),
-        store: Arc::clone(&core.store),
-        clock: Arc::clone(&core.clock),
-        jobs: core.jobs.clone(),
-    };
-    let trainer = learner(core);
-    let follower = learner(core);
     let job = |name, key| Job::periodic(name, FALLBACK_INTERVAL).watching(key).retry_after(RETRY_AFTER);
-    core.jobs.singleton(job(LEARNER, MERGED_KEY), &core.node, async move |job| {
-        Ok(trainer.run_training(job).await?)
-    });
+    core.singleton(job(LEARNER, MERGED_KEY), async |core, job| Ok(run_training(core, job).await?));
     watermark::start_job(core);
     let logged_fallback = Cell::new(None);
     let retried_at = Cell::new(Instant::now());
-    core.jobs.on_every_node(job("models", LEARNER), async move |job| {
+    core.on_every_node(job("models", LEARNER), async move |core, job| {
         let mut is_stale = true;
         loop {
             let mut result = Ok(());
-            if is_stale && follower.learning_playbook().is_some() {
-                (result, is_stale) = (follower.load_latest_table().await, false);
+            if is_stale && learning_playbook(core).is_some() {
+                (result, is_stale) = (load_latest_table(core).await, false);
             }
-            follower.check_tiers(&logged_fallback, &retried_at).await;
+            check_tiers(core, &logged_fallback, &retried_at).await;
             result?;
             idle_with_timeout(job, TICK).await;
             is_stale |= job.record_may_have_changed();
@@ -109,97 +97,85 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
     spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
 }
 
-/// The dependencies of the training and loading jobs.
-struct Learner {
-    /// Provides the active playbook, and receives new tables.
-    pub node: Arc<NodeState>,
-    /// Holds the facts, the decisions and the tables.
-    pub store: Arc<dyn Store>,
-    pub clock: Clock,
-    pub jobs: Jobs,
+/// Reports the active model tier in metrics and logs, and retries a tier that was too slow.
+async fn check_tiers(core: &Core, logged_fallback: &Cell<Option<Fallback>>, retried_at: &Cell<Instant>) {
+    let Some(active) = core.node.playbook() else { return };
+    metrics::set_learned_model(active.priors.model().is_some());
+    metrics::set_learning_tiers(&active.priors);
+    let table = active.interactions.as_ref().filter(|_| active.playbook.learning.strength().is_some());
+    metrics::set_miscalibrated(table.map(|table| table.supplement.miscalibrated()).unwrap_or_default());
+    let fallback = active.priors.fallback();
+    if logged_fallback.replace(fallback) != fallback {
+        match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
+            Some((tier, fault)) => {
+                warn!(tier, fault, "a model tier is unhealthy: falling back to a lower tier");
+            }
+            None => info!("all model tiers are healthy again"),
+        }
+    }
+    if active.fault == Some(TierFault::Slow) && retried_at.get().elapsed() >= SLOW_MODEL_RETRY_INTERVAL {
+        retried_at.set(Instant::now());
+        if let Some(table) = active.interactions {
+            drop(install_table(core, table).await);
+        }
+    }
 }
 
-impl Learner {
-    /// Reports the active model tier in metrics and logs, and retries a tier that was too slow.
-    async fn check_tiers(&self, logged_fallback: &Cell<Option<Fallback>>, retried_at: &Cell<Instant>) {
-        let Some(active) = self.node.playbook() else { return };
-        metrics::set_learned_model(active.priors.model().is_some());
-        metrics::set_learning_tiers(&active.priors);
-        let table = active.interactions.as_ref().filter(|_| active.playbook.learning.strength().is_some());
-        metrics::set_miscalibrated(table.map(|table| table.supplement.miscalibrated()).unwrap_or_default());
-        let fallback = active.priors.fallback();
-        if logged_fallback.replace(fallback) != fallback {
-            match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
-                Some((tier, fault)) => {
-                    warn!(tier, fault, "a model tier is unhealthy: falling back to a lower tier");
-                }
-                None => info!("all model tiers are healthy again"),
+async fn load_latest_table(core: &Core) -> Result<(), StoreError> {
+    let Some(active) = learning_playbook(core) else {
+        return Ok(());
+    };
+    let state = LearnerState::document(&*core.store).get_or_default().await?;
+    let current = active.interactions.as_ref().map(|table| table.id());
+    let Some(id) = state.table.filter(|id| Some(id) != current) else { return Ok(()) };
+    match find_table(&*core.store, &id, active.history()).await? {
+        Ok(table) => install_table(core, Arc::new(table)).await,
+        Err((fault, error)) => {
+            // Keep using the previous table, if there is one.
+            if active.interactions.is_none() && active.fault != Some(fault) {
+                core.node.disable_learned_models(fault);
             }
-        }
-        if active.fault == Some(TierFault::Slow) && retried_at.get().elapsed() >= SLOW_MODEL_RETRY_INTERVAL {
-            retried_at.set(Instant::now());
-            if let Some(table) = active.interactions {
-                drop(self.install_table(table).await);
-            }
+            Err(error)
         }
     }
+}
 
-    async fn load_latest_table(&self) -> Result<(), StoreError> {
-        let Some(active) = self.learning_playbook() else {
-            return Ok(());
-        };
-        let state = LearnerState::document(&*self.store).get_or_default().await?;
-        let current = active.interactions.as_ref().map(|table| table.id());
-        let Some(id) = state.table.filter(|id| Some(id) != current) else { return Ok(()) };
-        match find_table(&*self.store, &id, active.history()).await? {
-            Ok(table) => self.install_table(Arc::new(table)).await,
-            Err((fault, error)) => {
-                // Keep using the previous table, if there is one.
-                if active.interactions.is_none() && active.fault != Some(fault) {
-                    self.node.disable_learned_models(fault);
-                }
-                Err(error)
+/// Installs a table on this node. Laying out the weights of a large catalogue takes milliseconds, so it runs on the blocking pool.
+async fn install_table(core: &Core, table: Arc<InteractionTable>) -> Result<(), StoreError> {
+    let node = Arc::clone(&core.node);
+    run_blocking(move || node.set_interaction_table(&table)).await
+}
+
+/// The active playbook, if it has learning enabled.
+pub(crate) fn learning_playbook(core: &Core) -> Option<PlaybookState> {
+    core.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
+}
+
+/// Trains while the playbook has learning enabled. Reloads its state whenever another node has published.
+async fn run_training(core: &Core, job: &JobContext) -> Result<(), StoreError> {
+    let mut checked = None;
+    loop {
+        if learning_playbook(core).is_some() {
+            if let Err(error) = load_latest_table(core).await {
+                warn!(%error, "the latest interaction model can't be read and will be retrained");
+            }
+            TrainingSession::open(core).await?.run(job).await?;
+        } else if let Some(active) = core.node.playbook()
+            && checked.as_ref().is_none_or(|playbook| !Arc::ptr_eq(playbook, &active.playbook))
+        {
+            // Statistics of excluded tags must be dropped even while learning is disabled.
+            let mut session = TrainingSession::open(core).await?;
+            if !session.stats.retain_learnable(&active.playbook) || session.store_stats().await? {
+                checked = Some(active.playbook);
             }
         }
-    }
-
-    /// Installs a table on this node. Laying out the weights of a large catalogue takes milliseconds, so it runs on the blocking pool.
-    async fn install_table(&self, table: Arc<InteractionTable>) -> Result<(), StoreError> {
-        let node = Arc::clone(&self.node);
-        run_blocking(move || node.set_interaction_table(&table)).await
-    }
-
-    /// The active playbook, if it has learning enabled.
-    fn learning_playbook(&self) -> Option<PlaybookState> {
-        self.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
-    }
-
-    /// Trains while the playbook has learning enabled. Reloads its state whenever another node has published.
-    async fn run_training(&self, job: &JobContext) -> Result<(), StoreError> {
-        let mut checked = None;
-        loop {
-            if self.learning_playbook().is_some() {
-                if let Err(error) = self.load_latest_table().await {
-                    warn!(%error, "the latest interaction model can't be read and will be retrained");
-                }
-                TrainingSession::open(self).await?.run(job).await?;
-            } else if let Some(active) = self.node.playbook()
-                && checked.as_ref().is_none_or(|playbook| !Arc::ptr_eq(playbook, &active.playbook))
-            {
-                // Statistics of excluded tags must be dropped even while learning is disabled.
-                let mut session = TrainingSession::open(self).await?;
-                if !session.stats.retain_learnable(&active.playbook) || session.store_stats().await? {
-                    checked = Some(active.playbook);
-                }
-            }
-            idle_with_timeout(job, TICK).await;
-        }
+        idle_with_timeout(job, TICK).await;
     }
 }
 
 /// The in-memory state of the training job.
 struct TrainingSession<'a> {
-    learner: &'a Learner,
+    core: &'a Core,
     state: LearnerState,
     revision: Revision,
     stats: ModelStats,
@@ -228,18 +204,18 @@ struct TrainingSession<'a> {
 }
 
 impl<'a> TrainingSession<'a> {
-    async fn open(learner: &'a Learner) -> Result<Self, StoreError> {
-        let (state, revision) = LearnerState::document(&*learner.store).read().await?;
+    async fn open(core: &'a Core) -> Result<Self, StoreError> {
+        let (state, revision) = LearnerState::document(&*core.store).read().await?;
         let state = state.unwrap_or_default();
         if let Some(checkpoint) = &state.stats {
-            checkpoint.delete_earlier(&*learner.store).await?;
+            checkpoint.delete_earlier(&*core.store).await?;
         }
-        let table = learner.node.playbook().and_then(|active| active.interactions);
+        let table = core.node.playbook().and_then(|active| active.interactions);
         // The time of a table that has only history is no watermark.
         let trained = table.as_ref().filter(|table| table.body.training_size > 0);
         Ok(TrainingSession {
-            learner,
-            stats: ModelStats::load(&*learner.store, state.stats.as_ref()).await?,
+            core,
+            stats: ModelStats::load(&*core.store, state.stats.as_ref()).await?,
             state,
             revision,
             sample: Sample::default(),
@@ -267,9 +243,9 @@ impl<'a> TrainingSession<'a> {
         let mut is_stale = true;
         let mut is_notified = true;
         let mut next_read = Instant::now();
-        while let Some(active) = self.learner.learning_playbook() {
+        while let Some(active) = learning_playbook(self.core) {
             if std::mem::take(&mut is_notified)
-                && let Some(table) = history_runs::unpublished_table(&*self.learner.store, &active).await?
+                && let Some(table) = history_runs::unpublished_table(&*self.core.store, &active).await?
             {
                 if !self.publish_table(table).await? {
                     break;
@@ -288,16 +264,16 @@ impl<'a> TrainingSession<'a> {
                 (self.examples, self.trials) = (Examples::default(), Trials::default());
                 self.histories.clear();
             }
-            let now = (self.learner.clock)();
+            let now = (self.core.clock)();
             self.stats.follow_clock(now);
             is_stale |= self.has_unread_entries(now);
             let mut stats_changed = self.stats.retain_learnable(&active.playbook);
             stats_changed |= self.stats.follow_history(&active);
             let mut calibration_changed = false;
             is_stale |= self.stats.is_behind(now);
-            let may_read = Instant::now() >= next_read && !self.learner.jobs.is_deferred();
+            let may_read = Instant::now() >= next_read && !self.core.jobs.is_deferred();
             if is_stale && (may_read || job.is_awaited()) {
-                let store = &*self.learner.store;
+                let store = &*self.core.store;
                 self.read_sample(&active, job).await?;
                 let until = self.matured_at;
                 let late_min = lateness::material_count(&self.entries);
@@ -335,12 +311,12 @@ impl<'a> TrainingSession<'a> {
 
     /// Reads the sample up to the watermark. If the job is awaited, it first lets the watermark catch up with anything that is due.
     async fn read_sample(&mut self, active: &PlaybookState, job: &JobContext) -> Result<(), StoreError> {
-        let store = &*self.learner.store;
+        let store = &*self.core.store;
         let started = Instant::now();
-        let due_at = (self.learner.clock)();
+        let due_at = (self.core.clock)();
         loop {
-            let now = (self.learner.clock)();
-            let until = self.watermark.advance(store, &self.learner.node, &active.playbook, now).await?;
+            let now = (self.core.clock)();
+            let until = self.watermark.advance(store, &self.core.node, &active.playbook, now).await?;
             (self.entries, self.matured_at) = (self.sample.read(store, until, None).await?, until);
             if self.missed_labels.update(&self.sample.late, until, &self.entries) {
                 self.stats.check_again();
@@ -365,8 +341,8 @@ impl<'a> TrainingSession<'a> {
 
     /// Checkpoints the sufficient statistics. Returns false if another node has published, in which case the session must be reopened.
     async fn store_stats(&mut self) -> Result<bool, StoreError> {
-        let store = &*self.learner.store;
-        let checkpoint = self.stats.store(store, self.state.stats.as_ref(), (self.learner.clock)()).await?;
+        let store = &*self.core.store;
+        let checkpoint = self.stats.store(store, self.state.stats.as_ref(), (self.core.clock)()).await?;
         self.state.stats = Some(checkpoint.clone());
         let is_stored = LearnerState::document(store).replace(&mut self.revision, &self.state).await?;
         if is_stored {
@@ -385,7 +361,7 @@ impl<'a> TrainingSession<'a> {
 
     async fn read_predictions(&self) -> Result<RecentPredictions, StoreError> {
         let closed_until = self.matured_at.plus_ms(-self.sample.delay_ms);
-        predictions::read_recent(&*self.learner.store, closed_until).await
+        predictions::read_recent(&*self.core.store, closed_until).await
     }
 
     /// The parts of the next table that monitor the models.
@@ -443,13 +419,13 @@ impl<'a> TrainingSession<'a> {
 
     /// Returns false if another node has published.
     async fn publish_table(&mut self, table: InteractionTable) -> Result<bool, StoreError> {
-        let store = &*self.learner.store;
-        shared::store_table(store, &table, (self.learner.clock)()).await?;
+        let store = &*self.core.store;
+        shared::store_table(store, &table, (self.core.clock)()).await?;
         self.state.table = Some(table.id().clone());
         if !LearnerState::document(store).replace(&mut self.revision, &self.state).await? {
             return Ok(false);
         }
-        self.learner.install_table(Arc::new(table)).await?;
+        install_table(self.core, Arc::new(table)).await?;
         Ok(true)
     }
 
@@ -465,12 +441,12 @@ impl<'a> TrainingSession<'a> {
                 return Ok(Some(model));
             }
         }
-        self.trials.train(&*self.learner.store, &self.entries, active, now).await
+        self.trials.train(&*self.core.store, &self.entries, active, now).await
     }
 
     /// Trains the next table. Returns `None` if the sample is too small.
     async fn train(&mut self, active: &PlaybookState) -> Result<Option<InteractionTable>, StoreError> {
-        let store = &*self.learner.store;
+        let store = &*self.core.store;
         let now = self.matured_at;
         let before = active.interactions.clone();
         let size =

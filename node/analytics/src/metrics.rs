@@ -1,5 +1,6 @@
 //! Metrics of reports and learning.
 
+use crate::learner::learning_playbook;
 use learning::PriorTable;
 use learning::tiers::{Scorer, TierFault};
 use metrics::{counter, gauge};
@@ -45,8 +46,7 @@ pub(crate) fn count_too_late() {
 
 /// Called at each scrape, so that the age also grows while the jobs hang.
 pub fn update_model_age(core: &Core) {
-    let learning = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some());
-    let table = learning.and_then(|active| active.interactions);
+    let table = learning_playbook(core).and_then(|active| active.interactions);
     let learned_at = table.as_ref().map(|table| match table.history() {
         Some(history) if table.body.training_size == 0 => history.learned_at().max(table.body.learned_at),
         _ => table.body.learned_at,

@@ -4,8 +4,8 @@
 //! A run is a stored request that a singleton job carries out, so another node starts it again if this one stops. The job only stores
 //! the history table; the learner publishes it with the other models.
 
-use super::run_blocking;
 use super::shared::LEARNER;
+use super::{learning_playbook, run_blocking};
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, notify};
 use actors::serving::tables::DeltaChain;
 use engine::decision::Revision;
@@ -207,8 +207,7 @@ pub(super) async fn unpublished_table(
 }
 
 async fn run_if_due(core: &Core) -> Result<(), StoreError> {
-    let Some(active) = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
-    else {
+    let Some(active) = learning_playbook(core) else {
         return Ok(());
     };
     let now = (core.clock)();
