@@ -18,23 +18,19 @@ pub mod bounce_surge;
 pub(crate) mod test_send;
 
 use crate::metrics;
-use crate::vouchers::VoucherPools;
 use actors::serving::backlog::results::GatewayStatus;
 use actors::serving::backlog::{Backlog, BacklogEntry};
-use actors::serving::options::{Clock, MessageSink};
+use actors::serving::options::MessageSink;
 use bottleneck::Bottlenecks;
-use channel_queue::ChannelQueue;
 use engine::effects::outbound::OutboundMessage;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use holds::{HoldRegistry, InFlightMessages};
 pub use links::MessageLinks;
 use node_runtime::jobs::{Job, JobContext, JobResult};
-use node_runtime::routing::Router;
 use node_web::Core;
 use node_web::feature::Setup;
 use playbook::Name;
-use priority_queue::{MessageQueue, message_queue};
+use priority_queue::{MessageQueue, QueueSender, message_queue};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -81,18 +77,6 @@ pub struct Gateway {
     inbox: Mutex<MessageQueue>,
     /// Every queued message holds a clone.
     pending: Arc<()>,
-}
-
-/// State shared by all channel queues.
-struct GatewayContext {
-    /// Routes delivery reports to the customers.
-    router: Arc<Router>,
-    clock: Clock,
-    core: Arc<Core>,
-    backlog: Arc<Backlog>,
-    in_flight: Arc<InFlightMessages>,
-    vouchers: VoucherPools,
-    links: Arc<MessageLinks>,
 }
 
 impl Gateway {
@@ -176,18 +160,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
 /// Sends until the node stops, and then waits for the attempts in flight. The remaining messages are returned to their customers.
 async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     let gateway = core.state::<Gateway>();
-    let context = Arc::new(GatewayContext {
-        router: Arc::clone(&core.router),
-        clock: Arc::clone(&core.clock),
-        core: Arc::clone(core),
-        backlog: Arc::clone(&gateway.sink.backlog),
-        in_flight: Arc::clone(&core.state::<HoldRegistry>().in_flight),
-        vouchers: core.state::<VoucherPools>().clone(),
-        links: Arc::clone(&gateway.links),
-    });
     let drained = async {
         job.stopping().await;
-        context.backlog.close();
+        gateway.sink.backlog.close();
         while !gateway.is_idle() {
             sleep(DRAIN_POLL_INTERVAL).await;
         }
@@ -195,22 +170,22 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     let mut inbox = gateway.inbox.lock().await;
     tokio::select! {
         () = drained => {}
-        () = fill_queues(&mut inbox, &context) => {}
+        () = fill_queues(&mut inbox, core) => {}
     }
     Ok(())
 }
 
 /// Moves each message to its channel's queue, which is created on first use. The queues run within this future, so that the supervisor sees
 /// a panic in any of them.
-async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
-    let mut queues = HashMap::<Name, ChannelQueue>::new();
+async fn fill_queues(inbox: &mut MessageQueue, core: &Arc<Core>) {
+    let mut queues = HashMap::<Name, QueueSender>::new();
     let mut send_loops = FuturesUnordered::new();
     loop {
         tokio::select! {
             queued = inbox.next() => {
                 let Some(queued) = queued else { return };
                 let queue = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
-                    let (queue, send_all) = ChannelQueue::new(Name::clone(channel), context);
+                    let (queue, send_all) = channel_queue::open(Name::clone(channel), core);
                     send_loops.push(send_all);
                     queue
                 });

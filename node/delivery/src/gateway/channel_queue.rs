@@ -7,15 +7,16 @@ use super::bounce_surge::BounceCounts;
 use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, message_queue};
-use super::{Gateway, GatewayContext, QueuedMessage};
+use super::{Gateway, QueuedMessage};
 use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
-use crate::gateway::holds::recovery_hold;
-use crate::gateway::links::RewrittenLinks;
+use crate::gateway::holds::{HoldRegistry, InFlightMessages, recovery_hold};
+use crate::gateway::links::{MessageLinks, RewrittenLinks};
 use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
-use crate::vouchers::CodeRequest;
+use crate::vouchers::{CodeRequest, VoucherPools};
 use actix_web::rt;
+use actors::serving::backlog::Backlog;
 use actors::serving::backlog::breaker::Attempt;
 use actors::serving::backlog::results::slow_at;
 use actors::serving::error::TurnError;
@@ -36,6 +37,7 @@ use node_outbound::transport::Transport;
 use node_runtime::call_error::CallError;
 use node_runtime::jobs;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
@@ -59,41 +61,39 @@ const CONSENT_CHECK_TTL_MS: i64 = 1_000;
 /// How often idle connections are closed. They would count against `connections` after another node has taken over.
 const CLOSE_IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The producer's handle to a channel's queue.
-pub(super) struct ChannelQueue {
-    queue_sender: QueueSender,
-}
-
-impl ChannelQueue {
-    /// Creates a queue, and the future that sends its messages until the queue is dropped.
-    pub fn new(channel: Name, context: &Arc<GatewayContext>) -> (Self, impl Future<Output = ()> + use<>) {
-        let (queue_sender, messages) = message_queue();
-        let worker = Rc::new(QueueWorker {
-            channel,
-            context: Arc::clone(context),
-            cached_kind: RefCell::default(),
-            pacer: Pacer::new(),
-            reports: Arc::new(Semaphore::new(REPORTS_MAX)),
-            transport: Transport::new(Arc::clone(&context.core.outbound)),
-        });
-        let work = async move {
-            tokio::select! {
-                () = Rc::clone(&worker).send_all(messages) => {}
-                () = worker.close_idle_connections() => {}
-            }
-        };
-        (ChannelQueue { queue_sender }, work)
-    }
-
-    pub fn push(&self, queued: QueuedMessage) {
-        self.queue_sender.push(queued);
-    }
+/// Creates a queue, and the future that sends its messages until the queue is dropped.
+pub(super) fn open(channel: Name, core: &Arc<Core>) -> (QueueSender, impl Future<Output = ()> + use<>) {
+    let gateway = core.state::<Gateway>();
+    let (queue_sender, messages) = message_queue();
+    let worker = Rc::new(QueueWorker {
+        channel,
+        core: Arc::clone(core),
+        backlog: Arc::clone(&gateway.sink.backlog),
+        in_flight: Arc::clone(&core.state::<HoldRegistry>().in_flight),
+        vouchers: core.state::<VoucherPools>().clone(),
+        links: Arc::clone(&gateway.links),
+        cached_kind: RefCell::default(),
+        pacer: Pacer::new(),
+        reports: Arc::new(Semaphore::new(REPORTS_MAX)),
+        transport: Transport::new(Arc::clone(&core.outbound)),
+    });
+    let work = async move {
+        tokio::select! {
+            () = Rc::clone(&worker).send_all(messages) => {}
+            () = worker.close_idle_connections() => {}
+        }
+    };
+    (queue_sender, work)
 }
 
 /// State shared by the send attempts of one channel.
 struct QueueWorker {
     channel: Name,
-    context: Arc<GatewayContext>,
+    core: Arc<Core>,
+    backlog: Arc<Backlog>,
+    in_flight: Arc<InFlightMessages>,
+    vouchers: VoucherPools,
+    links: Arc<MessageLinks>,
     /// The channel's kind, and the destination for which it was opened.
     cached_kind: RefCell<Option<(Destination, Rc<dyn ChannelKind>)>>,
     pacer: Pacer,
@@ -144,11 +144,11 @@ impl QueueWorker {
             drop(queued.backlog_entry.take());
 
             // A message that is returned does not count against the rate limit.
-            let route = self.route().filter(|_| !self.context.backlog.is_closed());
+            let route = self.route().filter(|_| !self.backlog.is_closed());
             if let Some(route) = &route
-                && (self.context.clock)() < queued.message.begin_by
+                && (self.core.clock)() < queued.message.begin_by
             {
-                self.context.backlog.count_attempt(&self.channel);
+                self.backlog.count_attempt(&self.channel);
                 if let Some(rate) = route.share.rate {
                     let cost = route.kind.as_ref().map_or(1, |kind| kind.cost(&queued.message));
                     self.pacer.take(rate / cost as f64);
@@ -168,8 +168,8 @@ impl QueueWorker {
 
     /// A failing gateway is slow for another reason.
     fn record_bottleneck(&self, route: &Route, rate_share: f64) {
-        if self.context.backlog.with_breaker(&self.channel, |breaker| breaker.last_error().is_empty()) {
-            let bottlenecks = &self.context.core.state::<Gateway>().bottlenecks;
+        if self.backlog.with_breaker(&self.channel, |breaker| breaker.last_error().is_empty()) {
+            let bottlenecks = &self.core.state::<Gateway>().bottlenecks;
             bottlenecks.record(&self.channel, route.adapter.in_flight_max, rate_share);
         }
     }
@@ -184,7 +184,7 @@ impl QueueWorker {
 
     /// Derives the current route from the active playbook and the shard placement.
     fn route(&self) -> Option<Route> {
-        let node = self.context.router.node();
+        let node = self.core.router.node();
         let adapter = node.playbook()?.playbook.adapter(&self.channel)?.clone();
         let kind = adapter.destination.as_ref().and_then(|to| self.kind_for(to));
         let ownership = node.ownership();
@@ -207,7 +207,7 @@ impl QueueWorker {
     fn kind_for(&self, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
         let mut cached_kind = self.cached_kind.borrow_mut();
         if cached_kind.as_ref().is_none_or(|(current, _)| current != destination) {
-            let kind = ChannelKindRegistry::open(&self.context.core, &self.channel, destination);
+            let kind = ChannelKindRegistry::open(&self.core, &self.channel, destination);
             *cached_kind = kind.map(|kind| (destination.clone(), kind));
         }
         cached_kind.as_ref().map(|(_, kind)| Rc::clone(kind))
@@ -215,11 +215,11 @@ impl QueueWorker {
 
     /// Makes one attempt, and reports the result to the customer.
     async fn send_once(&self, queued: &mut QueuedMessage, route: Route, slot: OwnedSemaphorePermit) {
-        let now = (self.context.clock)();
+        let now = (self.core.clock)();
         if let Some(test_send) = &queued.test_send {
             if now < queued.message.begin_by {
                 match route.share.relay_to.first() {
-                    Some(key) => test_send.relay(&self.context.router, key, queued).await,
+                    Some(key) => test_send.relay(&self.core.router, key, queued).await,
                     None => test_send.deliver_result(self.send_to_gateway(queued, &route).await.result),
                 }
             }
@@ -232,7 +232,7 @@ impl QueueWorker {
         let OutboundMessage { contact_id, attempt, hold_attributes, .. } = &queued.message;
         let _in_flight_guard = hold_attributes
             .as_ref()
-            .map(|hold_attributes| self.context.in_flight.track(contact_id, *attempt, hold_attributes));
+            .map(|hold_attributes| self.in_flight.track(contact_id, *attempt, hold_attributes));
         if let Err(returned) = self.check_obstacles(queued, &route, now).await {
             tracing::debug!(channel = %self.channel, %contact_id, ?returned, "did not attempt a message");
             return self.report_return(queued, returned).await;
@@ -252,15 +252,14 @@ impl QueueWorker {
 
         let attempt = Attempt { is_slow: Instant::now() >= slow_at, ..Attempt::new(&queued.message, now) };
         let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
-        let ended_at = (self.context.clock)();
-        self.context
-            .backlog
+        let ended_at = (self.core.clock)();
+        self.backlog
             .with_breaker(&self.channel, |breaker| breaker.record(&attempt, gateway_result, ended_at));
 
         if queued.message.to.is_some()
             && matches!(result, DispatchResult::Sent | DispatchResult::Refused { .. })
         {
-            self.context.core.state::<BounceCounts>().count_message(&self.channel, now);
+            self.core.state::<BounceCounts>().count_message(&self.channel, now);
         }
         if is_opt_out && queued.test_send.is_none() {
             self.record_opt_out(&queued.message, now).await;
@@ -293,10 +292,10 @@ impl QueueWorker {
         now: Timestamp,
     ) -> Result<(), Returned> {
         let message = &queued.message;
-        let holds = self.context.router.node().holds();
+        let holds = self.core.router.node().holds();
         let order_hold = || {
             let order = message.order.as_deref()?;
-            let active = self.context.router.node().playbook()?;
+            let active = self.core.router.node().playbook()?;
             holds.find_blocking_order(&order_hold_attributes(order, &active.playbook))
         };
         let hold = match &message.hold_attributes {
@@ -323,11 +322,9 @@ impl QueueWorker {
     }
 
     fn pass_breaker(&self, message: &OutboundMessage, route: &Route) -> Result<(), Returned> {
-        let now = (self.context.clock)();
-        let result = self
-            .context
-            .backlog
-            .with_breaker(&self.channel, |breaker| breaker.admit(message, &route.adapter, now));
+        let now = (self.core.clock)();
+        let result =
+            self.backlog.with_breaker(&self.channel, |breaker| breaker.admit(message, &route.adapter, now));
         result.map_err(|probe_at| {
             metrics::count_message("held_back");
             Returned { not_before: Some(probe_at), ..Returned::new(WaitReason::GatewayDown) }
@@ -337,9 +334,9 @@ impl QueueWorker {
     /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.
     async fn relay(&self, queued: &mut QueuedMessage, route: &Route) {
         let sessions = &route.share.relay_to;
-        let backlog = &self.context.backlog;
+        let backlog = &self.backlog;
         let message = &queued.message;
-        let router = &self.context.router;
+        let router = &self.core.router;
         let hash = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(hash % sessions.len() as u64) as usize]) else { return };
 
@@ -384,7 +381,7 @@ impl QueueWorker {
     async fn claim(&self, queued: &QueuedMessage) -> bool {
         let OutboundMessage { customer, contact_id, attempt, .. } = &queued.message;
         let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id.clone(), attempt: *attempt });
-        match self.context.router.call(customer, claim, call_priority(&queued.message)).await {
+        match self.core.router.call(customer, claim, call_priority(&queued.message)).await {
             Ok(response) if response.reply == (Reply::Dispatched { recorded: true }) => return true,
             Ok(_) => metrics::count_message("superseded"),
             Err(error) => {
@@ -399,7 +396,7 @@ impl QueueWorker {
     /// If this fails, the provider refuses the next message too.
     async fn record_opt_out(&self, message: &OutboundMessage, sent_at: Timestamp) {
         let recording = crate::provider_opt_out::record(
-            &self.context.core,
+            &self.core,
             &message.customer,
             &self.channel,
             message.to.as_deref(),
@@ -412,7 +409,7 @@ impl QueueWorker {
 
     /// Blocklists an address after a hard bounce. If this fails, the next message to the address bounces again.
     async fn suppress(&self, address: &str, sent_at: Timestamp) {
-        let core = &self.context.core;
+        let core = &self.core;
         let Some(active) = core.node.playbook() else { return };
         let address = active.playbook.normalize_address(address).0;
         match Addresses::from_core(core).suppress(&core.router, &address, SuppressionCause::Bounced).await {
@@ -432,7 +429,7 @@ impl QueueWorker {
             return Ok(());
         }
         let clearance = Command::Clearance(message.contact_id.clone());
-        let response = self.context.router.call(&message.customer, clearance, call_priority(message)).await;
+        let response = self.core.router.call(&message.customer, clearance, call_priority(message)).await;
         match response.map_err(|error| format!("its consent could not be checked: {error}"))?.reply {
             Reply::Clearance(objections) => {
                 let opt_out = objections
@@ -448,7 +445,7 @@ impl QueueWorker {
     async fn issue_code(&self, pool: &str, order: &Order) -> SendOutcome {
         let is_retry = order.attempts > 1;
         let request = CodeRequest { key: &order.key, is_retry, created_at: order.created_at };
-        match self.context.vouchers.issue(pool, request).await {
+        match self.vouchers.issue(pool, request).await {
             Ok(Some(code)) => {
                 SendOutcome { response: OrderResult::voucher_response(&code), ..DispatchResult::Sent.into() }
             }
@@ -464,10 +461,10 @@ impl QueueWorker {
         let Some(kind) = &route.kind else {
             return SendOutcome::not_sent("this node can't send by this kind of channel");
         };
-        let active = self.context.router.node().playbook();
-        let links = &self.context.links;
+        let active = self.core.router.node().playbook();
+        let links = &self.links;
         let mut message = Box::new(queued.message.clone());
-        if let Err(problem) = expand_content(&self.context.core, &mut message.content).await {
+        if let Err(problem) = expand_content(&self.core, &mut message.content).await {
             return SendOutcome::not_sent(format!("its content could not be read: {problem}"));
         }
         let RewrittenLinks { content, unsubscribe_url } = links.rewrite(&message, active.as_ref()).await;
@@ -491,7 +488,7 @@ impl QueueWorker {
             message: &message,
             unsubscribe_url,
             adapter: &route.adapter,
-            now: (self.context.clock)(),
+            now: (self.core.clock)(),
             queued,
             transport: &self.transport,
         };
@@ -510,14 +507,14 @@ impl QueueWorker {
     async fn report(&self, queued: &QueuedMessage, result: DispatchResult, returned: Option<WaitReason>) {
         let contact_id = queued.message.contact_id.clone();
         let attempt = queued.message.attempt;
-        let at = (self.context.clock)();
+        let at = (self.core.clock)();
         let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at, returned });
         self.deliver_result(queued, &command).await;
     }
 
     async fn deliver_result(&self, queued: &QueuedMessage, command: &Command) {
         for round in 1..=REPORT_TRIES_MAX {
-            let router = &self.context.router;
+            let router = &self.core.router;
             match router.call(&queued.message.customer, command.clone(), call_priority(&queued.message)).await
             {
                 Ok(_) => return,
