@@ -12,12 +12,11 @@ use crate::feed_state::{FeedFailure, FeedState};
 use crate::hubs::Hub;
 use crate::metrics;
 use crate::reader::{FactReadError, FactReader};
-use actors::serving::options::Clock;
 use node_api::fact::{FactFilter, FactPosition};
 use node_outbound::transport::Transport;
 use node_runtime::jobs::JobContext;
-use node_runtime::routing::NodeState;
 use node_runtime::store::kv::{Document, Revision};
+use node_web::Core;
 use node_web::file_erasure::FILE_WRITE_LOCK;
 use parking_lot::Mutex;
 use playbook::base::timestamp::Timestamp;
@@ -26,7 +25,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use storage::{Store, StoreError};
+use storage::StoreError;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -42,11 +41,9 @@ const STATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the position is saved while the reader only skips unwanted facts.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The time of the oldest unacknowledged fact.
-pub type WaitingSince = Arc<Mutex<Option<Timestamp>>>;
-
 /// Sends one feed, or one log of a parallel feed.
-pub struct FeedSender {
+pub struct FeedSender<'a> {
+    pub core: &'a Core,
     /// The destination, timeout and retry settings.
     pub feed: Arc<Feed>,
     /// The log that this sender reads, if the feed is parallel.
@@ -57,14 +54,9 @@ pub struct FeedSender {
     pub hub: Option<Hub>,
     /// The job that runs this sender. It provides the owner's epoch.
     pub job: JobContext,
-    /// Holds the facts and the feed's state.
-    pub store: Arc<dyn Store>,
-    /// This node, with its playbook.
-    pub node: Arc<NodeState>,
-    pub clock: Clock,
     pub transport: Arc<Transport>,
-    /// Read by the lag metric.
-    pub waiting_since: WaitingSince,
+    /// The time of the oldest unacknowledged fact. Read by the lag metric.
+    pub waiting_since: Mutex<Option<Timestamp>>,
 }
 
 /// The reason that a run from a stored position ended.
@@ -93,7 +85,7 @@ impl From<FactReadError> for Interruption {
     }
 }
 
-impl FeedSender {
+impl FeedSender<'_> {
     /// Sends until the future is dropped.
     pub async fn run(&self) {
         let mut backoff = self.new_backoff();
@@ -114,7 +106,7 @@ impl FeedSender {
 
     async fn send_from_stored(&self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
         let replays = self.replays.load(Ordering::Acquire);
-        let (state, revision) = feed_state::read(&*self.store, &self.feed.id, self.log).await?;
+        let (state, revision) = feed_state::read(&*self.core.store, &self.feed.id, self.log).await?;
         let mut run = FeedRun {
             sender: self,
             reader: self.reader(None),
@@ -141,24 +133,24 @@ impl FeedSender {
     }
 
     fn document(&self) -> Document<'_, FeedState> {
-        feed_state::document(&*self.store, &self.feed.id, self.log)
+        feed_state::document(&*self.core.store, &self.feed.id, self.log)
     }
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
         FactReader::new(
-            Arc::clone(&self.store),
+            Arc::clone(&self.core.store),
             position,
             FactFilter::from_names(&self.feed.kinds()),
             self.log,
         )
-        .for_job(&self.job, &self.clock)
+        .for_job(&self.job, &self.core.clock)
     }
 
     /// Makes one attempt, and marks the facts that the receiver accepted.
     pub(super) async fn deliver(&self, facts: &mut [FactLine], number: u32) -> DeliveryOutcome {
         let format = if self.hub.is_some() { WebhookFormat::Notifications } else { WebhookFormat::Lines };
-        let attempt =
-            FeedAttempt { feed: &self.feed, format, epoch: self.job.epoch(), number, now: (self.clock)() };
+        let now = (self.core.clock)();
+        let attempt = FeedAttempt { feed: &self.feed, format, epoch: self.job.epoch(), number, now };
         attempt.deliver(&self.transport, facts).await
     }
 
@@ -175,7 +167,7 @@ struct StoredState {
 
 /// An uninterrupted run of sending, starting at a stored position.
 struct FeedRun<'a> {
-    sender: &'a FeedSender,
+    sender: &'a FeedSender<'a>,
     reader: FactReader,
     stored: StoredState,
     /// Facts that were read but not yet acknowledged.
@@ -236,7 +228,8 @@ impl FeedRun<'_> {
                         self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
                     }
                     self.record_failure(reason, false).await?;
-                    let retry_after_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
+                    let retry_after_ms =
+                        not_before.map_or(0, |until| until.since_ms((self.sender.core.clock)()));
                     let retry_after = Duration::from_millis(u64::try_from(retry_after_ms).unwrap_or(0));
                     self.wait(backoff.next().max(retry_after)).await?;
                 }
@@ -361,7 +354,7 @@ impl FeedRun<'_> {
         } else if previous.is_none() {
             warn!(%feed, error, "a feed's receiver is not accepting facts");
         }
-        let since_ms = previous.map_or_else(|| (self.sender.clock)().ms(), |previous| previous.since_ms);
+        let since_ms = previous.map_or_else(|| (self.sender.core.clock)().ms(), |previous| previous.since_ms);
         let failure = Some(FeedFailure { error, since_ms, is_stopped });
         self.save_state(FeedState { failure, ..self.stored.state.clone() }).await
     }
@@ -396,12 +389,12 @@ impl FeedRun<'_> {
     /// Fails if the stored position has changed. The state is reread only after a replay; a concurrent sender is detected when saving a
     /// position.
     async fn check_position_unchanged(&mut self) -> Result<(), Interruption> {
-        let FeedSender { store, feed, log, replays, job, .. } = self.sender;
+        let FeedSender { core, feed, log, replays, job, .. } = self.sender;
         let replays = replays.load(Ordering::Acquire);
         if std::mem::replace(&mut self.replays, replays) == replays && !job.is_awaited() {
             return Ok(());
         }
-        let (state, revision) = feed_state::read(&**store, &feed.id, *log).await?;
+        let (state, revision) = feed_state::read(&*core.store, &feed.id, *log).await?;
         let is_same = revision == self.stored.revision && state.origin == self.stored.state.origin;
         if is_same { Ok(()) } else { Err(Interruption::PositionChanged) }
     }
@@ -411,7 +404,7 @@ impl FeedRun<'_> {
             .batch
             .first()
             .map(|fact| fact.at)
-            .or_else(|| self.reader.stalled_since((self.sender.clock)()));
+            .or_else(|| self.reader.stalled_since((self.sender.core.clock)()));
         *self.sender.waiting_since.lock() = since;
     }
 }

@@ -1,6 +1,6 @@
 //! The jobs that send feeds: one instance for each feed of the playbook, or for each log of a parallel feed, and one or two for each hub.
 
-use crate::feed_sender::{FeedSender, WaitingSince};
+use crate::feed_sender::FeedSender;
 use crate::feed_state::{REPLAYS_KEY, log_reader_name, reader_name};
 use crate::hubs::{self, Hub};
 use crate::{metrics, notices};
@@ -60,7 +60,7 @@ fn start_senders(core: &Arc<Core>) {
         Job::periodic("parallel_feeds", FEED_POLL_INTERVAL).local(),
         parallel_streams,
         async |core, job, (feed, log): &(Feed, u32)| {
-            send_facts(core, &FeedSender { log: Some(*log), ..sender(core, job, feed.clone(), None) }).await
+            send_facts(&FeedSender { log: Some(*log), ..sender(core, job, feed.clone(), None) }).await
         },
     );
     core.per_key(
@@ -71,7 +71,7 @@ fn start_senders(core: &Arc<Core>) {
                 active.iter().flat_map(|active| &active.playbook.feeds).filter(|feed| !feed.is_parallel);
             Ok(feeds.map(|feed| (reader_name(&feed.id), feed.clone())).collect())
         },
-        async |core, job, feed: &Feed| send_facts(core, &sender(core, job, feed.clone(), None)).await,
+        async |core, job, feed: &Feed| send_facts(&sender(core, job, feed.clone(), None)).await,
     );
     core.per_key(
         Job::periodic("hubs", HUB_POLL_INTERVAL).watching(hubs::KEY),
@@ -80,7 +80,7 @@ fn start_senders(core: &Arc<Core>) {
             let (HubStream::Facts(hub) | HubStream::Notices(hub)) = stream;
             let sender = sender(core, job, hub.feed(), Some(hub.clone()));
             if let HubStream::Facts(_) = stream {
-                return send_facts(core, &sender).await;
+                return send_facts(&sender).await;
             }
             notices::send(core, &sender, hub).await
         },
@@ -121,24 +121,22 @@ async fn hub_streams(core: &Core) -> JobResult<BTreeMap<String, HubStream>> {
     Ok(streams)
 }
 
-fn sender(core: &Core, job: &JobContext, feed: Feed, hub: Option<Hub>) -> FeedSender {
+fn sender<'a>(core: &'a Core, job: &JobContext, feed: Feed, hub: Option<Hub>) -> FeedSender<'a> {
     FeedSender {
+        core,
         feed: Arc::new(feed),
         log: None,
         replays: Arc::clone(&core.state::<Senders>().replays),
         hub,
         job: job.clone(),
-        store: Arc::clone(&core.store),
-        node: Arc::clone(&core.node),
-        clock: Arc::clone(&core.clock),
         transport: Arc::new(Transport::new(Arc::clone(&core.outbound))),
-        waiting_since: WaitingSince::default(),
+        waiting_since: Mutex::default(),
     }
 }
 
 /// Sends a feed, and measures its lag meanwhile.
-async fn send_facts(core: &Core, sender: &FeedSender) -> JobResult {
-    let gauge = LagGauge(sender, core.state::<Senders>());
+async fn send_facts(sender: &FeedSender<'_>) -> JobResult {
+    let gauge = LagGauge(sender, sender.core.state::<Senders>());
     let measure = async {
         loop {
             gauge.update();
@@ -152,12 +150,12 @@ async fn send_facts(core: &Core, sender: &FeedSender) -> JobResult {
 }
 
 /// Reports the largest lag among a feed's senders on this node, and 0 once none is left.
-struct LagGauge<'a>(&'a FeedSender, &'a Senders);
+struct LagGauge<'a>(&'a FeedSender<'a>, &'a Senders);
 
 impl LagGauge<'_> {
     fn update(&self) {
         let since = *self.0.waiting_since.lock();
-        self.set(since.map_or(0, |since| (self.0.clock)().since_ms(since)));
+        self.set(since.map_or(0, |since| (self.0.core.clock)().since_ms(since)));
     }
 
     fn set(&self, lag_ms: i64) {

@@ -92,7 +92,7 @@ pub(crate) fn job_key(hub: &Hub) -> String {
 }
 
 /// Sends a hub's queued notifications until the future is dropped or the store fails.
-pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<(), Box<dyn Error>> {
+pub(crate) async fn send(core: &Core, sender: &FeedSender<'_>, hub: &Hub) -> Result<(), Box<dyn Error>> {
     // No queued notification is older than this position. The stored value may be that of an earlier hub in the same slot.
     let position = || Document::<i64>::new(&*core.store, &format!("tmf-notices-{}", hub.slot));
     let oldest_ms = ((core.clock)().ms() - RETENTION_MS).max(hub.since.map_or(0, Timestamp::ms));
@@ -145,7 +145,7 @@ async fn oldest_pending(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec
 /// Makes one attempt, and deletes the notifications that the hub acknowledged.
 async fn deliver(
     core: &Core,
-    sender: &FeedSender,
+    sender: &FeedSender<'_>,
     rows: &[Row],
     attempt: u32,
 ) -> Result<DeliveryOutcome, StoreError> {

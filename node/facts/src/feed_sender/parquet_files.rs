@@ -78,7 +78,7 @@ impl FeedRun<'_> {
         backoff: &mut Backoff,
     ) -> Result<Infallible, Interruption> {
         let sender = self.sender;
-        let key = SubjectKey::load_or_create(&*sender.store).await?;
+        let key = SubjectKey::load_or_create(&*sender.core.store).await?;
         loop {
             self.seek_to_stored_position()?;
             let first = self.wait_for_due_facts(every_ms).await?;
@@ -95,7 +95,7 @@ impl FeedRun<'_> {
             let feed = sender.feed.id.replace(|char: char| !char.is_ascii_alphanumeric(), "-");
             let name = format!("date={date}/facts-{first_id}-{last_id}-{log}-{feed}.parquet");
             let options = sender.transport.options().clone();
-            let node = sender.node.ownership().node().to_string();
+            let node = sender.core.node.ownership().node().to_string();
             let path = path.to_owned();
             let write_task = spawn_blocking(move || {
                 write_file(&options, &path, (&node, &name), rows).map_err(|error| format!("{path}: {error}"))
@@ -121,13 +121,13 @@ impl FeedRun<'_> {
             self.is_at_end = self.reader.is_at_end();
             if let Some(since) = facts.first().map(recorded_at) {
                 // Offsets stay in the future after a wrong clock.
-                break (facts, since.min((self.sender.clock)()));
+                break (facts, since.min((self.sender.core.clock)()));
             }
             self.update_waiting_since();
             self.idle().await?;
         };
         *self.sender.waiting_since.lock() = Some(since);
-        while (self.sender.clock)().since_ms(since) < every_ms && !self.sender.job.is_awaited() {
+        while (self.sender.core.clock)().since_ms(since) < every_ms && !self.sender.job.is_awaited() {
             self.check_position_unchanged().await?;
             self.sender.job.idle().await;
         }
@@ -143,11 +143,12 @@ impl FeedRun<'_> {
     ) -> Result<Option<Batch>, Interruption> {
         let active = self
             .sender
+            .core
             .node
             .playbook()
             .ok_or_else(|| Interruption::Transient("no playbook is active".into()))?;
         let zone = &active.playbook.tenant.zone;
-        let now = (self.sender.clock)();
+        let now = (self.sender.core.clock)();
         let resumed_count = self.stored.state.pending_file_facts;
         let mut batch = None::<Batch>;
         loop {
