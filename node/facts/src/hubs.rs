@@ -7,9 +7,9 @@ use crate::delivery::FactLine;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::allowlist;
+pub use node_outbound::oauth::percent_encoded;
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use playbook::base::timestamp::Timestamp;
 use playbook::{Destination, Feed};
 use serde::{Deserialize, Serialize};
@@ -200,12 +200,6 @@ pub fn message_state(state: &str) -> &'static str {
         "expired" | "cancelled" => "cancelled",
         _ => "completed",
     }
-}
-
-/// Encodes text for use in a URL.
-pub fn percent_encoded(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 #[cfg(test)]
