@@ -8,7 +8,7 @@ use super::token::LinkPurpose;
 use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
-use node_web::personal_rows::RowMigration;
+use node_web::personal_rows::{RowMigration, read_prefix};
 use node_web::{Core, customer_rows};
 use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
@@ -30,8 +30,6 @@ const MIGRATION_DONE_KEY: &str = "links/moved";
 const CACHED_MAX: usize = 10_000;
 /// How many consecutive numbers are probed for a shared target, to resolve hash collisions.
 const PROBES: u32 = 8;
-/// The number of rows that an export reads per call.
-const EXPORT_PAGE_ROWS: usize = 1_000;
 
 /// The stored link targets, with a cache of the shared ones.
 pub struct LinkTargets {
@@ -170,19 +168,7 @@ pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Prob
     let mut urls = std::collections::BTreeSet::new();
     for id in ids {
         let partition = customer_partition(id.as_str());
-        let mut from = "link/".to_owned();
-        loop {
-            let range = RowRange {
-                from: &from,
-                to: Some("link0"),
-                limit: EXPORT_PAGE_ROWS,
-                ..RowRange::all(&partition)
-            };
-            let rows = core.store.rows(range, (core.clock)().ms()).await?;
-            urls.extend(rows.iter().map(row_url));
-            let Some(last) = rows.get(EXPORT_PAGE_ROWS - 1) else { break };
-            from = format!("{}0", last.key);
-        }
+        urls.extend(read_prefix(core, &partition, "link/", usize::MAX).await?.iter().map(row_url));
     }
     Ok(urls.iter().map(|url| Json::from(&**url)).collect())
 }
