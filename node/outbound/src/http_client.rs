@@ -7,7 +7,7 @@ use super::authorities::CertificateAuthorities;
 use super::connection::{Connection, EncodedRequest, Endpoint};
 use super::proxy::{Proxies, Proxy};
 use futures_util::future::BoxFuture;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -132,7 +132,7 @@ impl HttpClient {
                 .await
                 .unwrap_or_else(|_| Err(timed_out("the response did not end in time")));
         if matches!(is_reusable, Ok(true)) {
-            self.pool().push_back(IdleConnection { endpoint, since: Instant::now(), connection });
+            self.idle.lock().push_back(IdleConnection { endpoint, since: Instant::now(), connection });
         }
         let (head, ()) = response.into_parts();
         Ok(HttpResponse { status: head.status, headers: head.headers, body, body_error: is_reusable.err() })
@@ -140,7 +140,7 @@ impl HttpClient {
 
     /// Closes the connections that have been idle for too long to be reused.
     pub fn close_idle(&self) {
-        let mut pool = self.pool();
+        let mut pool = self.idle.lock();
         while pool.front().is_some_and(|idle| idle.since.elapsed() >= IDLE_MAX) {
             pool.pop_front();
         }
@@ -149,7 +149,7 @@ impl HttpClient {
     /// The most recently used connection to the endpoint that is still open.
     fn take_idle(&self, endpoint: &Endpoint) -> Option<Connection> {
         self.close_idle();
-        let mut pool = self.pool();
+        let mut pool = self.idle.lock();
         loop {
             let index = pool.iter().rposition(|idle| idle.endpoint == *endpoint)?;
             let mut connection = pool.remove(index)?.connection;
@@ -157,10 +157,6 @@ impl HttpClient {
                 return Some(connection);
             }
         }
-    }
-
-    fn pool(&self) -> MutexGuard<'_, VecDeque<IdleConnection>> {
-        self.idle.lock()
     }
 
     async fn connect(&self, endpoint: &Endpoint, deadline: Instant) -> io::Result<Connection> {

@@ -9,7 +9,7 @@ use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::random::random;
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::protocols::SmppAccount;
 use playbook::{Destination, Playbook};
@@ -33,15 +33,12 @@ pub struct Binds(Mutex<Vec<Arc<Bind>>>);
 impl Binds {
     /// An account's binds, without those that are closing.
     pub fn for_account(&self, account: &SmppAccount) -> Vec<Arc<Bind>> {
-        self.lock()
+        self.0
+            .lock()
             .iter()
             .filter(|bind| bind.settings.account == *account && !bind.is_closing())
             .cloned()
             .collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Arc<Bind>>> {
-        self.0.lock()
     }
 }
 
@@ -54,7 +51,7 @@ pub fn keys(account: &SmppAccount) -> impl Iterator<Item = String> {
 pub fn start_jobs(core: &Arc<Core>) {
     let list = async |core: &Core| {
         let desired = core.node.playbook().map(|active| desired_binds(&active.playbook)).unwrap_or_default();
-        let held = core.state::<Binds>().lock().clone();
+        let held = core.state::<Binds>().0.lock().clone();
         metrics::set_smpp_binds(
             held.iter()
                 .filter(|bind| {
@@ -70,7 +67,7 @@ pub fn start_jobs(core: &Arc<Core>) {
     core.per_key(Job::periodic("smpp_binds", RECONCILE_INTERVAL), list, run);
     core.on_every_node(Job::continuous("smpp_unbind").draining(), async |core, job| {
         job.stopping().await;
-        while !core.state::<Binds>().lock().is_empty() {
+        while !core.state::<Binds>().0.lock().is_empty() {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -100,7 +97,7 @@ async fn run(core: &Arc<Core>, job: &JobContext, settings: &BindSettings) -> Job
     let (_running, cancelled) = oneshot::channel::<()>();
     let holder = format!("{} {}", core.options.node_id, hex::encode(random::<8>()?));
     let held = HeldBind { core: Arc::clone(core), bind: Arc::new(Bind::new(settings.clone())), holder };
-    core.state::<Binds>().lock().push(Arc::clone(&held.bind));
+    core.state::<Binds>().0.lock().push(Arc::clone(&held.bind));
     let idle = async {
         loop {
             job.idle().await;
@@ -157,6 +154,6 @@ impl HeldBind {
 
 impl Drop for HeldBind {
     fn drop(&mut self) {
-        self.core.state::<Binds>().lock().retain(|bind| !Arc::ptr_eq(bind, &self.bind));
+        self.core.state::<Binds>().0.lock().retain(|bind| !Arc::ptr_eq(bind, &self.bind));
     }
 }

@@ -3,7 +3,7 @@
 use super::pdu::{self, Pdu};
 use bytes::{Bytes, BytesMut};
 use node_outbound::socket::Socket;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl Link {
     pub async fn call(&self, command: u32, body: Bytes) -> Result<Pdu, NoResponse> {
         let (reply, response) = oneshot::channel();
         let sequence = {
-            let (last, waiting) = &mut *self.calls();
+            let (last, waiting) = &mut *self.calls.lock();
             *last = *last % 0x7FFF_FFFF + 1;
             let request = Pdu { command, status: pdu::OK, sequence: *last, body };
             self.output.try_send(request).map_err(|_| NoResponse::NotSent)?;
@@ -69,7 +69,7 @@ impl Link {
             }
             () = self.output.closed() => Err("the connection ended before the SMSC responded"),
         };
-        self.calls().1.remove(&sequence);
+        self.calls.lock().1.remove(&sequence);
         let is_response = |response: &Pdu| match response.command {
             pdu::GENERIC_NACK => response.status != pdu::OK,
             other => other == command | pdu::RESPONSE,
@@ -109,7 +109,7 @@ impl Link {
                 command if command & pdu::RESPONSE == 0 => self.respond(&received, pdu::INVALID_COMMAND),
                 _ => {
                     let is_unbound = received.status == pdu::NOT_BOUND;
-                    self.calls().1.remove(&received.sequence).map(|reply| reply.send(received));
+                    self.calls.lock().1.remove(&received.sequence).map(|reply| reply.send(received));
                     if is_unbound {
                         return "the SMSC no longer knows the bind".to_owned();
                     }
@@ -137,9 +137,5 @@ impl Link {
                 Ok(Ok(())) => {}
             }
         }
-    }
-
-    fn calls(&self) -> MutexGuard<'_, (u32, HashMap<u32, oneshot::Sender<Pdu>>)> {
-        self.calls.lock()
     }
 }

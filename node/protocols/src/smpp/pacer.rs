@@ -4,7 +4,7 @@
 //! rate is never exceeded on the SMSC's clock, regardless of network delays.
 
 use actors::serving::rate_limiter::RateLimiter;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -60,7 +60,7 @@ impl Pacer {
     /// Waits until the next part may be submitted.
     pub async fn admit(&self) -> PacerPermit<'_> {
         let _guard = self.queue.lock().await;
-        let wait = self.spacing.reserve(self.started.elapsed(), self.state().current_rate);
+        let wait = self.spacing.reserve(self.started.elapsed(), self.state.lock().current_rate);
         if wait >= Duration::from_millis(1) {
             sleep(wait).await;
         }
@@ -72,7 +72,7 @@ impl Pacer {
 
     /// Pauses, and halves the rate. The errors of one window count once.
     pub fn slow_down(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let now = Instant::now();
         if now >= state.paused_until {
             let actual_rate = state.current_rate.min((state.completions.len() + state.in_flight) as f64);
@@ -83,14 +83,14 @@ impl Pacer {
 
     /// Waits until all parts have left the one-second window, so that the bind's next holder can use the full rate.
     pub async fn cool_down(&self) {
-        let last = self.state().completions.back().copied();
+        let last = self.state.lock().completions.back().copied();
         if let Some(last) = last.filter(|_| self.rate < u32::MAX as usize) {
             sleep_until(last + SECOND).await;
         }
     }
 
     fn try_admit(&self, now: Instant) -> Result<(), Instant> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         while state.completions.pop_front_if(|completed_at| *completed_at + SECOND < now).is_some() {}
         if now < state.paused_until {
             return Err(state.paused_until);
@@ -102,15 +102,11 @@ impl Pacer {
         state.current_rate = (state.current_rate + RECOVERY_PER_PART).min(self.rate as f64);
         Ok(())
     }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
 }
 
 impl Drop for PacerPermit<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.state();
+        let mut state = self.0.state.lock();
         state.in_flight -= 1;
         state.completions.push_back(Instant::now());
     }

@@ -10,7 +10,7 @@ use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowMigration, read_prefix};
 use node_web::{Core, customer_rows};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
@@ -83,7 +83,7 @@ impl LinkTargets {
                             now.ms(),
                         )
                         .await?;
-                    self.cache().remove(&target_number);
+                    self.cache.lock().remove(&target_number);
                 }
             }
             return Ok(Some(LinkPurpose::Click { target_number }));
@@ -113,7 +113,8 @@ impl LinkTargets {
     }
 
     async fn shared(&self, number: u32, now: Timestamp) -> Result<Option<SharedTarget>, StoreError> {
-        let cached = self.cache().get(&number).filter(|existing| existing.expires_at_ms > now.ms()).cloned();
+        let cached =
+            self.cache.lock().get(&number).filter(|existing| existing.expires_at_ms > now.ms()).cloned();
         if cached.is_some() {
             return Ok(cached);
         }
@@ -126,7 +127,7 @@ impl LinkTargets {
         };
         let target =
             SharedTarget { url: row_url(&row), expires_at_ms: row.expires_at_ms.unwrap_or(i64::MAX) };
-        let mut cache = self.cache();
+        let mut cache = self.cache.lock();
         if cache.len() >= CACHED_MAX {
             cache.clear();
         }
@@ -137,10 +138,6 @@ impl LinkTargets {
     fn row(&self, partition: String, key: String, url: &str, now: Timestamp) -> Row {
         let expires_at_ms = Some(now.ms() + self.ttl_ms + DAY_MS);
         Row { partition, key, version: now.ms() * 1_000, value: url.into(), expires_at_ms }
-    }
-
-    fn cache(&self) -> MutexGuard<'_, HashMap<u32, SharedTarget>> {
-        self.cache.lock()
     }
 }
 
