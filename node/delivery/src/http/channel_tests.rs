@@ -1,7 +1,6 @@
 //! Tests the connection of a channel, which may be unpublished. No message is sent.
 
 use crate::kinds::{ChannelKindRegistry, Probe};
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::limits::{NAME_BYTES_MAX, check_name};
@@ -32,7 +31,7 @@ pub async fn test(
     };
     let unknown = || {
         let detail = format!("no channel {channel} sends messages; name one that is not inbound");
-        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", detail)
+        Problem::invalid("unknown_channel", detail)
     };
     let adapter = playbook.adapter(&channel).ok_or_else(unknown)?;
     let destination = adapter.destination.as_ref().ok_or_else(unknown)?;

@@ -6,7 +6,6 @@
 use super::test_recipients;
 use crate::addresses::Addresses;
 use crate::gateway::Gateway;
-use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
 use engine::effects::outbound::OutboundMessage;
@@ -108,9 +107,10 @@ fn render_previews(
         None => playbook
             .offer(&params.offer)
             .map_or_else(|| offer.channels.clone(), |offer| channels_of(playbook, offer)),
-        Some(name) => vec![playbook.vocabulary.channels.find(name).cloned().ok_or_else(|| {
-            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", format!("no channel {name}"))
-        })?],
+        Some(name) => {
+            let unknown = || Problem::invalid("unknown_channel", format!("no channel {name}"));
+            vec![playbook.vocabulary.channels.find(name).cloned().ok_or_else(unknown)?]
+        }
     };
     let mut combinations = Vec::from_iter(channels.iter().map(|channel| (params.language.clone(), channel)));
     let variants = offer.variants.iter();
@@ -409,7 +409,7 @@ fn choose_channel(
     offer: &MessageSource<'_>,
     requested: Option<&Name>,
 ) -> Result<Name, Problem> {
-    let reject = |code, detail| Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail));
+    let reject = |code, detail| Err(Problem::invalid(code, detail));
     let can_send = |name: &&Name| {
         ***name != *BILLING
             && playbook.adapter(name).is_some()
