@@ -103,7 +103,7 @@ impl FeedAttempt<'_> {
             Destination::Webhook { url } if self.format == WebhookFormat::Notifications => {
                 let send = |fact: FactLine| async move {
                     let attempt = self.attempt(JSON, &fact.position, &fact.json, secret);
-                    match transport.post(url, self.timeout(), &attempt).await.0 {
+                    match transport.post(url, self.timeout(), &attempt).await {
                         DispatchResult::Refused { reason } => {
                             warn!(feed = %self.feed.id, why = reason, "a notification was refused and is skipped");
                             DispatchResult::Sent
@@ -117,7 +117,7 @@ impl FeedAttempt<'_> {
                 let key = batch_key(facts);
                 let body = to_ndjson(facts);
                 let attempt = self.attempt(NDJSON, &key, &body, secret);
-                apply_result(transport.post(url, self.timeout(), &attempt).await.0, facts)
+                apply_result(transport.post(url, self.timeout(), &attempt).await, facts)
             }
             Destination::Kafka { brokers, topic } => {
                 let topic = Topic { brokers, name: topic, timeout: self.timeout() };

@@ -144,14 +144,9 @@ impl Transport {
         blocking::run(test).await.map_err(|error| error.to_string())?
     }
 
-    /// Posts to a webhook. Returns the result and the response body.
-    pub async fn post(
-        &self,
-        url: &str,
-        timeout: Duration,
-        attempt: &DeliveryAttempt<'_>,
-    ) -> (DispatchResult, Vec<u8>) {
-        webhook::send(&self.http, url, timeout, attempt).await
+    /// Posts to a webhook.
+    pub async fn post(&self, url: &str, timeout: Duration, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
+        webhook::send(&self.http, url, timeout, attempt).await.0
     }
 
     /// Adds a record to a topic, with its customer as the key. Occupies a thread until the brokers answer.
