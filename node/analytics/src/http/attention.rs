@@ -23,6 +23,7 @@ use node_web::{Core, dependents, missed_entries, origin_totals};
 use playbook::base::day::Day;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::journeys::Action;
+use playbook::statistics::shares::Share;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -104,14 +105,7 @@ fn worse_model(runs: &HistoryRuns, active: &PlaybookState) -> Option<AttentionIt
         Some(count) => (HELD_BACK, count),
         None => report.lost_lead().map(|_| (DEGRADED, HELD_BACK_MAX + 1))?,
     };
-    Some(AttentionItem {
-        kind: "model".into(),
-        id: "history".into(),
-        step: None,
-        total: count.into(),
-        failed: count.into(),
-        reason: reason.to_owned(),
-    })
+    Some(new_item("model", "history", reason, Share { count: count.into(), total: count.into() }))
 }
 
 fn sending_steps(playbook: &Playbook) -> Vec<Origin> {
@@ -208,6 +202,12 @@ async fn lost_messages(
     Ok(items)
 }
 
+/// An item without a step.
+fn new_item(kind: &'static str, id: &str, reason: &str, failures: Share) -> AttentionItem {
+    let Share { count: failed, total } = failures;
+    AttentionItem { kind: kind.into(), id: id.into(), step: None, total, failed, reason: reason.to_owned() }
+}
+
 fn is_silent(total: u64, failed: u64) -> bool {
     total >= CUSTOMERS_MIN && (total - failed) * 100 < total * SENT_PERCENT_MIN
 }
@@ -218,14 +218,8 @@ fn entries_without_consent(journey: &Name, week: &Activity) -> Option<AttentionI
     let entered = counts.get(ENTERED).copied().unwrap_or(0);
     let total = failed + entered;
 
-    (failed >= MISSED_ENTRIES_MIN && entered * 100 < total * SENT_PERCENT_MIN).then(|| AttentionItem {
-        kind: "journey".into(),
-        id: Name::clone(journey),
-        step: None,
-        total,
-        failed,
-        reason: PROFILING.to_owned(),
-    })
+    (failed >= MISSED_ENTRIES_MIN && entered * 100 < total * SENT_PERCENT_MIN)
+        .then(|| new_item("journey", journey, PROFILING, Share { count: failed, total }))
 }
 
 /// The sampled customers who consent to a purpose.
@@ -262,28 +256,15 @@ async fn many_lack_profiling(core: &Core, playbook: &Arc<Playbook>, purpose: &Na
 
 fn entries_out_of_time(journey: &str, failed: u64, week: &Activity) -> AttentionItem {
     let entered = week.entries.get(journey).and_then(|counts| counts.get(ENTERED)).copied().unwrap_or(0);
-    AttentionItem {
-        kind: "journey".into(),
-        id: journey.into(),
-        step: None,
-        total: entered + failed,
-        failed,
-        reason: ROUND_OVER.to_owned(),
-    }
+    new_item("journey", journey, ROUND_OVER, Share { count: failed, total: entered + failed })
 }
 
 fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let counts = week.breakdown.get(&format!("order:{id}"))?;
     let failed = u64::try_from(counts.failed_orders).ok()?;
     let total = counts.orders.max(failed);
-    (failed * 100 > total * FAILED_ORDERS_PERCENT_MAX).then(|| AttentionItem {
-        kind: "order".into(),
-        id: Name::clone(id),
-        step: None,
-        total,
-        failed,
-        reason: "order_failed".to_owned(),
-    })
+    (failed * 100 > total * FAILED_ORDERS_PERCENT_MAX)
+        .then(|| new_item("order", id, "order_failed", Share { count: failed, total }))
 }
 
 fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
@@ -291,14 +272,8 @@ fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
     let (reason, _) = codes.iter().max_by_key(|(_, count)| **count)?;
     let failed = codes.values().sum::<u64>();
     let total = failed + week.breakdown.get(&format!("offer:{id}")).map_or(0, |counts| counts.accepted);
-    (failed >= REFUSED_MIN && failed * 100 > total * REFUSED_PERCENT_MAX).then(|| AttentionItem {
-        kind: "offer".into(),
-        id: id.into(),
-        step: None,
-        total,
-        failed,
-        reason: reason.clone(),
-    })
+    (failed >= REFUSED_MIN && failed * 100 > total * REFUSED_PERCENT_MAX)
+        .then(|| new_item("offer", id, reason, Share { count: failed, total }))
 }
 
 /// They count on the day on which they timed out, until their result is reported.
@@ -307,14 +282,7 @@ fn orders_in_doubt(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let count = u64::try_from(*week.unsent.get(&origin.to_string())?.get(DOUBTFUL)?).ok()?;
     let placed = week.breakdown.get(&format!("order:{id}")).map_or(0, |counts| counts.orders);
 
-    (count > 0).then(|| AttentionItem {
-        kind: "order".into(),
-        id: Name::clone(id),
-        step: None,
-        total: placed.max(count),
-        failed: count,
-        reason: DOUBTFUL.to_owned(),
-    })
+    (count > 0).then(|| new_item("order", id, DOUBTFUL, Share { count, total: placed.max(count) }))
 }
 
 #[cfg(test)]
