@@ -24,6 +24,7 @@ use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, path_parameter};
+use playbook::Playbook;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::origin::campaign_key;
 use std::collections::BTreeMap;
@@ -95,27 +96,13 @@ async fn phase_report(
 ) -> Result<ResultsAnswer, Problem> {
     let phases = active.phases.for_experiment(id);
     let phase = phases.iter().rfind(|phase| query.phase.is_none_or(|number| number == phase.number));
-    let phase = phase.ok_or_else(|| {
-        let available = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
-        Problem::not_found(
-            "unknown_report",
-            format!("experiment {id} has no such phase; choose one of {available}"),
-        )
-    })?;
+    let phase =
+        phase.ok_or_else(|| unknown_phase("experiment", id, phases.iter().map(|phase| phase.number)))?;
     let playbook = match phase.ended_at {
         Some(_) => core.state::<Playbooks>().by_id(&phase.playbook).await?,
         None => Arc::clone(&active.playbook),
     };
-    let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
-    let mut report = build_report(
-        &*core.store,
-        (ReportKind::Experiment, id),
-        &query,
-        Some(&*playbook),
-        today(core),
-        Rounding::default(),
-    )
-    .await?;
+    let mut report = build_phase_report(core, id, phase.number, query, &playbook).await?;
     report.phases = phases.iter().map(PhaseAnswer::from_phase).collect();
     let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
     report.stopped = stop.map(|hold| hold.reason.clone());
@@ -153,22 +140,12 @@ async fn holdout_phase_report(
             .rfind(|phase| Day::from_timestamp(phase.started_at, zone) <= last_day)
             .or(phases.first()),
     };
-    let phase = phase.ok_or_else(|| {
-        let available = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
-        Problem::not_found(
-            "unknown_report",
-            format!("holdout {id} has no such phase; choose one of {available}"),
-        )
-    })?;
+    let phase = phase.ok_or_else(|| unknown_phase("holdout", id, phases.iter().map(|phase| phase.number)))?;
     let playbook = match phase.ended_at {
         Some(_) => core.state::<Playbooks>().by_id(&phase.playbook).await?,
         None => Arc::clone(&active.playbook),
     };
-    let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
-    let subject = (ReportKind::Experiment, id);
-    let mut report =
-        build_report(&*core.store, subject, &query, Some(&*playbook), today(core), Rounding::default())
-            .await?;
+    let mut report = build_phase_report(core, id, phase.number, query, &playbook).await?;
     report.phases.extend(phases.iter().map(|phase| PhaseAnswer {
         phase: phase.number,
         reason: phase.reason.clone(),
@@ -180,6 +157,23 @@ async fn holdout_phase_report(
         report.told.insert(0, Caveat::Enrolling.as_str().to_owned());
     }
     Ok(report)
+}
+
+async fn build_phase_report(
+    core: &Core,
+    id: &str,
+    phase: u32,
+    query: &ResultsQuery,
+    playbook: &Playbook,
+) -> Result<ResultsAnswer, Problem> {
+    let query = ResultsQuery { phase: Some(phase), ..query.clone() };
+    let subject = (ReportKind::Experiment, id);
+    build_report(&*core.store, subject, &query, Some(playbook), today(core), Rounding::default()).await
+}
+
+fn unknown_phase(kind: &str, id: &str, numbers: impl Iterator<Item = u32>) -> Problem {
+    let available = Vec::from_iter(numbers.map(|number| number.to_string())).join(", ");
+    Problem::not_found("unknown_report", format!("{kind} {id} has no such phase; choose one of {available}"))
 }
 
 /// `GET /v1/kpis`
