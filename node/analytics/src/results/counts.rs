@@ -838,15 +838,11 @@ impl Activity {
         for (key, counts) in &other.breakdown {
             self.breakdown.entry(key.clone()).or_default().merge(counts);
         }
-        for (reason, count) in &other.withheld {
-            *self.withheld.entry(reason.clone()).or_default() += count;
-        }
+        self.withheld.add_all(&other.withheld);
         for (offer, count) in &other.feedback {
             let existing = self.feedback.entry(offer.clone()).or_default();
             existing.followed += count.followed;
-            for (reason, count) in &count.dismissed {
-                *existing.dismissed.entry(reason.clone()).or_default() += count;
-            }
+            existing.dismissed.add_all(&count.dismissed);
         }
         merge_outcomes(&mut self.outcomes, &other.outcomes);
         for (key, outcomes) in &other.outcome_breakdown {
