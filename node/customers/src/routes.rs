@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{counts, erasure_requests, receipts, replies, search};
+use crate::{callbacks, counts, erasure_requests, receipts, replies, search};
 use crate::{
     customers, decisions, deliveries, dry_runs, explain, export, history, identity, orders, plans, scans,
     tag_quality,
@@ -10,9 +10,14 @@ use node_web::limits::{BodyLimit, Limits};
 use node_web::route;
 use node_web::routes::{JSON, Route};
 
-/// A gateway chooses the format of its callbacks.
-const CALLBACK_LIMITS: Limits =
-    Limits { body: BodyLimit::Form(crate::callbacks::BODY_BYTES_MAX), ..Limits::DOCUMENT };
+/// Completes a route that gateways call. A gateway chooses the format of its callbacks.
+const fn callback(route: Route) -> Route {
+    route
+        .raw_query::<node_api::callback::CallbackQuery>()
+        .limits(Limits { body: BodyLimit::Form(callbacks::BODY_BYTES_MAX), ..Limits::DOCUMENT })
+        .responds_with::<String>("text/plain")
+        .errors(&[400, 404, 413, 422, 429, 503])
+}
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/customers/{id}/decisions", "decide", Decide, decisions::decide, hot)
@@ -84,48 +89,30 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/responses", "postResponseByAddress", Respond, receipts::post_by_address)
         .summary("Report a response to the last message to an address, such as a bounce.")
         .errors(&[400, 413, 422, 429, 503]),
-    route!(Get, "/v1/channels/{id}/callbacks", "getCallback", Reply, crate::callbacks::mapped_callback)
-        .summary("Report a receipt or a reply in the query, or have `hub.challenge` echoed.")
-        .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK_LIMITS)
-        .responds_with::<String>("text/plain")
-        .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Post, "/v1/channels/{id}/callbacks", "postCallback", Reply, crate::callbacks::mapped_callback)
-        .summary("Report receipts and replies as a form or JSON, as the channel's mappings describe them.")
-        .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK_LIMITS)
-        .responds_with::<String>("text/plain")
-        .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Get, "/v1/channels/{id}/receipts", "getMappedReceipt", Respond, crate::callbacks::mapped_receipt)
-        .summary("Report a receipt in the query, as the channel's mapping `receipts` describes it.")
-        .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK_LIMITS)
-        .responds_with::<String>("text/plain")
-        .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(
+    callback(route!(Get, "/v1/channels/{id}/callbacks", "getCallback", Reply, callbacks::mapped_callback))
+        .summary("Report a receipt or a reply in the query, or have `hub.challenge` echoed."),
+    callback(route!(Post, "/v1/channels/{id}/callbacks", "postCallback", Reply, callbacks::mapped_callback))
+        .summary("Report receipts and replies as a form or JSON, as the channel's mappings describe them."),
+    callback(route!(
+        Get,
+        "/v1/channels/{id}/receipts",
+        "getMappedReceipt",
+        Respond,
+        callbacks::mapped_receipt
+    ))
+    .summary("Report a receipt in the query, as the channel's mapping `receipts` describes it."),
+    callback(route!(
         Post,
         "/v1/channels/{id}/receipts",
         "postMappedReceipt",
         Respond,
-        crate::callbacks::mapped_receipt
-    )
-    .summary("Report a receipt as a form or JSON, as the channel's mapping `receipts` describes it.")
-    .raw_query::<node_api::callback::CallbackQuery>()
-    .limits(CALLBACK_LIMITS)
-    .responds_with::<String>("text/plain")
-    .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Get, "/v1/channels/{id}/replies", "getMappedReply", Reply, crate::callbacks::mapped_reply)
-        .summary("Report a reply in the query, as the channel's mapping `replies` describes it.")
-        .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK_LIMITS)
-        .responds_with::<String>("text/plain")
-        .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Post, "/v1/channels/{id}/replies", "postMappedReply", Reply, crate::callbacks::mapped_reply)
-        .summary("Report a reply as a form or JSON, as the channel's mapping `replies` describes it.")
-        .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK_LIMITS)
-        .responds_with::<String>("text/plain")
-        .errors(&[400, 404, 413, 422, 429, 503]),
+        callbacks::mapped_receipt
+    ))
+    .summary("Report a receipt as a form or JSON, as the channel's mapping `receipts` describes it."),
+    callback(route!(Get, "/v1/channels/{id}/replies", "getMappedReply", Reply, callbacks::mapped_reply))
+        .summary("Report a reply in the query, as the channel's mapping `replies` describes it."),
+    callback(route!(Post, "/v1/channels/{id}/replies", "postMappedReply", Reply, callbacks::mapped_reply))
+        .summary("Report a reply as a form or JSON, as the channel's mapping `replies` describes it."),
     route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::record_contact)
         .summary("Record a contact that another tool made, with its original time.")
         .errors(&[400, 413, 422, 429, 503]),
