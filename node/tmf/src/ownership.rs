@@ -110,38 +110,22 @@ pub async fn apply_change(
     if let Some(before) = before.filter(|before| is_customer(&before.holder) && !has_ended(&before.body))
         && let Some(offering) = offering_of(&before.body)
     {
-        let status = STATUSES_BY_RANK[0];
-        let event_id = format!("{event_id}-l");
+        let ending = |party, pricing_product| Effect {
+            party,
+            resource: before,
+            offering,
+            status: STATUSES_BY_RANK[0],
+            pricing_product,
+            event_id: format!("{event_id}-l"),
+            is_own,
+        };
         match owner.filter(|owner| owner.ids.contains(&before.holder)) {
             Some(_) if offering_of(product) == Some(offering) => {}
             // Use the new product's price and term, so that the playbook rejects both events or neither.
-            Some(party) => {
-                effects.insert(
-                    0,
-                    Effect {
-                        party,
-                        resource: before,
-                        offering,
-                        status,
-                        pricing_product: product,
-                        event_id,
-                        is_own,
-                    },
-                );
-            }
+            Some(party) => effects.insert(0, ending(party, product)),
             None => {
                 previous_owner = Party::resolve(core, &before.holder).await?;
-                let party = &previous_owner;
-                let pricing_product = &before.body;
-                effects.push(Effect {
-                    party,
-                    resource: before,
-                    offering,
-                    status,
-                    pricing_product,
-                    event_id,
-                    is_own,
-                });
+                effects.push(ending(&previous_owner, &before.body));
             }
         }
     }
