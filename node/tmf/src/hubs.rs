@@ -2,8 +2,6 @@
 //! without blocking decisions ([`node_facts::hubs`]).
 
 use super::ids::{self, IdPath};
-use actix_web::http::StatusCode;
-use actix_web::http::header::{HeaderValue, LOCATION};
 use actix_web::{HttpRequest, web};
 use node_facts::hubs;
 use node_facts::hubs::{HUBS_MAX, Hub};
@@ -52,12 +50,8 @@ pub async fn create(
     if let Some(query) = query {
         resource["query"] = json!(query);
     }
-    let mut response = reply::json(&resource);
-    *response.http.status_mut() = StatusCode::CREATED;
-    if let Ok(location) = HeaderValue::from_str(&ids::href(&request, &format!("{api}/v4/hub"), &hub.id)) {
-        response.http.headers_mut().insert(LOCATION, location);
-    }
-    Ok(response)
+    let href = ids::href(&request, &format!("{api}/v4/hub"), &hub.id);
+    Ok(super::responses::created_with_location(&resource, Some(&href)))
 }
 
 /// `DELETE /tmf-api/{api}/v4/hub/{id}`

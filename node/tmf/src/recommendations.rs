@@ -84,10 +84,8 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    match find(&request, &core, &id).await? {
-        Some(resource) => Ok(responses::single(&resource, &query)),
-        None => Err(responses::not_found("queryProductRecommendation", &id)),
-    }
+    let resource = find(&request, &core, &id).await?;
+    responses::single_or_not_found(resource.as_ref(), &query, ("queryProductRecommendation", &id))
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: a customer's recommendations, or the latest ones.

@@ -37,9 +37,14 @@ pub fn single_or_not_found(
 
 /// Responds with 201 and the resource's location.
 pub fn created(resource: &Json) -> JsonResponse<Json> {
+    created_with_location(resource, resource["href"].as_str())
+}
+
+/// Responds with 201 and a location that the resource need not contain.
+pub fn created_with_location(resource: &Json, href: Option<&str>) -> JsonResponse<Json> {
     let mut response = reply::json(resource);
     *response.http.status_mut() = StatusCode::CREATED;
-    if let Some(location) = resource["href"].as_str().and_then(|href| HeaderValue::from_str(href).ok()) {
+    if let Some(location) = href.and_then(|href| HeaderValue::from_str(href).ok()) {
         response.http.headers_mut().insert(LOCATION, location);
     }
     response
@@ -156,9 +161,7 @@ pub fn parse_resource_event(
 
 /// Acknowledges a notification.
 pub fn acknowledge(event_id: &str) -> JsonResponse<Json> {
-    let mut response = reply::json(&json!({"id": event_id, "callback": ""}));
-    *response.http.status_mut() = StatusCode::CREATED;
-    response
+    created(&json!({"id": event_id, "callback": ""}))
 }
 
 /// Converts error responses of TMF routes to the format that TMF clients expect.
