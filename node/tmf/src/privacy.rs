@@ -318,13 +318,7 @@ async fn save_profile(
     let id = ids::resource_id(customer, NAME);
     full_profile.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     full_profile.insert("id".into(), json!(id));
-    for (name, default_value) in [
-        ("agreedByParty", ids::reference(customer)),
-        ("partyPrivacyProfileSpecification", json!({"id": SPECIFICATION})),
-        ("creationDate", json!(Time((core.clock)()))),
-        ("status", json!("agreed")),
-        ("@type", json!("PartyPrivacyProfile")),
-    ] {
+    for (name, default_value) in default_attributes(customer, (core.clock)()) {
         full_profile.entry(name).or_insert(default_value);
     }
     let profile = Json::Object(full_profile);
@@ -337,6 +331,16 @@ async fn save_profile(
     // Respond with the effective consents: a stale grant does not override an opt-out.
     let records = expire_grants((core.clock)(), party.view.consents);
     Ok(with_current_consents(profile, &playbook.vocabulary, &records))
+}
+
+fn default_attributes(customer: &CustomerId, created_at: Timestamp) -> [(&'static str, Json); 5] {
+    [
+        ("agreedByParty", ids::reference(customer)),
+        ("partyPrivacyProfileSpecification", json!({"id": SPECIFICATION})),
+        ("creationDate", json!(Time(created_at))),
+        ("status", json!("agreed")),
+        ("@type", json!("PartyPrivacyProfile")),
+    ]
 }
 
 /// Loads a profile and appends the consents that it does not list. A customer with consents but no profile gets a default one.
@@ -352,15 +356,7 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
         return Ok(None);
     }
     let created_at = records.iter().map(|record| record.at).min().unwrap_or_else(&*core.clock);
-    let profile = stored.unwrap_or_else(|| {
-        json!({
-            "agreedByParty": ids::reference(&customer),
-            "partyPrivacyProfileSpecification": {"id": SPECIFICATION},
-            "creationDate": Time(created_at),
-            "status": "agreed",
-            "@type": "PartyPrivacyProfile",
-        })
-    });
+    let profile = stored.unwrap_or_else(|| default_attributes(&customer, created_at).into_iter().collect());
     let mut profile = with_current_consents(profile, vocabulary, &records);
     profile["id"] = json!(id);
     profile["href"] = json!(ids::href(request, COLLECTION, id));
