@@ -207,7 +207,7 @@ pub async fn authorize_and_handle(
     if should_audit(&caller, route, request.query_string())
         || request.extensions().contains::<AuditedSubject>()
     {
-        let entry = end_entry(begin_entry(&core, &caller, route, request), &response, Time((core.clock)()));
+        let entry = audit_entry(&core, &caller, route, &response);
         Box::pin(core.audit.record(entry)).await;
     }
     Ok(response)
@@ -468,7 +468,8 @@ fn should_audit(caller: &Caller, route: &Route, query: &str) -> bool {
     }
 }
 
-fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpRequest) -> AuditEntry {
+fn audit_entry(core: &Core, caller: &Caller, route: &Route, response: &ServiceResponse) -> AuditEntry {
+    let request = response.request();
     let is_customer_route = route.path.starts_with("/v1/customers/{id}");
     // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
     let customer = if is_customer_route {
@@ -486,49 +487,37 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         }
     }
 
+    let extensions = request.extensions();
+    let in_path = Some(elide_middle(about.join(" "))).filter(|about| !about.is_empty());
+    let subject = extensions.get::<AuditedSubject>().map(|subject| subject.0.clone());
+    let about = match (in_path, subject) {
+        (Some(path), Some(subject)) => Some(format!("{path}; {subject}")),
+        (path, subject) => path.or(subject),
+    };
+
     let header = |name: &str| Some(request.headers().get(name)?.to_str().ok()?.to_owned());
-    let in_body = request.extensions().get::<AuditedCustomer>().map(|customer| customer.0.clone());
+    let in_body = extensions.get::<AuditedCustomer>().map(|customer| customer.0.clone());
+    let change = extensions.get::<AuditedChange>().cloned().unwrap_or_default();
+    let error = response.response().error().and_then(|error| error.as_error::<Problem>());
     let token = caller.token();
     AuditEntry {
         id: String::new(),
-        at: Time(playbook::Timestamp::from_ms(0)),
+        at: Time((core.clock)()),
         who: caller.name().into(),
         token: token.map(|token| token.stored.id.clone()),
         role: token.map(|token| token.stored.role.as_str().into()),
         team: token.and_then(|token| token.stored.team.clone()),
         what: route.operation.into(),
         customer: customer.map(|customer| customer.as_str().to_owned()).or(in_body),
-        about: Some(elide_middle(about.join(" "))).filter(|about| !about.is_empty()),
-        summary: None,
-        before: None,
-        after: None,
-        dry_run: request.extensions().contains::<AuditedDryRun>(),
-        status: 0,
-        code: None,
-        from: request.peer_addr().map_or_else(String::new, |peer| peer.ip().to_string()),
-        forwarded_for: header("x-forwarded-for").or_else(|| header("forwarded")).map(elide_middle),
-    }
-}
-
-fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -> AuditEntry {
-    let error = response.response().error().and_then(|error| error.as_error::<Problem>());
-    let extensions = response.request().extensions();
-    let change = extensions.get::<AuditedChange>().cloned().unwrap_or_default();
-    let subject = extensions.get::<AuditedSubject>().map(|subject| subject.0.clone());
-    let about = match (entry.about, subject) {
-        (Some(path), Some(subject)) => Some(format!("{path}; {subject}")),
-        (path, subject) => path.or(subject),
-    };
-
-    AuditEntry {
-        at,
         about: about.map(elide_middle),
         summary: extensions.get::<AuditedSummary>().and_then(|summary| summary.0.clone()),
         before: change.before.map(elide_middle),
         after: change.after.map(elide_middle),
+        dry_run: extensions.contains::<AuditedDryRun>(),
         status: response.status().as_u16(),
         code: error.map(|problem| problem.code().to_owned()),
-        ..entry
+        from: request.peer_addr().map_or_else(String::new, |peer| peer.ip().to_string()),
+        forwarded_for: header("x-forwarded-for").or_else(|| header("forwarded")).map(elide_middle),
     }
 }
 
