@@ -12,6 +12,7 @@ use crate::approval::{to_run, version};
 use crate::audience::Member;
 use crate::dry_run::{DryRun, Roundings};
 use crate::messages::messages;
+use crate::rounding::round_each;
 use crate::run::{CampaignRun, RunSpec};
 use actix_web::{HttpRequest, web};
 use engine::forecast::reach::has_control_group;
@@ -245,12 +246,11 @@ fn add_end(check: &mut LaunchCheck, run: &CampaignRun, dry_run: &DryRun) {
 fn round(check: &mut LaunchCheck, roundings: Roundings) {
     check.rounded = roundings.offers.is_rounded();
     check.customers = roundings.segment.apply(check.customers);
-    let totals = [&mut check.recipients, &mut check.deferred, &mut check.parts];
-    for count in totals.into_iter().chain(check.languages.values_mut()).chain(check.excluded.values_mut()) {
+    for count in [&mut check.recipients, &mut check.deferred, &mut check.parts] {
         *count = roundings.offers.apply(*count);
     }
-    check.languages.retain(|_, count| *count > 0);
-    check.excluded.retain(|_, count| *count > 0);
+    check.languages = round_each(&check.languages, roundings.offers);
+    check.excluded = round_each(&check.excluded, roundings.offers);
 }
 
 /// The run's orders are already published, so their faults only warn.

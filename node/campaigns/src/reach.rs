@@ -1,6 +1,7 @@
 //! A campaign's reach: the sums of its [dry run](crate::dry_run), for one page of customers or as a partitioned scan.
 
 use crate::dry_run::{DryRun, ForecastPage, Roundings};
+use crate::rounding::round_each;
 use actix_web::{HttpRequest, web};
 use engine::decision::script::external_value;
 use engine::forecast::run::{ExpectedResult, RunForecast};
@@ -176,16 +177,9 @@ impl Roundings {
 
     /// Omits reasons that round to 0, because their presence would reveal a non-zero count.
     fn by_reason(self, counters: &ScanCounters, prefix: &str) -> BTreeMap<String, u64> {
-        let mut counts = BTreeMap::new();
-        for (name, count) in counters {
-            let count = self.offers.apply(*count);
-            if let Some(code) = name.strip_prefix(prefix)
-                && count > 0
-            {
-                counts.insert(code.to_owned(), count);
-            }
-        }
-        counts
+        let reasons =
+            counters.iter().filter_map(|(name, count)| Some((name.strip_prefix(prefix)?.to_owned(), *count)));
+        round_each(&reasons.collect(), self.offers)
     }
 }
 

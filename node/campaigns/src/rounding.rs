@@ -80,7 +80,7 @@ fn round_messages(totals: &MessageTotals, rounding: Rounding) -> MessageTotals {
 }
 
 /// Omits reasons that round to 0, because their presence would reveal a non-zero count.
-fn round_each(counts: &BTreeMap<String, u64>, rounding: Rounding) -> BTreeMap<String, u64> {
+pub(crate) fn round_each(counts: &BTreeMap<String, u64>, rounding: Rounding) -> BTreeMap<String, u64> {
     let rounded = counts.iter().map(|(reason, count)| (reason.clone(), rounding.apply(*count)));
     rounded.filter(|(_, count)| *count > 0).collect()
 }

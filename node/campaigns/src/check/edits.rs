@@ -6,6 +6,7 @@
 use super::faults::{self, MESSAGES_MAX, finding};
 use super::orders::{Fulfilment, remove_repetitions};
 use crate::messages::journey_messages;
+use crate::rounding::round_each;
 use actix_web::{HttpRequest, web};
 use engine::state::Customer;
 use node_api::campaign_check::{EditsCheck, EditsCheckBody, JourneyReach, LaunchFinding};
@@ -79,10 +80,8 @@ pub async fn check(
         }
         if journey.first_message.is_some() {
             let reach = &mut journey.reach;
-            for count in reach.excluded.values_mut().chain([&mut reach.reachable]) {
-                *count = rounding.apply(*count);
-            }
-            reach.excluded.retain(|_, count| *count > 0);
+            reach.reachable = rounding.apply(reach.reachable);
+            reach.excluded = round_each(&reach.excluded, rounding);
             journeys.push(journey.reach);
         }
     }
