@@ -9,6 +9,7 @@ use node_web::personal_rows::{RowMigration, RowWrites, decode, digest, encode, r
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::StoreError;
+use storage::key_value::all_keys;
 
 /// Maximum rejects stored per run.
 const REJECTS_MAX: usize = 1_000;
@@ -61,16 +62,11 @@ pub async fn ensure_upgraded(core: &Core) -> Result<(), Problem> {
 
 /// Scans all keys, because the registry forgets old runs.
 async fn upgrade(core: &Core) -> Result<(), Problem> {
-    let mut keys: Vec<String> = Vec::new();
-    loop {
-        keys = core.store.scan_keys("", keys.last().cloned().as_deref(), 1_000).await?;
-        if keys.is_empty() {
-            return Ok(());
-        }
-        for (key, run) in keys.iter().filter_map(|key| Some((key, key.strip_prefix(OLD_PREFIX)?))) {
-            let document = || Document::<Vec<CampaignReject>>::new(&*core.store, key);
-            add(core, run, &document().get_or_default().await?).await?;
-            document().delete().await?;
-        }
+    let keys = all_keys(&*core.store, "").await?;
+    for (key, run) in keys.iter().filter_map(|key| Some((key, key.strip_prefix(OLD_PREFIX)?))) {
+        let document = || Document::<Vec<CampaignReject>>::new(&*core.store, key);
+        add(core, run, &document().get_or_default().await?).await?;
+        document().delete().await?;
     }
+    Ok(())
 }
