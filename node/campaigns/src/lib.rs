@@ -46,7 +46,7 @@ pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
     init: |setup| {
         setup.states.insert(rejects::RejectsUpgrade(RowMigration::new("upgraded/campaign-rejects")));
-        setup.states.insert(listing::HistoryUpgrade::default());
+        setup.states.insert(listing::HistoryUpgrade(RowMigration::new("upgraded/campaign-history")));
         setup.states.insert(metrics::RunGauges::default());
         Ok(())
     },

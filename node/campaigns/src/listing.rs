@@ -16,17 +16,10 @@ use storage::key_value::all_keys;
 use storage::{Row, RowRange, Store, StoreError};
 
 const HISTORY_PARTITION: &str = "campaigns/history";
-const HISTORY_MARKER: &str = "upgraded/campaign-history";
 const READ_CONCURRENCY: usize = 16;
 
 /// Adds the runs of earlier releases to the history.
-pub(crate) struct HistoryUpgrade(RowMigration);
-
-impl Default for HistoryUpgrade {
-    fn default() -> Self {
-        HistoryUpgrade(RowMigration::new(HISTORY_MARKER))
-    }
-}
+pub(crate) struct HistoryUpgrade(pub RowMigration);
 
 /// A place in the listing. A cursor encodes that of a page's last run.
 struct Position {
