@@ -94,7 +94,7 @@ pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> Ap
     let ((mut ledger_page, with_plans), next) =
         fold_rows(&core, page, (LedgerPage::default(), Vec::new()), count_customer).await?;
     for (id, expected_count) in with_plans {
-        let entries = CustomerRows::from_id(id).ledger(&*core.store).await?;
+        let entries = CustomerRows::from_ids(vec![id]).ledger(&*core.store).await?;
         ledger_page.missing += expected_count.saturating_sub(entries.len() as u64);
         ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::new(id, entry)));
     }

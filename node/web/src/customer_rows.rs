@@ -79,11 +79,6 @@ impl CustomerRows {
         Ok(merged)
     }
 
-    /// The rows under one id alone.
-    pub fn from_id(id: CustomerId) -> Self {
-        CustomerRows { ids: vec![id] }
-    }
-
     /// The full price plan ledger, with each entry's customer id. Entries are grouped by id, newest first.
     ///
     /// # Errors
