@@ -14,6 +14,7 @@ use node_api::scan::{ScanPage, parse_part_page};
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use node_web::error::Problem;
+use node_web::personal_rows::deletion;
 use node_web::scan::{
     self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, ScanStart, decode_customer, scan_page,
 };
@@ -179,8 +180,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
         let Row { partition, key, .. } = unsent_index::row(id, now_ms);
         // Reading at time 0 also finds a row that has expired but is not purged yet.
         if let Some(row) = core.store.rows(RowRange::single(&partition, &key), 0).await?.pop() {
-            let deletion = Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row };
-            core.store.write_rows(vec![deletion], now_ms).await?;
+            core.store.write_rows(vec![deletion(row)], now_ms).await?;
         }
     }
     Ok(())

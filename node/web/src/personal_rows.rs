@@ -138,7 +138,6 @@ pub async fn erase_except(core: &Core, id: &CustomerId, kept_prefix: &str) -> Re
     let mut rows = read_prefix(core, &customer_partition(id.as_str()), "", usize::MAX).await?;
     rows.retain(|row| target_of(row).is_none_or(|(partition, _)| !partition.starts_with(kept_prefix)));
     delete_targets(core, &rows).await?;
-    let deletion = |row: Row| Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row };
     core.store.write_rows(rows.into_iter().map(deletion).collect(), (core.clock)().ms()).await
 }
 
@@ -197,6 +196,11 @@ impl RowMigration {
         };
         self.done.get_or_try_init(run).await.copied()
     }
+}
+
+/// The row that deletes a stored one. Raises the version by exactly one, so that a concurrent write survives.
+pub fn deletion(row: Row) -> Row {
+    Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row }
 }
 
 fn next_version(core: &Core, last_version: i64) -> i64 {

@@ -6,7 +6,7 @@
 use super::{other_members_with_files, passes, paths};
 use crate::Core;
 use crate::journal::SubjectKey;
-use crate::personal_rows::{RowWrites, decode, encode};
+use crate::personal_rows::{RowWrites, decode, deletion, encode};
 use cluster::NodeId;
 use cluster::membership::Phase;
 use futures_util::future::join_all;
@@ -238,11 +238,6 @@ fn phase(core: &Core, node: &str) -> Phase {
     NodeId::new(node)
         .and_then(|node| view.state.members.get(&node))
         .map_or(Phase::Left, |member| member.phase)
-}
-
-/// Raises the version by exactly one, so that a concurrent write survives.
-fn deletion(row: Row) -> Row {
-    Row { version: row.version + 1, value: Vec::new(), ..row }
 }
 
 /// The partition of a node's queue.
