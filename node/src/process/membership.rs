@@ -25,6 +25,7 @@ use node_runtime::peer::handshake::Handshake;
 use node_runtime::peer::renewal::start_reload_job;
 use node_runtime::peer::tls::{Tls, TlsFiles};
 use node_runtime::peer::{PeerHandler, PeerLimits, Peers};
+use node_runtime::random::random;
 use node_runtime::routing::NodeState;
 use node_runtime::routing::calls_from_peers::PeerCalls;
 use node_runtime::routing::cluster_change::change_cluster;
@@ -37,8 +38,6 @@ use node_runtime::version;
 use node_web::Core;
 use playbook::base::version::ClusterVersion;
 use std::cell::RefCell;
-use std::fs::File;
-use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -153,7 +152,7 @@ impl Membership {
             join: claim.join,
             auto_rejoin: options.auto_rejoin,
             first_health: Health { playbook: PlaybookHealth::Loading, ..Health::default() },
-            random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
+            random: u64::from_le_bytes(random().map_err(|error| NodeError::system("random bytes", &error))?),
             clock: member_clock,
             timings: environment.timings,
             policy: Policy::default(),
@@ -513,11 +512,4 @@ fn tls(options: &NodeOptions) -> Result<Option<Tls>, NodeError> {
     let (Some(authority), Some(certificate), Some(key)) = files else { return Ok(None) };
     let tls = Tls::from_files(TlsFiles { authority, certificate, key });
     tls.map(Some).map_err(NodeError::Options)
-}
-
-/// A random number from the operating system, distinct between nodes.
-fn random_number() -> std::io::Result<u64> {
-    let mut bytes = [0; 8];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(u64::from_le_bytes(bytes))
 }
