@@ -4,7 +4,7 @@
 
 use crate::customers::CustomerPass;
 use crate::lost_datacenters::{self, PendingDrop};
-use crate::offline::{RETRY_TIMEOUT, block_on};
+use crate::offline::{RETRY_TIMEOUT, run};
 use cluster::ShardCount;
 use node_api::time::Time;
 use node_delivery::gateway::holds::HoldRegistry;
@@ -16,7 +16,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::scylla::{Promotion, StrandedKeyspace};
-use storage::{Scylla, ScyllaOptions, Store, StoreError};
+use storage::{Scylla, ScyllaOptions, Store};
 
 /// The state of a keyspace before any repair. The counts cover customers and aliases.
 #[derive(Debug, Default, Serialize)]
@@ -147,8 +147,4 @@ impl Keyspace {
             report: report.into(),
         })
     }
-}
-
-fn run<T>(step: impl Future<Output = Result<T, StoreError>>) -> Result<T, String> {
-    block_on(Box::pin(step))?.map_err(|error| error.to_string())
 }

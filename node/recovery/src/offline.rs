@@ -41,8 +41,7 @@ pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migration
         has_test_schema: version::select_test_release(Some(&options.keyspace))?,
         ..options.clone()
     };
-    block_on(Box::pin(migrate_checked(options, replicas, version::check_migration)))?
-        .map_err(|error| error.to_string())
+    run(migrate_checked(options, replicas, version::check_migration))
 }
 
 /// Reads the versions and settings of the configured servers and keyspace.
@@ -51,8 +50,7 @@ pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migration
 /// No server responds, or the role may not log in.
 pub fn inspect_store(options: &NodeOptions) -> Result<Inspection, String> {
     let clock = node_runtime::clock::wall();
-    block_on(Box::pin(inspect(&options.scylla_options(), &|| clock().ms())))?
-        .map_err(|error| error.to_string())
+    run(inspect(&options.scylla_options(), &|| clock().ms()))
 }
 
 /// Runs the store contract in a scratch keyspace on the configured servers. `report` receives each rule's name and its error, if any.
@@ -67,8 +65,7 @@ pub fn run_store_contract(
     let request_timeout_ms = RETRY_TIMEOUT.as_millis() as u64;
     let options =
         ScyllaOptions { request_timeout_ms, keepalive_ms: request_timeout_ms, ..options.scylla_options() };
-    block_on(Box::pin(run_contract(&options, &storage_contract::common_checks(), report)))?
-        .map_err(|error| error.to_string())
+    run(run_contract(&options, &storage_contract::common_checks(), report))
 }
 
 /// Rewrites a stopped node's store, reclaiming space and removing all traces of erased customers.
@@ -82,7 +79,7 @@ pub fn compact_store(data_dir: &Path) -> Result<storage::CompactionStats, String
 /// Lets nodes without `staging` serve a stopped node's data directory, or else the configured keyspace. Returns whether the store was
 /// marked as a staging copy.
 pub fn clear_staging(options: &NodeOptions, data_dir: Option<&Path>) -> Result<bool, String> {
-    block_on(async {
+    run(async {
         let Some(data_dir) = data_dir else {
             let keyspace = connect(options).await?;
             return staging::clear(&keyspace).await;
@@ -91,8 +88,7 @@ pub fn clear_staging(options: &NodeOptions, data_dir: Option<&Path>) -> Result<b
         let was_marked = staging::clear(&store).await;
         store.close()?;
         was_marked
-    })?
-    .map_err(|error| error.to_string())
+    })
 }
 
 /// Copies a stopped node's data directory into the configured keyspace, which no node may have served from. `progress` receives the number
@@ -102,7 +98,7 @@ pub fn export_store(
     data_dir: &Path,
     progress: impl FnMut(u64),
 ) -> Result<CopyStats, String> {
-    block_on(async {
+    run(async {
         let from = open_existing(data_dir)?;
         let to = connect(options).await?;
         let history = to.ownership_history().await?;
@@ -116,8 +112,7 @@ pub fn export_store(
         let claimant = claimant(EXPORT_HOLDER, options.shard_count);
         copy_under_claim(&to, &claimant, |shard_count| copy_customers(&from, &to, shard_count, progress))
             .await
-    })?
-    .map_err(|error| error.to_string())
+    })
 }
 
 /// Copies the configured keyspace, whose nodes must be stopped, into a data directory that no node has served from. After an error, copied
@@ -127,7 +122,7 @@ pub fn import_store(
     data_dir: &Path,
     progress: impl FnMut(u64),
 ) -> Result<CopyStats, String> {
-    block_on(async {
+    run(async {
         if data_dir.join(cluster::solo::FILE).exists() {
             return Err(StoreError::Unavailable(format!(
                 "{}: a node has served from it; import into a new directory",
@@ -147,8 +142,7 @@ pub fn import_store(
                 copy_under_claim(&from, &claimant(IMPORT_HOLDER, options.shard_count), |_| copy_task).await
             }
         }
-    })?
-    .map_err(|error| error.to_string())
+    })
 }
 
 /// Claims the keyspace for the duration of a copy, so that no node serves from it. `start_copy` receives the keyspace's shard count.
@@ -250,15 +244,14 @@ pub struct Recovery {
 /// # Errors
 /// A member is still running, or the keyspace belongs to no cluster.
 pub fn recover_cluster(options: &NodeOptions, mode: RecoveryMode) -> Result<Recovery, String> {
-    block_on(async {
+    run(async {
         let store = connect(options).await?;
         let stranded = store.inspect_stranded().await?;
         if mode == RecoveryMode::Apply {
             store.abandon_cluster(&stranded, (node_runtime::clock::wall())().ms()).await?;
         }
         Ok(Recovery { founder: stranded.founder, epoch: stranded.epoch, next_epoch: stranded.next_epoch })
-    })?
-    .map_err(|error: StoreError| error.to_string())
+    })
 }
 
 /// The release at which the configured keyspace is finalised, if it has recorded one. Works in any data centre.
@@ -266,8 +259,7 @@ pub fn recover_cluster(options: &NodeOptions, mode: RecoveryMode) -> Result<Reco
 /// # Errors
 /// The keyspace can't be read.
 pub fn finalized_release(options: &NodeOptions) -> Result<Option<Release>, String> {
-    block_on(async { version::recorded(&connect_anywhere(options).await?).await })?
-        .map_err(|error: StoreError| error.to_string())
+    run(async { version::recorded(&connect_anywhere(options).await?).await })
 }
 
 /// A node that serves the configured keyspace. Takes some seconds if there is none.
@@ -275,8 +267,7 @@ pub fn finalized_release(options: &NodeOptions) -> Result<Option<Release>, Strin
 /// # Errors
 /// The keyspace can't be read.
 pub fn find_serving_node(options: &NodeOptions) -> Result<Option<String>, String> {
-    block_on(async { connect_anywhere(options).await?.find_live_member().await })?
-        .map_err(|error: StoreError| error.to_string())
+    run(async { connect_anywhere(options).await?.find_live_member().await })
 }
 
 /// Whether a recovery is applied or only previewed.
@@ -363,6 +354,11 @@ fn claimant(command: &str, shard_count: u32) -> Claimant {
         drift_margin_ms: DRIFT_MARGIN_MS,
         at_ms,
     }
+}
+
+/// Runs a store operation to completion, and returns its error as the message for the operator.
+pub(crate) fn run<T>(step: impl Future<Output = Result<T, StoreError>>) -> Result<T, String> {
+    block_on(Box::pin(step))?.map_err(|error| error.to_string())
 }
 
 /// Runs a future to completion on this thread. Spawned tasks use all cores.
