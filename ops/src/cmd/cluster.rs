@@ -114,7 +114,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
         }
         ClusterCommand::Version { call } => show_version(call)?,
         ClusterCommand::Finalize { call } => {
-            let (client, _) = call.client_and_format();
+            let client = call.client();
             client.post_cluster_change("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
             show_version(call)?;
         }

@@ -161,7 +161,7 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
-    let (client, _) = call.client_and_format();
+    let client = call.client();
     let export = client.get::<IgnoredAny>(&path(id, "/export")?)?.json();
     if as_text {
         print(&export_text::render(&export));

@@ -44,7 +44,7 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Facts(args) => facts::run(args),
         ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
-            let (client, _) = call.client_and_format();
+            let client = call.client();
             let mut engaged = 0;
             let mut scanned = 0;
             for page in pages(|cursor| {

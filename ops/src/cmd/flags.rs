@@ -29,16 +29,16 @@ pub struct CallArgs {
 impl CallArgs {
     /// Returns a client for the node, and the output format.
     pub fn client_and_format(&self) -> (Client, OutputFormat) {
-        (Client::with_credentials(&self.server, self.credentials()), OutputFormat::from_json_flag(self.json))
+        (self.client(), OutputFormat::from_json_flag(self.json))
     }
 
-    fn credentials(&self) -> Credentials {
+    pub fn client(&self) -> Client {
         let token = self.token_file.clone().or_else(token_from_env);
         let system_authorities = || CertificateAuthorities::read(None).unwrap_or_default();
         let is_https = self.server.starts_with("https://");
         let authorities = self.authority.clone().filter(|_| is_https);
         let authorities = authorities.or_else(|| is_https.then(system_authorities)).unwrap_or_default();
-        Credentials { token, authorities }
+        Client::with_credentials(&self.server, Credentials { token, authorities })
     }
 }
 

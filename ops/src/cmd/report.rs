@@ -110,11 +110,8 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         legacy: *legacy,
         phase: *phase,
     };
-    let report = print
-        .call
-        .client_and_format()
-        .0
-        .query::<ResultsAnswer>(&format!("/v1/reports/{kind}/{}", encode(id)), &query)?;
+    let report =
+        print.call.client().query::<ResultsAnswer>(&format!("/v1/reports/{kind}/{}", encode(id)), &query)?;
     print.print(&report.json(), &report_table(&report), &report_csv(&report));
     Ok(())
 }

@@ -51,7 +51,7 @@ enum Step<'a> {
 /// Checks the release and the quorum, and removes the surplus members.
 pub fn run(args: &RolloutArgs, call: &CallArgs) -> Result<(), Failure> {
     let mut removed = Vec::new();
-    let prepared = match call.client_and_format().0.get::<ClusterVersionAnswer>("/v1/cluster/version") {
+    let prepared = match call.client().get::<ClusterVersionAnswer>("/v1/cluster/version") {
         Ok(cluster) => {
             check_release(cluster.version, &cluster.release)?;
             prepare(args, call, &mut removed)
@@ -121,7 +121,7 @@ fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Re
     let mut idle_polls = 0;
     loop {
         // Reconnect each time, because a load balancer may have routed to a node that has since been removed.
-        let (client, _) = call.client_and_format();
+        let client = call.client();
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
         let waits_for = match args.next_step(&cluster.agreed).map_err(Failure::Failed)? {
             Step::Done => return Ok(()),

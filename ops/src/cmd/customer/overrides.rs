@@ -50,7 +50,7 @@ pub fn run(command: &OverrideCommand, call: &CallArgs) -> Result<(), Failure> {
         OverrideCommand::Pin(args) => put(ActionWord::Pin, "is pinned", args, call),
         OverrideCommand::Block(args) => put(ActionWord::Block, "is blocked", args, call),
         OverrideCommand::Remove { id, offer } => {
-            let (client, _) = call.client_and_format();
+            let client = call.client();
             let query = OverrideQuery { offer: Some(offer.as_str().into()) };
             let response = client.delete(&with_query(&path(id, "/overrides")?, &query))?;
             print_outcome(&response, call, &format!("{offer} has no override any more"))
@@ -67,7 +67,7 @@ fn put(action: ActionWord, outcome: &str, args: &OverrideArgs, call: &CallArgs) 
         by: args.by.clone(),
         expires_at: Time(until),
     };
-    let (client, _) = call.client_and_format();
+    let client = call.client();
     let response = client.put(&path(&args.id, "/overrides")?, &body)?;
 
     print_outcome(&response, call, &format!("{} {outcome} until {until}", args.offer))

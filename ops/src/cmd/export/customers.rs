@@ -37,7 +37,7 @@ type Writer = fn(&File, &[Column], Rows<'_>) -> io::Result<()>;
 
 pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
     let target = args.out.as_deref().map(|path| Ok::<_, Failure>((path, writer_for(path)?))).transpose()?;
-    let client = args.call.client_and_format().0.with_reconnects()?;
+    let client = args.call.client().with_reconnects()?;
     let query =
         |cursor| CustomerExportQuery { limit: Some(PAGE_ROWS), cursor, part: args.part, parts: args.parts };
     let mut pages =

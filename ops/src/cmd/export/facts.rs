@@ -44,7 +44,7 @@ pub struct ExportFactsArgs {
 }
 
 pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
-    let (client, _) = args.call.client_and_format();
+    let client = args.call.client();
     let interrupt = Interrupt::listen()?;
     let mut out = args.out.as_deref().map(open_output).transpose()?;
     let last = out.as_mut().and_then(|(_, position)| position.take());

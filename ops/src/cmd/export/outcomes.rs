@@ -48,7 +48,7 @@ struct Reactions {
 }
 
 pub fn run(args: &ExportOutcomesArgs) -> Result<(), Failure> {
-    let client = args.call.client_and_format().0.with_reconnects()?;
+    let client = args.call.client().with_reconnects()?;
     let Some(path) = &args.out else {
         return export(&client, args, |lines| Ok(print_raw(lines)));
     };

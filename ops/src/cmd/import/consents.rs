@@ -112,7 +112,7 @@ fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
     if args.transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
     }
-    let client = args.transfer.call.client_and_format().0;
+    let client = args.transfer.call.client();
     let hold =
         if has_opt_outs(&mut file)? { Some(place_hold(&client, &mut file, record.as_ref())?) } else { None };
     record.iter().for_each(|record| record.save(&args.file));

@@ -44,7 +44,7 @@ pub fn schema(client: &Client, kind: RowKind) -> Result<TableSchema, CallError> 
 
 /// Like [`schema`], with the edition, for rows that have only built-in fields. A dry run of those works without a node.
 pub fn built_in_schema(args: &TransferArgs, kind: RowKind) -> Result<(TableSchema, Edition), CallError> {
-    match fetch_active_playbook(&args.call.client_and_format().0) {
+    match fetch_active_playbook(&args.call.client()) {
         Ok(playbook) => {
             let edition = playbook.document.edition.map_or(Edition::FIRST, Edition);
             Ok((to_schema(playbook, kind), edition))

@@ -91,7 +91,7 @@ impl TransferArgs {
         mapping: &Mapping,
         schema: TableSchema,
     ) -> Result<OpenedFile, Failure> {
-        let client = self.call.client_and_format().0;
+        let client = self.call.client();
         OpenedFile::open_declared(path, mapping, schema, &|schema| {
             Ok(declared_types::schema(&client, schema.kind)?)
         })

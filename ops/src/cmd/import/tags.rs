@@ -113,7 +113,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
     )?;
     print_status(&file);
     if args.stop_on_drift {
-        drift::check(&mut file, &transfer.call.client_and_format().0)?;
+        drift::check(&mut file, &transfer.call.client())?;
     }
     if transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(transfer.call.json))
@@ -135,8 +135,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
         // Errors are ignored: the import does not depend on this count.
         let _ = transfer
             .call
-            .client_and_format()
-            .0
+            .client()
             .post::<IgnoredAny>("/v1/tags/refused", &RefusedValuesBody { values: refused });
     }
     result.map(|()| counts)

@@ -16,7 +16,7 @@ pub struct AttentionArgs {
 
 impl AttentionArgs {
     pub fn run(&self) -> Result<(), Failure> {
-        let report = self.print.call.client_and_format().0.get::<AttentionAnswer>("/v1/attention")?;
+        let report = self.print.call.client().get::<AttentionAnswer>("/v1/attention")?;
         let mut table = Table::new(&["needs attention", "problem"]);
         let mut csv = vec![json!(["kind", "id", "step", "total", "failed", "reason"])];
         for item in &report.items {

@@ -41,7 +41,7 @@ impl KpisArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let by = self.by.to_possible_value().map(|dimension| dimension.get_name().to_owned());
         let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by };
-        let kpis = self.print.call.client_and_format().0.query::<KpisAnswer>("/v1/kpis", &query)?;
+        let kpis = self.print.call.client().query::<KpisAnswer>("/v1/kpis", &query)?;
         self.print.print(&kpis.json(), &kpis_table(&kpis), &kpis_csv(&kpis));
         Ok(())
     }

@@ -28,7 +28,7 @@ impl LeadsArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let query =
             LeadsQuery { from: self.from.clone(), to: self.to.clone(), partner: self.partner.clone() };
-        let ledger = self.print.call.client_and_format().0.query::<LeadLedgerAnswer>("/v1/leads", &query)?;
+        let ledger = self.print.call.client().query::<LeadLedgerAnswer>("/v1/leads", &query)?;
         self.print.print(&ledger.json(), &table(&ledger), &csv(&ledger));
         Ok(())
     }

@@ -33,7 +33,7 @@ impl TeamsArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let query = audit::period_query(self.from.as_deref(), self.to.as_deref())?;
         let mut activity = TeamActivity::default();
-        for page in audit::read_pages(&self.print.call.client_and_format().0, query) {
+        for page in audit::read_pages(&self.print.call.client(), query) {
             page?.entries.iter().for_each(|entry| activity.add(entry));
         }
         let object = |row: Vec<Value>| COLUMNS.into_iter().zip(row).collect::<Value>();
