@@ -23,15 +23,9 @@ use std::path::PathBuf;
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Show node health, quorum and recommended actions, as one node sees them
-    Status {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Status(CallArgs),
     /// Ask every member for its health, and name each problem with its remedy; exits with 1 if there is one
-    Check {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Check(CallArgs),
     /// Write a support bundle: all members' status, options, metrics and recent warnings, without secrets or customer data
     Bundle {
         /// The JSON file to write
@@ -40,10 +34,7 @@ pub enum ClusterCommand {
         call: CallArgs,
     },
     /// Show the rebalancing plan: which shards should move, where and why
-    Plan {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Plan(CallArgs),
     /// Check that a rolling restart keeps the quorum, then drain and remove surplus nodes
     PrepareRollout {
         #[command(flatten)]
@@ -52,25 +43,13 @@ pub enum ClusterCommand {
         call: CallArgs,
     },
     /// Stop rebalancing; only shards whose owner is down still move
-    Freeze {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Freeze(CallArgs),
     /// Resume rebalancing after a freeze
-    Thaw {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Thaw(CallArgs),
     /// Show the cluster version and each node's release
-    Version {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Version(CallArgs),
     /// Complete an upgrade: enables the new release's features, and cannot be undone
-    Finalize {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Finalize(CallArgs),
     /// Abandon a cluster that lost the disks of most voters, so that a new cluster can serve its customers
     #[command(
         after_help = "Stop all of its nodes first. Afterwards start the nodes with auto_rejoin or empty data \
@@ -93,27 +72,27 @@ const MOVES_SHOWN: usize = 20;
 
 pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
-        ClusterCommand::Status { call } => {
+        ClusterCommand::Status(call) => {
             let (client, format) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             cluster.print(format, &render(&cluster, client.server()));
         }
-        ClusterCommand::Check { call } => health::check(call)?,
+        ClusterCommand::Check(call) => health::check(call)?,
         ClusterCommand::Bundle { file, call } => health::write_bundle(file, call)?,
-        ClusterCommand::Plan { call } => {
+        ClusterCommand::Plan(call) => {
             let (client, format) = call.client_and_format();
             let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
             plan.print(format, &render_plan(&plan, client.server()));
         }
         ClusterCommand::PrepareRollout { args, call } => rollout::run(args, call)?,
-        ClusterCommand::Freeze { call } => {
+        ClusterCommand::Freeze(call) => {
             request_change(call, "freeze", "frozen: only shards without a running owner move")?;
         }
-        ClusterCommand::Thaw { call } => {
+        ClusterCommand::Thaw(call) => {
             request_change(call, "thaw", "thawed: shards move as planned")?;
         }
-        ClusterCommand::Version { call } => show_version(call)?,
-        ClusterCommand::Finalize { call } => {
+        ClusterCommand::Version(call) => show_version(call)?,
+        ClusterCommand::Finalize(call) => {
             let client = call.client();
             client.post_cluster_change("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
             show_version(call)?;

@@ -20,10 +20,7 @@ pub enum ExportCommand {
     /// The tags and consents of all customers, for a warehouse: Parquet, CSV or NDJSON
     Customers(customers::ExportCustomersArgs),
     /// Customers whom other campaign tools should not contact, and until when, as JSON lines
-    Engaged {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Engaged(CallArgs),
     /// Precomputed decisions for a segment, for systems that can't call the API: one JSON line per customer,
     /// with its expiry
     #[command(after_help = EXPORT_HELP)]
@@ -43,7 +40,7 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Decisions(args) => decisions::run(args),
         ExportCommand::Facts(args) => facts::run(args),
         ExportCommand::Outcomes(args) => outcomes::run(args),
-        ExportCommand::Engaged { call } => {
+        ExportCommand::Engaged(call) => {
             let client = call.client();
             let mut engaged = 0;
             let mut scanned = 0;

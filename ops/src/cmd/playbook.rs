@@ -100,10 +100,7 @@ pub enum PlaybookCommand {
         call: CallArgs,
     },
     /// List the playbooks stored on the node, newest first
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List(CallArgs),
     /// Approve a playbook that somebody else submitted, if the active playbook requires approvals
     Approve {
         /// The playbook's id, or a prefix of it
@@ -112,10 +109,7 @@ pub enum PlaybookCommand {
         call: CallArgs,
     },
     /// List the playbooks that will be activated at a set time
-    Scheduled {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    Scheduled(CallArgs),
     /// Cancel the activation of a scheduled playbook
     Unschedule {
         /// The playbook's id, or a prefix of it
@@ -181,9 +175,9 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         }
         PlaybookCommand::Pull(args) => pull::run(&args),
         PlaybookCommand::Patch { id, from, call } => patch(id.as_deref(), from.as_deref(), &call),
-        PlaybookCommand::List { call } => list_playbooks(&call),
+        PlaybookCommand::List(call) => list_playbooks(&call),
         PlaybookCommand::Approve { id, call } => approve(&id, &call),
-        PlaybookCommand::Scheduled { call } => list_scheduled(&call),
+        PlaybookCommand::Scheduled(call) => list_scheduled(&call),
         PlaybookCommand::Unschedule { id, call } => unschedule(&id, &call),
         PlaybookCommand::Rollback { id, call } => rollback(&id, &call),
     }

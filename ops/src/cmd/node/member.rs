@@ -20,10 +20,7 @@ use std::time::Duration;
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List the cluster's nodes and how many shards they own
-    List {
-        #[command(flatten)]
-        call: CallArgs,
-    },
+    List(CallArgs),
     /// Move all shards off a node without failing requests; waits until it owns none
     Drain(NodeChangeArgs),
     /// Let a drained node own shards again
@@ -51,7 +48,7 @@ const IDLE_POLLS_MAX: u32 = 480;
 
 pub fn run(command: &NodeCommand) -> Result<(), Failure> {
     match command {
-        NodeCommand::List { call } => {
+        NodeCommand::List(call) => {
             let (client, format) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             match format {
