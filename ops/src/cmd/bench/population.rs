@@ -224,10 +224,7 @@ fn for_each_batch(
             .collect()
     });
     bar.finish_and_clear();
-    let mut sum = 0;
-    for count in counts {
-        sum += count?;
-    }
+    let sum = counts.into_iter().sum::<Result<u64, CallError>>()?;
     interrupt.check()?;
     Ok((sum, stopwatch.elapsed()))
 }

@@ -16,12 +16,7 @@ const LATENCY_US_MAX: u64 = 600_000_000;
 const PERCENTILES: [f64; 5] = [50.0, 90.0, 99.0, 99.9, 100.0];
 
 /// Counts of one connection, or of all of them.
-pub struct CallCounts(BTreeMap<Operation, OperationCounts>);
-
-struct OperationCounts {
-    latency_us: Histogram<u64>,
-    failed: BTreeMap<String, u64>,
-}
+pub struct CallCounts(BTreeMap<Operation, OperationRow>);
 
 /// The results of one operation.
 pub struct OperationRow {
@@ -57,7 +52,7 @@ impl CallCounts {
 
     /// Counts one call.
     pub fn record(&mut self, outcome: &CallOutcome, latency: Duration) {
-        let counts = self.0.entry(outcome.operation).or_insert_with(OperationCounts::new);
+        let counts = self.row(outcome.operation);
         match &outcome.error_code {
             Some(code) => *counts.failed.entry(code.clone()).or_default() += 1,
             None => {
@@ -70,7 +65,7 @@ impl CallCounts {
     /// Adds another connection's counts.
     pub fn add(&mut self, other: &CallCounts) {
         for (operation, other_counts) in &other.0 {
-            let counts = self.0.entry(*operation).or_insert_with(OperationCounts::new);
+            let counts = self.row(*operation);
             // Cannot fail: both histograms have the same bounds.
             let _ = counts.latency_us.add(&other_counts.latency_us);
             for (code, count) in &other_counts.failed {
@@ -80,20 +75,16 @@ impl CallCounts {
     }
 
     /// Returns the rows in the order of `Operation::ALL`.
-    pub fn into_rows(mut self) -> Vec<OperationRow> {
-        let row = |operation| {
-            let OperationCounts { latency_us, failed } = self.0.remove(&operation)?;
-            Some(OperationRow { operation, latency_us, failed })
-        };
-        Operation::ALL.into_iter().filter_map(row).collect()
+    pub fn into_rows(self) -> Vec<OperationRow> {
+        self.0.into_values().collect()
     }
-}
 
-impl OperationCounts {
-    fn new() -> Self {
-        let latency_us = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3)
-            .unwrap_or_else(|_| unreachable!("the histogram bounds are valid"));
-        OperationCounts { latency_us, failed: BTreeMap::new() }
+    fn row(&mut self, operation: Operation) -> &mut OperationRow {
+        self.0.entry(operation).or_insert_with(|| {
+            let latency_us = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3)
+                .unwrap_or_else(|_| unreachable!("the histogram bounds are valid"));
+            OperationRow { operation, latency_us, failed: BTreeMap::new() }
+        })
     }
 }
 
