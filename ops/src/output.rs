@@ -152,6 +152,12 @@ macro_rules! show_with {
 show_with!(str::show: &str, String, Name, EnumStr);
 show_with!(ToString::to_string: u16, u32, u64, usize);
 
+impl Show for bool {
+    fn show(&self) -> String {
+        String::from(if *self { "yes" } else { "no" })
+    }
+}
+
 impl Show for f64 {
     fn show(&self) -> String {
         if self.is_finite() { format_number(*self) } else { "-".to_owned() }
@@ -197,6 +203,11 @@ pub fn format_number(x: f64) -> String {
     };
     let text = format!("{x:.digits$}");
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+}
+
+/// Formats a share as a percentage with two decimals.
+pub fn format_percent(share: f64) -> String {
+    format!("{:.2} %", share * 100.0)
 }
 
 /// Formats a count with thousands separators: 1,234,567.

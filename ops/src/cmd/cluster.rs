@@ -247,7 +247,7 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
     let megabytes = cluster.residency.bytes as f64 / f64::from(1 << 20);
     table.push(&[
         node,
-        &if cluster.ready { "yes" } else { "no" },
+        &cluster.ready,
         &cluster.owned_shards,
         &cluster.shard_count,
         &cluster.epoch,

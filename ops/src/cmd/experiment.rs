@@ -3,7 +3,7 @@
 use crate::client::pages;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Table, print_status};
+use crate::output::{Table, format_percent, print_status};
 use clap::Subcommand;
 use node_api::experiment::{ArmReport, ExperimentReport, ReportQuery};
 use node_api::url::encode;
@@ -53,16 +53,7 @@ fn render(report: &ExperimentReport) -> String {
     for ArmReport { arm, customers, shown, clicked, accepted, acceptance, lift, .. } in &report.arms {
         let gain = lift.as_ref().map(|lift| percent(lift.gain));
         let range = lift.as_ref().map(|lift| format!("{} to {}", percent(lift.from), percent(lift.to)));
-        table.push(&[
-            arm,
-            customers,
-            shown,
-            clicked,
-            accepted,
-            &format!("{:.2} %", acceptance * 100.0),
-            &gain,
-            &range,
-        ]);
+        table.push(&[arm, customers, shown, clicked, accepted, &format_percent(*acceptance), &gain, &range]);
     }
     let summaries: Vec<&str> = report.arms.iter().map(|arm| &*arm.told).collect();
     format!(

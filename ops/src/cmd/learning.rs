@@ -9,7 +9,7 @@ mod train;
 use crate::cmd::audience::lookalike;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{OutputFormat, Show, Table, print, print_json};
+use crate::output::{OutputFormat, Show, Table, format_percent, print, print_json};
 use clap::Subcommand;
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
 
@@ -79,7 +79,15 @@ fn render(learned: &LearningAnswer) -> String {
     let mut table =
         Table::new(&["offer", "channel", "shown>", "clicked>", "accepted>", "prior>", "learned>"]);
     for LearnedPriorAnswer { offer, channel, prior, shown, clicked, accepted, learned } in &learned.items {
-        table.push(&[offer, channel, shown, clicked, accepted, &percent(*prior), &percent(*learned)]);
+        table.push(&[
+            offer,
+            channel,
+            shown,
+            clicked,
+            accepted,
+            &format_percent(*prior),
+            &format_percent(*learned),
+        ]);
     }
     let more = if learned.truncated { "\n\nThere are more; raise --limit." } else { "" };
     let mut model = describe_model(&learned.model);
@@ -114,10 +122,6 @@ fn describe_model(model: &LearnedModelAnswer) -> String {
         );
     }
     text
-}
-
-fn percent(probability: f64) -> String {
-    format!("{:.2} %", probability * 100.0)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ mod teams;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{OutputFormat, Show, Table, format_count, print, print_json};
+use crate::output::{OutputFormat, Show, Table, format_count, format_percent, print, print_json};
 use attention::AttentionArgs;
 use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
@@ -165,7 +165,7 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
                 &std::mem::take(&mut customers),
                 metric,
                 &format_count(outcome.count),
-                &percent(outcome.rate),
+                &format_percent(outcome.rate),
                 &points(outcome.lift),
                 &outcome.interval().map(|ends| ends.map(|end| points(Some(end))).join(" to ")),
                 &money.map(|money| {
@@ -206,7 +206,7 @@ fn costs_table(report: &ResultsAnswer) -> Table {
         .filter(|group| group.cost > 0.0 || group.orders > 0 || group.delivery_rate.is_some())
     {
         let [delivered, opened] =
-            [group.delivery_rate, group.open_rate].map(|share| share.map(|share| percent(share.rate)));
+            [group.delivery_rate, group.open_rate].map(|share| share.map(|share| format_percent(share.rate)));
         table.push(&[
             &group.id,
             &money(group.cost),
@@ -301,10 +301,6 @@ fn report_csv(report: &ResultsAnswer) -> Vec<Value> {
         }
     }
     rows
-}
-
-fn percent(share: f64) -> String {
-    format!("{:.2} %", share * 100.0)
 }
 
 /// A difference of two rates, in percentage points.

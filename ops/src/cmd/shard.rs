@@ -122,7 +122,7 @@ fn render(shards: &ShardsAnswer) -> Table {
             &assignment.node,
             &assignment.epoch,
             &assignment.to,
-            &if assignment.paused { "yes" } else { "no" },
+            &assignment.paused,
         ]);
     }
     table
@@ -154,8 +154,7 @@ fn render_busiest_shards(load: &ClusterLoadAnswer) -> String {
             continue;
         }
         let mean_ms = shard.turn_ms / shard.calls as f64;
-        let paused = if shard.paused { "yes" } else { "no" };
-        table.push(&[&shard.shard, &shard.node, &shard.calls, &shard.turn_ms, &mean_ms, &paused]);
+        table.push(&[&shard.shard, &shard.node, &shard.calls, &shard.turn_ms, &mean_ms, &shard.paused]);
     }
 
     if omitted > 0 {

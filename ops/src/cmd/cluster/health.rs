@@ -46,8 +46,7 @@ fn ask_all<T: DeserializeOwned>(client: Client, path: &str) -> Result<TypedRespo
 fn render(health: &ClusterHealthAnswer, server: &str) -> String {
     let mut table = Table::new(&["node", "release", "ready", "shards>", "playbook"]);
     for member in &health.members {
-        let ready = member.ready.map(|is_ready| if is_ready { "yes" } else { "no" });
-        table.push(&[&member.node, &member.release, &ready, &member.owned_shards, &member.playbook]);
+        table.push(&[&member.node, &member.release, &member.ready, &member.owned_shards, &member.playbook]);
     }
 
     let mut paragraphs = vec![format!("checked through {} at {server}", health.node), table.to_string()];

@@ -1,7 +1,6 @@
 //! Formats model cards as text.
 
-use super::percent;
-use crate::output::{Show, Table, format_count};
+use crate::output::{Show, Table, format_count, format_percent};
 use node_api::model::{LeftOutTags, ModelCard, ModelsAnswer};
 
 /// Maximum tags in one list.
@@ -43,7 +42,7 @@ fn render_card(card: &ModelCard) -> String {
     lines.extend(card.calibration_error.map(|error| format!("  expected calibration error {error:.3}")));
     let mut table = Table::new(&["expected>", "accepted>", "examples>"]).indented(2);
     for band in &card.calibration {
-        table.row([percent(band.told), percent(band.seen), format_count(band.outcomes)]);
+        table.row([format_percent(band.told), format_percent(band.seen), format_count(band.outcomes)]);
     }
     lines.extend((!table.is_empty()).then(|| table.to_string()));
     lines.join("\n")

@@ -1,10 +1,9 @@
 //! `rapport learning history`: has the cluster learn from past purchases and responses, waits for the model and prints its report.
 
-use super::percent;
 use crate::clock::Stopwatch;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Show, Table, format_count};
+use crate::output::{Show, Table, format_count, format_percent};
 use clap::Args;
 use indicatif::ProgressBar;
 use node_api::learning_history::{
@@ -118,7 +117,7 @@ pub fn render(report: &HistoryModelAnswer) -> String {
     if let Some(held_out) = &report.held_out {
         let mut table = Table::new(&["recommended by", "first place>", "all 13>"]).indented(2);
         for (method, hits) in [("the model", held_out.model), ("recent popularity", held_out.popularity)] {
-            table.row([method.to_owned(), percent(hits.first), percent(hits.all)]);
+            table.row([method.to_owned(), format_percent(hits.first), format_percent(hits.all)]);
         }
         lines.push(format!(
             "Recommendations that were then bought, by {} customers in the latest {} days, which were held out:\n{table}",
@@ -132,7 +131,7 @@ pub fn render(report: &HistoryModelAnswer) -> String {
     if let Some(lead) = report.lost_lead {
         lines.push(format!(
             "The previous model led popularity by {} of first places, and this one has lost over half of that.",
-            percent(lead),
+            format_percent(lead),
         ));
     }
     if let Some(auc) = report.response_auc {
@@ -165,7 +164,7 @@ pub fn render(report: &HistoryModelAnswer) -> String {
     if !report.first_places.is_empty() {
         let mut table = Table::new(&["offer", "now>", "with this model>"]).indented(2);
         for shift in &report.first_places {
-            table.row([shift.offer.show(), percent(shift.before), percent(shift.after)]);
+            table.row([shift.offer.show(), format_percent(shift.before), format_percent(shift.after)]);
         }
         lines.push(format!("The offers that would gain or lose the most first places:\n{table}"));
     }

@@ -1,8 +1,8 @@
 //! `rapport report feedback`: which recommendations agents followed or dismissed.
 
-use super::{PrintArgs, percent};
+use super::PrintArgs;
 use crate::error::Failure;
-use crate::output::{Show, Table, format_count};
+use crate::output::{Show, Table, format_count, format_percent};
 use clap::Args;
 use node_api::report::{KpisAnswer, KpisQuery};
 use serde_json::json;
@@ -36,7 +36,7 @@ impl FeedbackArgs {
                 offer.show(),
                 followed,
                 dismissed,
-                percent(feedback.follow_rate.rate),
+                format_percent(feedback.follow_rate.rate),
                 Vec::from_iter(reasons).join(", "),
             ]);
             csv.push(json!([offer, "followed", null, feedback.followed]));

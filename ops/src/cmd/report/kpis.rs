@@ -1,8 +1,8 @@
 //! `rapport report kpis`: KPIs over time or by dimension.
 
-use super::{PrintArgs, amount, in_unit, percent};
+use super::{PrintArgs, amount, in_unit};
 use crate::error::Failure;
-use crate::output::{Show, Table, format_count};
+use crate::output::{Show, Table, format_count, format_percent};
 use clap::{Args, ValueEnum};
 use node_api::code_labels::reason;
 use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer, unit_label};
@@ -88,7 +88,7 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         // The rate is undefined without offers.
         let share = match item.funnel.impressions {
             0 => [String::new(), String::new()],
-            _ => [percent(rate), format!("{} to {}", percent(low), percent(high))],
+            _ => [format_percent(rate), format!("{} to {}", format_percent(low), format_percent(high))],
         };
         let costs = [item.cost, item.cost_per_acceptance].map(|cost| cost.map(amount).show());
         let cells = [item.id.show()].into_iter().chain(counts.map(format_count)).chain(share).chain(costs);
@@ -124,8 +124,8 @@ fn describe_drift(drift: &DriftAnswer) -> String {
         drift.rate.replace('_', " "),
         drift.by,
         drift.id,
-        percent(drift.now.rate),
-        percent(drift.before.rate),
+        format_percent(drift.now.rate),
+        format_percent(drift.before.rate),
     )
 }
 
