@@ -73,5 +73,5 @@ fn render(deliveries: &[DeliveryAnswer]) -> String {
             &delivery.detail,
         ]);
     }
-    if table.is_empty() { "no messages".to_owned() } else { table.to_string() }
+    table.or_if_empty("no messages")
 }

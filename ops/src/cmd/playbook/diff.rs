@@ -31,9 +31,8 @@ struct Section {
 
 /// The canonical form as a document whose sections are maps by id.
 pub fn source_document(canonical: &[u8]) -> Result<Value, Failure> {
-    let unreadable = |detail: String| Failure::Failed(detail);
-    let source = Source::from_canonical(canonical).map_err(|error| unreadable(error.to_string()))?;
-    serde_json::to_value(source).map_err(|error| unreadable(error.to_string()))
+    let source = Source::from_canonical(canonical).map_err(|error| Failure::Failed(error.to_string()))?;
+    serde_json::to_value(source).map_err(|error| Failure::Failed(error.to_string()))
 }
 
 /// The changes from the active playbook (`GET /v1/playbooks/active`) to the local one.
@@ -70,21 +69,16 @@ pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -
 /// Indexes each section's entries by id, key or list position. A scalar section is a single entry.
 fn by_id(document: &Value) -> BTreeMap<String, BTreeMap<String, &Value>> {
     let sections = document.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-    let entries = |name: &String, value: &'_ Value| -> Vec<String> {
-        match value {
-            Value::Array(list) => (0..).zip(list).map(|(n, entry): (usize, _)| entry_id(entry, n)).collect(),
-            Value::Object(map) => map.keys().cloned().collect(),
-            _ => vec![name.clone()],
-        }
-    };
     sections
         .map(|(name, value)| {
-            let values: Vec<&Value> = match value {
-                Value::Array(list) => list.iter().collect(),
-                Value::Object(map) => map.values().collect(),
-                other => vec![other],
+            let entries: BTreeMap<String, &Value> = match value {
+                Value::Array(list) => {
+                    list.iter().enumerate().map(|(ix, entry)| (entry_id(entry, ix), entry)).collect()
+                }
+                Value::Object(map) => map.iter().map(|(id, entry)| (id.clone(), entry)).collect(),
+                other => BTreeMap::from([(name.clone(), other)]),
             };
-            (name.clone(), entries(name, value).into_iter().zip(values).collect())
+            (name.clone(), entries)
         })
         .collect()
 }

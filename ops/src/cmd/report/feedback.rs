@@ -44,7 +44,7 @@ impl FeedbackArgs {
                 feedback.reasons.iter().map(|(reason, count)| json!([offer, "dismissed", reason, count])),
             );
         }
-        let body = if table.is_empty() { "No agent gave feedback.".to_owned() } else { table.to_string() };
+        let body = table.or_if_empty("No agent gave feedback.");
         let json = json!({"from": kpis.from, "to": kpis.to, "feedback": kpis.feedback});
         self.print.print(&json, &format!("{} to {}\n\n{body}", kpis.from, kpis.to), &csv);
         Ok(())

@@ -98,13 +98,10 @@ fn table(activity: &TeamActivity) -> String {
     for row in activity.rows() {
         table.row(row.iter().map(|cell| cell.as_u64().map_or_else(|| cell.show(), format_count)));
     }
-    if table.is_empty() {
+    table.or_if_empty(
         "no activity by users; calls by programs are not counted, and nothing is counted while \
-         authentication is disabled"
-            .to_owned()
-    } else {
-        table.to_string()
-    }
+         authentication is disabled",
+    )
 }
 
 #[cfg(test)]
