@@ -431,18 +431,15 @@ impl Client {
         &self,
         response: Result<RawResponse, CallError>,
     ) -> Result<TypedResponse<T>, CallError> {
-        let body = self.success_body(response?)?;
+        let response = response?;
+        let body = match response.status {
+            200..300 if response.body.is_empty() => b"null".to_vec(),
+            200..300 => response.body,
+            _ => return Err(self.error_from_response(&response)),
+        };
         let typed =
             serde_json::from_slice(&body).map_err(|error| self.unexpected_response(error.to_string()))?;
         Ok(TypedResponse { typed, body })
-    }
-
-    fn success_body(&self, response: RawResponse) -> Result<Vec<u8>, CallError> {
-        match response.status {
-            200..300 if response.body.is_empty() => Ok(b"null".to_vec()),
-            200..300 => Ok(response.body),
-            _ => Err(self.error_from_response(&response)),
-        }
     }
 
     fn error_from_response(&self, response: &RawResponse) -> CallError {

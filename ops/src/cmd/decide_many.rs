@@ -9,7 +9,7 @@ use actors::serving::rate_limiter::RateLimiter;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::problem::ProblemAnswer;
 use node_api::url::customer_path;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::thread;
 use std::time::Duration;
@@ -53,13 +53,13 @@ pub fn decide_all(
     let worker = || {
         let mut outcomes = Vec::new();
         loop {
-            let Some((ix, customer)) = lock(&remaining).next() else { return Ok(outcomes) };
+            let Some((ix, customer)) = remaining.lock().next() else { return Ok(outcomes) };
             rate_limit.wait();
             let response = client.post(&customer_path(customer, "/decisions"), &build_request(customer));
             match classify_response(response) {
                 Ok(outcome) => outcomes.push((ix, outcome)),
                 Err(error) => {
-                    lock(&remaining).by_ref().for_each(drop);
+                    remaining.lock().by_ref().for_each(drop);
                     return Err(error);
                 }
             }
@@ -122,10 +122,6 @@ impl RateLimit {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -152,8 +148,8 @@ mod tests {
             }
             reader.read_exact(&mut vec![0; length])?;
             let customer = request_line.split('/').nth(3).unwrap_or_default().to_owned();
-            let should_disconnect = customer == "cut" && !lock(calls).contains(&customer);
-            lock(calls).push(customer.clone());
+            let should_disconnect = customer == "cut" && !calls.lock().contains(&customer);
+            calls.lock().push(customer.clone());
             if should_disconnect {
                 continue;
             }
@@ -185,7 +181,7 @@ mod tests {
             DecideOutcome::Refused(problem) | DecideOutcome::Failed(problem) => problem.code.clone(),
         };
         assert_eq!(outcomes.iter().map(describe).collect::<Vec<_>>(), ["ann", "corrupt", "cut", "dee"]);
-        assert_eq!(lock(&calls).iter().filter(|customer| *customer == "cut").count(), 2);
+        assert_eq!(calls.lock().iter().filter(|customer| *customer == "cut").count(), 2);
     }
 
     #[test]

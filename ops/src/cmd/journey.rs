@@ -2,7 +2,7 @@
 //!
 //! A migration is a scan on the nodes. It can be repeated, since migrated customers stay in the active version.
 
-use crate::client::{Client, pages};
+use crate::client::pages;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::follow_scan;
 use crate::error::Failure;
@@ -133,22 +133,6 @@ impl Destination {
     }
 }
 
-/// Visits the positions of all customers in the journey, page by page.
-fn for_each_page(
-    client: &Client,
-    journey: &str,
-    mut visit: impl FnMut(&JourneyPositionsPage) -> Result<(), Failure>,
-) -> Result<(), Failure> {
-    let query = |cursor| JourneyPositionsQuery { journey: journey.to_owned(), limit: Some(1_000), cursor };
-    let mut is_known = false;
-    for page in pages(|cursor| client.query::<JourneyPositionsPage>("/v1/journeys", &query(cursor))) {
-        let page = page?;
-        is_known |= page.version.is_some() || !page.standing.is_empty();
-        visit(&page)?;
-    }
-    if is_known { Ok(()) } else { Err(unknown_journey(journey)) }
-}
-
 fn unknown_journey(journey: &str) -> Failure {
     Failure::Failed(format!("the active playbook has no journey {journey}, and nobody is in it"))
 }
@@ -170,17 +154,24 @@ fn destination(
 fn plan(args: &JourneyArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
     let mut groups: BTreeMap<PlanGroup, u64> = BTreeMap::new();
-    for_each_page(&client, &args.journey, |page| {
+    let query = |cursor| JourneyPositionsQuery { journey: args.journey.clone(), limit: Some(1_000), cursor };
+    let mut is_known = false;
+    for page in pages(|cursor| client.query::<JourneyPositionsPage>("/v1/journeys", &query(cursor))) {
+        let page = page?;
+        is_known |= page.version.is_some() || !page.standing.is_empty();
         for position in &page.standing {
             let group = PlanGroup {
                 version: position.version.to_string(),
                 step: position.step.to_string(),
-                to: destination(args, page, position),
+                to: destination(args, &page, position),
             };
             *groups.entry(group).or_default() += 1;
         }
-        Ok(())
-    })?;
+    }
+    if !is_known {
+        return Err(unknown_journey(&args.journey));
+    }
+
     match format {
         OutputFormat::Json => {
             let rows = groups.iter().map(|(group, count)| {

@@ -28,7 +28,7 @@ use node_tables::table::{NO_STATE, Table, UTC_NOTE};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -209,14 +209,13 @@ fn place_hold(
 /// Uploads the file's customers to narrow the hold to them. If the node rejects the list, the hold covers everybody.
 fn narrow_hold(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
     let path = format!("/v1/holds/{}/customers", encode(hold));
-    let read_failure = |path: &Path, error: &io::Error| file_failure("read", path, error);
     let (mut rows, bar) = file.rows()?;
     let mut after = 0;
     let mut is_last = false;
     while !is_last {
         let mut customers = Vec::with_capacity(HOLD_BATCH_SIZE);
         while customers.len() < HOLD_BATCH_SIZE && !is_last {
-            match rows.next().transpose().map_err(|error| read_failure(file.path(), &error))? {
+            match rows.next().transpose().map_err(|error| file_failure("read", file.path(), &error))? {
                 Some(Row::Ready(row)) => customers.push(row.customer.as_str().to_owned()),
                 Some(Row::Rejected(_)) => {}
                 None => is_last = true,

@@ -26,7 +26,7 @@ pub struct ContactsArgs {
 }
 
 pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
-    let mapping = args.transfer.read_mapping()?;
+    let mapping = args.transfer.table.read_mapping()?;
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
     let schema = TableSchema { defaults, ..TableSchema::plain(RowKind::Contacts) };
     let file = OpenedFile::open_declared(&args.file, &mapping, schema, &|schema| {

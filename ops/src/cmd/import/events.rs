@@ -35,7 +35,7 @@ pub struct EventsArgs {
 
 /// Sends the file, unless its events were sent before and would count twice.
 pub fn run(args: &EventsArgs) -> Result<(), Failure> {
-    let mapping = args.transfer.read_mapping()?;
+    let mapping = args.transfer.table.read_mapping()?;
     let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
     let schema = TableSchema { defaults, ..TableSchema::plain(RowKind::Events) };

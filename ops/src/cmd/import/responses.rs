@@ -1,6 +1,6 @@
 //! `rapport import responses`: imports a call centre's results or another tool's responses, from a table or NDJSON.
 
-use super::send::{TransferArgs, send_built_in};
+use super::send::{ImportRoute, TransferArgs, open_built_in, send};
 use crate::error::Failure;
 use clap::Args;
 use node_tables::fields::RowKind;
@@ -24,5 +24,6 @@ pub struct ResponsesArgs {
 }
 
 pub fn run(args: &ResponsesArgs) -> Result<(), Failure> {
-    send_built_in(&args.file, RowKind::Responses, "/v1/imports/responses", &args.transfer)
+    let file = open_built_in(&args.file, RowKind::Responses, &args.transfer)?;
+    send(file, ImportRoute::import("/v1/imports/responses"), &args.transfer)
 }

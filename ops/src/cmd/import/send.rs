@@ -79,11 +79,6 @@ pub struct TransferArgs {
 }
 
 impl TransferArgs {
-    /// The mapping, or an empty one.
-    pub fn read_mapping(&self) -> Result<Mapping, Failure> {
-        self.table.read_mapping()
-    }
-
     /// Opens a file whose rows have fields that the playbook declares.
     pub fn open_declared(
         &self,
@@ -138,18 +133,9 @@ impl ImportRoute {
     }
 }
 
-/// Imports a file whose rows have built-in fields only, and no defaults.
-pub fn send_built_in(
-    path: &Path,
-    kind: RowKind,
-    route: &'static str,
-    args: &TransferArgs,
-) -> Result<(), Failure> {
-    send(open_built_in(path, kind, args)?, ImportRoute::import(route), args)
-}
-
+/// Opens a file whose rows have built-in fields only, and no defaults.
 pub fn open_built_in(path: &Path, kind: RowKind, args: &TransferArgs) -> Result<OpenedFile, Failure> {
-    let mapping = args.read_mapping()?;
+    let mapping = args.table.read_mapping()?;
     OpenedFile::open_declared(path, &mapping, TableSchema::plain(kind), &|_| {
         Ok(built_in_schema(args, kind)?.0)
     })

@@ -102,7 +102,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
         Some(text) => parse_time("--as-of", text)?,
         None => modified_at(path)?,
     };
-    let mapping = transfer.read_mapping()?;
+    let mapping = transfer.table.read_mapping()?;
     let source = args.source.clone().or_else(|| mapping.source.clone());
     let defaults =
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
