@@ -98,14 +98,15 @@ struct ExportCounts {
 
 pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
-    let progress_file = args.progress.clone().unwrap_or_else(|| sibling_path(args, ".progress.json"));
+    let progress_file =
+        args.progress.clone().unwrap_or_else(|| args.out.with_added_extension("progress.json"));
     let mut progress = open_progress(args, &progress_file)?;
     let write_failure = |error: std::io::Error| file_failure("write", &args.out, &error);
     let opened = OpenOptions::new().create(true).write(true).truncate(false).open(&args.out);
     let mut out = opened.map_err(write_failure)?;
     out.set_len(progress.bytes).map_err(write_failure)?;
     out.seek(SeekFrom::End(0)).map_err(write_failure)?;
-    let rejects = RejectedCustomers::new(sibling_path(args, ".rejects.ndjson"));
+    let rejects = RejectedCustomers::new(args.out.with_added_extension("rejects.ndjson"));
     rejects.truncate(progress.reject_bytes)?;
     let client = client.with_reconnects()?;
     let bar = segment_scan::spinner(&args.run);
@@ -127,12 +128,6 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
         OutputFormat::Text => print(&summary(&progress.counts)),
     }
     Ok(())
-}
-
-fn sibling_path(args: &ExportDecisionsArgs, suffix: &str) -> PathBuf {
-    let mut name = args.out.clone().into_os_string();
-    name.push(suffix);
-    name.into()
 }
 
 fn write_durably(out: &mut File, lines: &[u8]) -> std::io::Result<()> {

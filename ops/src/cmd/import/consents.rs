@@ -91,7 +91,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
 /// Imports the file while messages that need consent are held.
 fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
     let server = &args.transfer.call.server;
-    let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
+    let is_regular_file = args.file.is_file();
     let record = is_regular_file
         .then(|| ImportRecord::begin(&args.file, server, clock::now(), ResendPolicy::Continue))
         .transpose()?;

@@ -46,7 +46,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     }
     let resend = if args.again { ResendPolicy::Send } else { ResendPolicy::Refuse };
     // Piped input can't be resent, so it gets no import record.
-    let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
+    let is_regular_file = args.file.is_file();
     let record = is_regular_file
         .then(|| ImportRecord::begin(&args.file, &args.transfer.call.server, clock::now(), resend))
         .transpose()?;

@@ -57,12 +57,9 @@ impl ImportRecord {
         let new =
             ImportRecord { content, at, server, events_per_customer_max: 0, previous: previous.clone() };
         let Some(previous) = previous else { return Ok(new) };
-        match previous.resend_risk(now) {
+        match previous.resend_risk(now).filter(|_| resend != ResendPolicy::Continue) {
             // Resending an event does not extend its deduplication window.
             None => Ok(ImportRecord { previous: new.previous, ..*previous }),
-            Some(_) if resend == ResendPolicy::Continue => {
-                Ok(ImportRecord { previous: new.previous, ..*previous })
-            }
             Some(_) if resend == ResendPolicy::Send => Ok(new),
             Some(reason) => Err(Failure::Failed(format!(
                 "{} was sent to {} on {}, and {reason}: its events would count twice. Nothing was sent. \
@@ -173,9 +170,7 @@ impl BusiestCustomer {
 }
 
 fn record_path(file: &Path) -> PathBuf {
-    let mut name = file.as_os_str().to_owned();
-    name.push(".imported");
-    name.into()
+    file.with_added_extension("imported")
 }
 
 fn content_hash(file: &Path) -> io::Result<String> {

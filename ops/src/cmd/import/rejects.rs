@@ -52,15 +52,14 @@ enum Sink {
 impl Rejects {
     /// Creates the file immediately, so that an unwritable path fails before any row is sent.
     pub fn open(path: Option<&Path>, imported: &Path, format: RejectsFormat) -> Result<Self, Failure> {
-        let Some(path) = path else {
-            return Ok(Rejects {
-                sink: Sink::Stderr,
-                format,
-                path: PathBuf::new(),
-                count: 0,
-                causes: RejectCauses::default(),
-            });
+        let mut rejects = Rejects {
+            sink: Sink::Stderr,
+            format,
+            path: PathBuf::new(),
+            count: 0,
+            causes: RejectCauses::default(),
         };
+        let Some(path) = path else { return Ok(rejects) };
         let is_same =
             path.canonicalize().is_ok_and(|path| imported.canonicalize().is_ok_and(|other| path == other));
         if is_same {
@@ -72,9 +71,8 @@ impl Rejects {
         let file = BufWriter::new(File::create(path).map_err(|error| file_failure("write", path, &error))?);
         let extension = path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
         let is_table = matches!(extension.as_deref(), Some("csv" | "tsv" | "txt"));
-        let sink = if is_table { Sink::Table(file) } else { Sink::Lines(file) };
-        let mut rejects =
-            Rejects { sink, format, path: path.to_owned(), count: 0, causes: RejectCauses::default() };
+        rejects.sink = if is_table { Sink::Table(file) } else { Sink::Lines(file) };
+        rejects.path = path.to_owned();
         rejects.write_header()?;
         Ok(rejects)
     }

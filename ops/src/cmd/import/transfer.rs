@@ -216,10 +216,7 @@ impl ResultRecorder<'_> {
     }
 
     fn record_result(&mut self, (chunk, response): &ChunkResult) -> Result<(), Failure> {
-        let response = match response {
-            Ok(response) => response,
-            Err(error) => return Err(Failure::Failed(error.to_string())),
-        };
+        let response = response.as_ref().map_err(|error| Failure::Failed(error.to_string()))?;
         let counted = response.changed + response.unchanged + response.rejected.len() as u64;
         let in_chunk = |row: &RejectedRow| row.index < chunk.rows.len();
         if counted != chunk.rows.len() as u64 || !response.rejected.iter().all(in_chunk) {
@@ -229,20 +226,13 @@ impl ResultRecorder<'_> {
         self.counts.unchanged += response.unchanged;
         for rejected in &response.rejected {
             let row = &chunk.rows[rejected.index];
-            let customer = Some(row.customer.clone());
-            let code = rejected.code.clone();
-            let detail = rejected.detail.clone();
             self.counts.rejected += 1;
             let as_sent =
                 || String::from_utf8_lossy(chunk.lines[row.bytes.clone()].trim_ascii_end()).into_owned();
-            let original = row.original.clone().unwrap_or_else(as_sent);
             self.rejects.record(&Reject {
-                line: row.line,
-                customer,
-                code,
-                detail,
-                raw: original,
-                cell: None,
+                customer: Some(row.customer.clone()),
+                raw: row.original.clone().unwrap_or_else(as_sent),
+                ..Reject::new(row.line, &rejected.code, &rejected.detail)
             })?;
         }
         Ok(())
