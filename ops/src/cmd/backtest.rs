@@ -70,7 +70,7 @@ pub fn run(args: &BacktestArgs) -> Result<(), Failure> {
 }
 
 /// The probability of each arm, given the feature values.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Policy {
     features: Vec<String>,
     /// Maps feature values to a context index.
@@ -99,12 +99,7 @@ const RESERVED_FIELDS: [&str; 3] = ["arm", "probability", "reward"];
 impl Policy {
     fn read(path: &Path) -> Result<Self, Failure> {
         let lines = read_lines(path)?;
-        let mut policy = Policy {
-            features: Vec::new(),
-            contexts: HashMap::new(),
-            arms: HashMap::new(),
-            choices: HashMap::new(),
-        };
+        let mut policy = Policy::default();
         for line in lines {
             let line = line?;
             let features: BTreeSet<String> = line
@@ -143,14 +138,9 @@ impl Policy {
         self.choices.iter().for_each(|((context, _), choice)| sums[*context] += choice.probability);
         for (values, context) in &self.contexts {
             if (sums[*context] - 1.0).abs() > SUM_TOLERANCE {
-                let conditions =
-                    self.features.iter().zip(values).map(|(name, value)| format!("{name}={value}"));
-                let conditions: Vec<String> = conditions.collect();
-                let where_clause = if conditions.is_empty() {
-                    String::new()
-                } else {
-                    format!(" where {}", conditions.join(", "))
-                };
+                let conditions = self.describe_context(values);
+                let where_clause =
+                    if conditions.is_empty() { String::new() } else { format!(" where {conditions}") };
                 let message = format!(
                     "the probabilities add up to {:.4}{where_clause}; they must sum to 1",
                     sums[*context]
@@ -164,6 +154,11 @@ impl Policy {
     fn context_of(&self, line: &Line) -> Result<Vec<String>, Failure> {
         self.features.iter().map(|feature| line.label(feature)).collect()
     }
+
+    fn describe_context(&self, values: &[String]) -> String {
+        let conditions = self.features.iter().zip(values).map(|(name, value)| format!("{name}={value}"));
+        Vec::from_iter(conditions).join(", ")
+    }
 }
 
 fn read_log(path: &Path, policy: &Policy) -> Result<Vec<LogRow>, Failure> {
@@ -174,9 +169,7 @@ fn read_log(path: &Path, policy: &Policy) -> Result<Vec<LogRow>, Failure> {
         let line = line?;
         let values = policy.context_of(&line)?;
         let Some(context) = policy.contexts.get(&values) else {
-            let conditions =
-                policy.features.iter().zip(&values).map(|(name, value)| format!("{name}={value}"));
-            let conditions = Vec::from_iter(conditions).join(", ");
+            let conditions = policy.describe_context(&values);
             return Err(line.error(&format!("has {conditions}, which the policy does not cover")));
         };
         let arm = line.label("arm")?;
