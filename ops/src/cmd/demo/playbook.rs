@@ -4,10 +4,11 @@ use super::attributes;
 use super::partners::Catalogue;
 use super::world::World;
 use crate::client::{CallError, Client};
+use crate::cmd::playbook::request_files;
 use crate::error::Failure;
 use compiler::compile::compile;
 use node_api::draft::DraftEdit;
-use node_api::playbook::{PlaybookFile, PlaybookUpload};
+use node_api::playbook::PlaybookUpload;
 use node_api::playbook_edit::{ItemAnswer, ItemEdit};
 use node_api::voucher::VoucherCodes;
 use node_playbooks::recipes::{RECIPES, SHARED};
@@ -26,10 +27,7 @@ pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> R
     let mut demo_yaml =
         render_demo_yaml([world.day_at(60), world.days + 30].map(|day| world.date(day).to_string()));
     demo_yaml = super::channels::redirect(&demo_yaml, None, gateway);
-    let files = files(demo_yaml, &world.catalogue)
-        .into_iter()
-        .map(|(name, text)| PlaybookFile { name, text })
-        .collect();
+    let files = request_files(&files(demo_yaml, &world.catalogue));
     let upload = PlaybookUpload { files, activate: true, ..PlaybookUpload::default() };
     client.clone().for_playbooks().post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)
 }

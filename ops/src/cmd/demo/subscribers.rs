@@ -104,26 +104,17 @@ impl Subscriber {
         let mut rng = world.rng(number, 0, Stream::Profile);
         let is_typical = number != README_CUSTOMER;
         let persona = if is_typical { rng.pick_weighted(&PERSONAS) } else { Persona::Family };
-        let (age, month_mb, charges) = match persona {
-            Persona::Streamer => {
-                (rng.int_between(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
-            }
-            Persona::Family => {
-                (rng.int_between(30, 52), rng.between(5_000.0, 25_000.0), rng.between(45.0, 105.0))
-            }
-            Persona::Traveller => {
-                (rng.int_between(24, 60), rng.between(6_000.0, 30_000.0), rng.between(35.0, 80.0))
-            }
-            Persona::Senior => {
-                (rng.int_between(64, 86), rng.between(300.0, 4_000.0), rng.between(12.0, 60.0))
-            }
-            Persona::Prepaid => {
-                (rng.int_between(16, 60), rng.between(800.0, 22_000.0), rng.between(6.0, 18.0))
-            }
-            Persona::Professional => {
-                (rng.int_between(27, 62), rng.between(8_000.0, 40_000.0), rng.between(50.0, 110.0))
-            }
+        let (age_range, mb_range, charges_range) = match persona {
+            Persona::Streamer => ((18, 34), (12_000.0, 60_000.0), (25.0, 60.0)),
+            Persona::Family => ((30, 52), (5_000.0, 25_000.0), (45.0, 105.0)),
+            Persona::Traveller => ((24, 60), (6_000.0, 30_000.0), (35.0, 80.0)),
+            Persona::Senior => ((64, 86), (300.0, 4_000.0), (12.0, 60.0)),
+            Persona::Prepaid => ((16, 60), (800.0, 22_000.0), (6.0, 18.0)),
+            Persona::Professional => ((27, 62), (8_000.0, 40_000.0), (50.0, 110.0)),
         };
+        let age = rng.int_between(age_range.0, age_range.1);
+        let month_mb = rng.between(mb_range.0, mb_range.1);
+        let charges = rng.between(charges_range.0, charges_range.1);
         let monthly_term = rng.random_bool(0.45);
         let risk = rng.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
         let joins_on =
