@@ -95,10 +95,7 @@ impl<'a> Field<'a> {
     }
 
     pub fn text(self) -> Parsed<&'a str> {
-        match &self.node.kind {
-            NodeKind::Text(text) => Ok(text),
-            _ => Err(self.wrong_value("write text, in quotes")),
-        }
+        self.node.as_text().ok_or_else(|| self.wrong_value("write text, in quotes"))
     }
 
     pub fn flag(self) -> Parsed<bool> {
