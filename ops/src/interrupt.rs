@@ -6,6 +6,7 @@ use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Whether the command was asked to stop.
 #[derive(Clone, Default)]
@@ -22,22 +23,14 @@ impl Interrupt {
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(listen_failure)?;
         let interrupt = Interrupt::default();
         let flag = interrupt.clone();
-        let (ready_tx, ready_rx) = std::sync::mpsc::sync_channel(1);
+        let register = |kind| {
+            let _context = runtime.enter();
+            signal(kind).map_err(listen_failure)
+        };
+        let mut interrupts = register(SignalKind::interrupt())?;
+        let mut terminations = register(SignalKind::terminate())?;
         let listener = thread::Builder::new().name("signals".to_owned()).spawn(move || {
             runtime.block_on(async {
-                use tokio::signal::unix::{SignalKind, signal};
-                let signals = signal(SignalKind::interrupt())
-                    .and_then(|sigint| Ok((sigint, signal(SignalKind::terminate())?)));
-                let (mut interrupts, mut terminations) = match signals {
-                    Ok(signals) => {
-                        let _ = ready_tx.send(Ok(()));
-                        signals
-                    }
-                    Err(error) => {
-                        let _ = ready_tx.send(Err(error));
-                        return;
-                    }
-                };
                 loop {
                     tokio::select! {
                         _ = interrupts.recv() => {}
@@ -51,10 +44,6 @@ impl Interrupt {
             });
         });
         listener.map_err(listen_failure)?;
-        ready_rx
-            .recv()
-            .map_err(|_| Failure::Failed("the Ctrl-C listener exited unexpectedly".to_owned()))?
-            .map_err(listen_failure)?;
         Ok(interrupt)
     }
 
