@@ -79,15 +79,8 @@ fn render(learned: &LearningAnswer) -> String {
     let mut table =
         Table::new(&["offer", "channel", "shown>", "clicked>", "accepted>", "prior>", "learned>"]);
     for LearnedPriorAnswer { offer, channel, prior, shown, clicked, accepted, learned } in &learned.items {
-        table.push(&[
-            offer,
-            channel,
-            shown,
-            clicked,
-            accepted,
-            &format_percent(*prior),
-            &format_percent(*learned),
-        ]);
+        let [prior, learned] = [*prior, *learned].map(format_percent);
+        table.push(&[offer, channel, shown, clicked, accepted, &prior, &learned]);
     }
     let more = if learned.truncated { "\n\nThere are more; raise --limit." } else { "" };
     let mut model = describe_model(&learned.model);

@@ -25,10 +25,7 @@ pub struct AliasesArgs {
 }
 
 pub fn run(args: &AliasesArgs) -> Result<(), Failure> {
-    let file = OpenedFile::open(
-        &args.file,
-        &args.transfer.table.read_mapping()?,
-        TableSchema::plain(RowKind::Aliases),
-    )?;
+    let mapping = args.transfer.table.read_mapping()?;
+    let file = OpenedFile::open(&args.file, &mapping, TableSchema::plain(RowKind::Aliases))?;
     send(file, ImportRoute::import("/v1/imports/aliases"), &args.transfer)
 }
