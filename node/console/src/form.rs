@@ -98,6 +98,11 @@ impl Form {
         !self.text(name).is_empty()
     }
 
+    /// A field's trimmed value; `None` if it was not filled in.
+    pub fn optional<'a, T: From<&'a str>>(&'a self, name: &str) -> Option<T> {
+        self.has(name).then(|| self.text(name).into())
+    }
+
     /// The name and the contents of an upload.
     pub fn file(&self, name: &str) -> Option<(&str, &[u8])> {
         let (_, contents) = self.files.iter().find(|(key, _)| key == name)?;

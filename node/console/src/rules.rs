@@ -103,11 +103,11 @@ impl RuleField {
             ("rows", Ok(rule)) => field.input = Input::from_rule(context, rule),
             _ => {}
         }
-        let selected = |key: &str| Some(form.text(key)).filter(|id| !id.is_empty()).map(playbook::Name::from);
         let request = &mut field.reach_request;
-        request.channel = selected("channel").unwrap_or_else(|| request.channel.clone());
-        (request.audience, request.offers) = (selected("audience"), selected("offer").map(|id| vec![id]));
-        request.use_case = selected("use_case").filter(|_| !form.has("offer"));
+        request.channel = form.optional("channel").unwrap_or_else(|| request.channel.clone());
+        (request.audience, request.offers) =
+            (form.optional("audience"), form.optional("offer").map(|id| vec![id]));
+        request.use_case = form.optional("use_case").filter(|_| !form.has("offer"));
         field
     }
 

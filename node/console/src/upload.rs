@@ -58,8 +58,7 @@ impl Upload {
         let name = form.text(field).to_owned();
         let packed = form.text(&contents_field(field)).to_owned();
         let uploaded = form.file(field).map(|(_, bytes)| Bytes::copy_from_slice(bytes));
-        let mapping =
-            Mapping { sheet: form.has("sheet").then(|| form.text("sheet").to_owned()), ..Mapping::default() };
+        let mapping = Mapping { sheet: form.optional("sheet"), ..Mapping::default() };
         let resources =
             Resources { bytes_max: Some(UNPACKED_BYTES_MAX), ..Resources::on_node(&core.options.data_dir) };
 

@@ -102,11 +102,10 @@ fn has_buyers(offer: &Offer) -> bool {
 }
 
 fn to_request(query: &Form) -> DiscoveryRequest {
-    let filled = |name: &str| query.has(name).then(|| query.text(name).to_owned());
     let underserved = !query.has("offer");
-    let channel = filled("channel").filter(|_| underserved);
+    let channel = query.optional("channel").filter(|_| underserved);
 
-    DiscoveryRequest { offer: filled("offer"), underserved, threshold: None, channel }
+    DiscoveryRequest { offer: query.optional("offer"), underserved, threshold: None, channel }
 }
 
 async fn discover(context: &PageContext, request: &DiscoveryRequest) -> Result<DiscoveryAnswer, ApiError> {

@@ -50,8 +50,7 @@ impl Plan {
             self.body.run = unique_slug(name, is_taken);
         }
         self.body.title = Some(name.to_owned());
-        (self.body.audience, self.body.segment) =
-            (optional_field(form, "audience"), optional_field(form, "rule"));
+        (self.body.audience, self.body.segment) = (form.optional("audience"), form.optional("rule"));
         if self.body.audience.as_ref().is_some_and(|id| !playbook.audiences.contains_key(id)) {
             form.fail("audience", "This audience no longer exists. Choose another.");
         }
@@ -74,7 +73,7 @@ impl Plan {
         let ids: Vec<Name> =
             form.all("offer").into_iter().filter(|id| !id.is_empty()).filter_map(find).collect();
         body.offers = Some(ids).filter(|ids| !ids.is_empty());
-        (body.use_case, body.journey) = (optional_field(form, "use_case"), optional_field(form, "journey"));
+        (body.use_case, body.journey) = (form.optional("use_case"), form.optional("journey"));
         if [body.offers.is_some(), body.use_case.is_some(), body.journey.is_some()]
             .iter()
             .filter(|is_set| **is_set)
@@ -141,7 +140,7 @@ impl Plan {
             form.fail("end", "The end must be after the start.");
         }
         (body.start, body.end, body.every) =
-            (optional_field(form, "start"), optional_field(form, "end"), optional_field(form, "every"));
+            (form.optional("start"), form.optional("end"), form.optional("every"));
         let hours = form.text("hours").split(',').map(|span| span.replace(' ', "").replace('–', "-"));
         let hours: Vec<String> = hours.filter(|span| !span.is_empty()).collect();
         if hours.iter().any(|span| span_minutes(span).is_none()) {
@@ -167,7 +166,7 @@ impl Plan {
         }
         self.body.control_share = (share > 0.0).then_some(share);
 
-        self.body.outcome = optional_field(form, "outcome");
+        self.body.outcome = form.optional("outcome");
         if self.body.outcome.as_ref().is_some_and(|id| playbook.results.goal(id).is_none()) {
             form.fail("outcome", "This outcome no longer exists. Choose another.");
         }
@@ -217,10 +216,6 @@ pub fn describe_holdouts(holdouts: &[&Holdout], campaign_share: Option<f64>) -> 
         @if let Some(share) = campaign_share { div { (percent(share)) " do not get this campaign" } }
         @else if holdouts.is_empty() { "None" }
     }
-}
-
-fn optional_field<T: for<'a> From<&'a str>>(form: &Form, name: &str) -> Option<T> {
-    form.has(name).then(|| form.text(name).into())
 }
 
 /// The channels that a campaign can send by.

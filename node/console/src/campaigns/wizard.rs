@@ -177,7 +177,7 @@ impl<'a> Wizard<'a> {
                 let channels = plan::channels(playbook);
                 let default_channel = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
                 let channel = Some(default_channel.or(channels.first().copied()).unwrap_or(PREFERRED).into());
-                let audience = Some(query.text("audience")).filter(|id| !id.is_empty()).map(Into::into);
+                let audience = query.optional("audience");
                 CampaignBody {
                     audience,
                     channel,

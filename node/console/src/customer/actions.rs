@@ -201,7 +201,7 @@ async fn respond(context: &PageContext, form: &Form, response: ResponseWord) -> 
         );
     }
     let report = ResponseReport {
-        reason: form.has("reason").then(|| form.text("reason").to_owned()),
+        reason: form.optional("reason"),
         ..ResponseReport::for_offer(&decision.decision_id, offer, response, idempotency_key)
     };
     let result: ResponseAnswer = context.api.post(&api_path(context, "/responses")?, &report).await?;

@@ -17,10 +17,13 @@ const REFRESH_S: u32 = 3;
 pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics)?;
     let form = context.query();
-    let filled = |name: &str| form.has(name).then(|| form.text(name).to_owned());
-    let refused = filled("refused").map(|refused| refused == "true");
-    let query =
-        RecentEventsQuery { customer: filled("customer"), kind: filled("kind"), refused, limit: Some(100) };
+    let refused = form.optional::<&str>("refused").map(|refused| refused == "true");
+    let query = RecentEventsQuery {
+        customer: form.optional("customer"),
+        kind: form.optional("kind"),
+        refused,
+        limit: Some(100),
+    };
     let is_filtered = query.customer.is_some() || query.kind.is_some() || refused.is_some();
     let response = context.api.query("/v1/events/recent", &query).await;
     let body = html! {

@@ -201,7 +201,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
     let base_id = Some(base(context, Some(form)));
     if matches!(action, "draft" | "submit") {
         let id = if form.has("draft_id") { form.text("draft_id").to_owned() } else { new_draft_id(form)? };
-        let name = if form.has("draft_name") { form.text("draft_name").to_owned() } else { summary };
+        let name = form.optional("draft_name").unwrap_or(summary);
         let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from: base_id };
         context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
         if action == "draft" {

@@ -22,9 +22,7 @@ use playbook::locale::shown_decimals;
 pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Markup {
     let form = form.cloned().unwrap_or_default();
     let (recipient_picker, recipient_form) = Box::pin(test_recipients::picker(context, &form)).await;
-    request.customer = Some(recipient_form.text("preview_customer").to_owned())
-        .filter(|id| !id.is_empty())
-        .or(request.customer);
+    request.customer = recipient_form.optional("preview_customer").or(request.customer);
     let response = context.api.post::<MessagePreviewAnswer>("/v1/message-previews", &request).await;
     let outbound = Vec::from_iter(
         response.iter().flat_map(|response| &response.messages).filter(|message| message.is_sent),

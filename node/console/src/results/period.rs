@@ -32,7 +32,7 @@ impl Period {
     /// The period in the query string, or else the first of `choices`.
     pub fn from_query(context: &PageContext, choices: &[&'static str]) -> Period {
         let query = context.query();
-        let [from, to] = ["from", "to"].map(|name| query.has(name).then(|| query.text(name).to_owned()));
+        let [from, to] = ["from", "to"].map(|name| query.optional(name));
         if from.is_some() || to.is_some() {
             return Period { from, to, ..Period::default() };
         }

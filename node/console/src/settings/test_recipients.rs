@@ -78,7 +78,7 @@ async fn change(context: PageContext, payload: web::Payload) -> Result<HttpRespo
     let recipient = TestRecipient {
         name: form.required("name").to_owned(),
         to: form.required("to").to_owned(),
-        customer: form.has("customer").then(|| form.text("customer").to_owned()),
+        customer: form.optional("customer"),
     };
     if form.is_valid() {
         match context.api.send(Method::POST, API, &recipient).await {

@@ -92,7 +92,7 @@ async fn read(context: &PageContext, form: &Form) -> Option<([Upload; 3], Setup)
     let uploads = <[Upload; 3]>::try_from(uploads).ok().filter(|_| form.is_valid())?;
 
     let [customers, products, purchases] = uploads.each_ref().map(|upload| Some(upload.export.clone()));
-    let customer_id = form.has("id").then(|| form.text("id").to_owned());
+    let customer_id = form.optional("id");
     let table_file = format!("{CATALOGUE}.csv");
     let inputs = Inputs {
         customers,
