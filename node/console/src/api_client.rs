@@ -11,6 +11,7 @@ use actix_web::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode, Uri};
 use actix_web::{App, HttpMessage, HttpRequest, ResponseError, web};
 use bytes::Bytes;
+use node_api::playbook::MistakeAnswer;
 use node_api::problem::ProblemAnswer;
 use node_api::url::with_query;
 use node_web::Core;
@@ -174,6 +175,11 @@ impl ApiError {
     /// The error message for the user.
     pub fn detail(&self) -> &str {
         &self.problem.detail
+    }
+
+    /// The compiler's errors, without its warnings.
+    pub fn errors(&self) -> impl Iterator<Item = &MistakeAnswer> {
+        self.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error")
     }
 
     pub fn is_forbidden(&self) -> bool {

@@ -10,6 +10,7 @@ use actix_web::web::Query;
 use bytes::Bytes;
 pub use field::Field;
 use maud::{Markup, html};
+use node_api::playbook::MistakeAnswer;
 pub use node_tables::ids::unique_slug;
 use std::cell::RefCell;
 
@@ -20,6 +21,11 @@ pub const IDEMPOTENCY_FIELD: &str = "once";
 /// The field that the confirmation step adds.
 pub const CONFIRMED_FIELD: &str = "confirmed";
 const REQUIRED: &str = "This field is required.";
+
+/// A compiler's error and its fix, as the message of a field.
+pub fn describe_error(diagnostic: &MistakeAnswer) -> String {
+    format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix))
+}
 
 /// Submitted or default values, with validation errors.
 #[derive(Clone, Debug, Default)]
@@ -149,15 +155,8 @@ impl Form {
 
     /// Records each message of an API error at the one of `fields` that its path ends with, or else whose keyword it contains.
     pub fn add_api_error(&self, error: &ApiError, fields: &[(&str, &str)]) {
-        let errors = error.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error");
-        let mut messages: Vec<_> = errors
-            .map(|diagnostic| {
-                (
-                    diagnostic.path.as_deref(),
-                    format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix)),
-                )
-            })
-            .collect();
+        let mut messages =
+            Vec::from_iter(error.errors().map(|error| (error.path.as_deref(), describe_error(error))));
         if messages.is_empty() {
             messages.push((None, capitalize(error.detail())));
         }

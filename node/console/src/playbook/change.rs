@@ -6,7 +6,7 @@
 use super::launch_check::{self, Checked};
 use super::{advice, drafts, impact, review, versions, working_draft};
 use crate::api_client::ApiError;
-use crate::form::Form;
+use crate::form::{Form, describe_error};
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
@@ -16,7 +16,7 @@ use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState};
-use node_api::playbook::{MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookFilesAnswer, PlaybookUpload};
+use node_api::playbook::{PlaybookAnswer, PlaybookFile, PlaybookFilesAnswer, PlaybookUpload};
 use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
@@ -55,35 +55,28 @@ impl Rejected {
 
     /// The first error at or below a path such as `audiences.young.match`.
     pub(crate) fn error_at(&self, path: &str) -> Option<String> {
-        self.errors()
+        self.0
+            .errors()
             .find(|error| error.path.as_deref().is_some_and(|error_path| is_within(error_path, path)))
-            .map(describe)
+            .map(describe_error)
     }
 
     /// Records each error at its field. Fields are named by their path in `item`, such as `offers.data-m`.
     pub(crate) fn report(&self, form: &Form, item: &str) {
-        for error in self.errors() {
+        for error in self.0.errors() {
             let path = error.path.as_deref().and_then(|path| path.strip_prefix(item)?.strip_prefix('.'));
             let mut fields = form.pairs().iter().map(|(name, _)| name.as_str());
             let field = path.and_then(|path| fields.find(|name| is_within(name, path)));
-            form.fail(field.unwrap_or_default(), describe(error));
+            form.fail(field.unwrap_or_default(), describe_error(error));
         }
         if form.is_valid() {
             form.add_api_error(self.error(), &[]);
         }
     }
-
-    fn errors(&self) -> impl Iterator<Item = &MistakeAnswer> {
-        self.0.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error")
-    }
 }
 
 fn is_within(path: &str, outer: &str) -> bool {
     path.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-}
-
-fn describe(diagnostic: &MistakeAnswer) -> String {
-    format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix))
 }
 
 pub(super) fn active_id(context: &PageContext) -> String {
@@ -264,8 +257,8 @@ pub(crate) async fn submit_or_fail(
     }
     submit(context, form, change).await?.map_err(|rejected| {
         let mut api_error = rejected.0.clone();
-        if let Some(error) = rejected.errors().next() {
-            api_error.problem.detail = describe(error);
+        if let Some(error) = rejected.0.errors().next() {
+            api_error.problem.detail = describe_error(error);
         }
         api_error
     })

@@ -165,7 +165,7 @@ fn heading(message: &PreviewedMessage) -> String {
 }
 
 pub(crate) fn error_detail(api_error: &ApiError) -> String {
-    let error = api_error.problem.mistakes.iter().find(|diagnostic| &*diagnostic.severity == "error");
+    let error = api_error.errors().next();
     error.map_or_else(|| api_error.detail().to_owned(), |error| format!("{}; {}", error.what, error.fix))
 }
 
