@@ -214,8 +214,7 @@ async fn page(
             p.quiet { "Not tracked: reports already have as many segments as they can count, or one with this id." }
         }
     };
-    let header =
-        Header::new(html! { bdi { (title) } }).back("Audiences", &format!("{CONSOLE_PREFIX}/audiences"));
+    let header = Header::new(html! { bdi { (title) } }).back_to(MenuItem::Audiences);
     let body = html! {
         (header.badge(ui::badge(status, tone)).actions(buttons))
         (outcome)

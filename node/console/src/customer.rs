@@ -172,7 +172,7 @@ fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Head
         header
     } else {
         header
-            .back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))
+            .back("Find another customer", &MenuItem::Customers.path())
             .actions(html! { (channels::link(context)) (ranking::link(context)) })
     }
 }

@@ -1,5 +1,6 @@
 //! The components that pages are made of. `assets/console.css` styles them; forms and tables have modules of their own.
 
+use crate::layout::MenuItem;
 use maud::{Markup, Render, html};
 
 playbook::string_enum! {
@@ -32,6 +33,11 @@ impl Header {
     /// A link to the list that the page belongs to.
     pub fn back(self, label: &str, href: &str) -> Header {
         Header { back: html! { a.back href=(href) { (label) } }, ..self }
+    }
+
+    /// Like [`Self::back`], to the page of a menu item.
+    pub fn back_to(self, item: MenuItem) -> Header {
+        self.back(&format!("{item:?}"), &item.path())
     }
 
     pub fn badge(self, badge: impl Render) -> Header {

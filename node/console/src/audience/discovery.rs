@@ -47,7 +47,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     };
 
     let header = Header::new("Discover audiences")
-        .back("Audiences", &format!("{CONSOLE_PREFIX}/audiences"))
+        .back_to(MenuItem::Audiences)
         .description("Groups that get no good offer, or that buy an offer more often than others.");
     let body = html! { (header) (target_form(&context, &query)) (results) };
     Ok(context.page("Discover audiences", MenuItem::Audiences, &body))

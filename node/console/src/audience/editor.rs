@@ -163,14 +163,13 @@ async fn page(
     rule: &RuleField,
     base: Markup,
 ) -> HttpResponse {
-    let list = format!("{CONSOLE_PREFIX}/audiences");
     let new = format!("{CONSOLE_PREFIX}/audiences/new");
     let is_list = form.text("kind") == "list";
     let may_save = context.may(Right::Draft);
     let heading = id.map_or("New audience".to_owned(), |id| format!("Edit {}", title(context, id)));
     let header = match id {
         Some(id) => Header::new(&heading).back(&title(context, id), &path(id)),
-        None => Header::new(&heading).back("Audiences", &list),
+        None => Header::new(&heading).back_to(MenuItem::Audiences),
     };
     let tabs = [("By conditions", &*new), ("From a file", &*format!("{new}?kind=list"))];
     let tabs = ui::tabs(&tabs, tabs[usize::from(is_list)].0);

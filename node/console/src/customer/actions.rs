@@ -20,7 +20,6 @@ use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::time::Time;
 use node_api::url::{encode, with_query};
 use node_web::error::Problem;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 use playbook::base::timestamp::DAY_MS;
 
@@ -98,9 +97,7 @@ pub(super) async fn perform(
             let receipt: ReceiptAnswer = context.api.delete(&path).await?;
             let notice =
                 format!("The customer has been erased. {}", receipt.remaining_files().unwrap_or_default());
-            return Ok(
-                context.redirect_with_notice(&format!("{CONSOLE_PREFIX}/customers"), notice.trim_end())
-            );
+            return Ok(context.redirect_with_notice(&MenuItem::Customers.path(), notice.trim_end()));
         }
         _ => {
             let detail = "the form names no action; reload the page";

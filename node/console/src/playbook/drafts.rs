@@ -60,7 +60,7 @@ pub(super) async fn handle_action(
 ) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let draft_path = path(&id);
-    let list = format!("{CONSOLE_PREFIX}/drafts");
+    let list = MenuItem::Drafts.path();
     let action = form.text("do");
     let version = encode(form.text("version"));
     let section = form.text("section");
@@ -80,7 +80,7 @@ pub(super) async fn handle_action(
     };
     let (call, message) = match action {
         "continue" => {
-            let editor = editor_path(section, item).unwrap_or_else(|| format!("{CONSOLE_PREFIX}/offers"));
+            let editor = editor_path(section, item).unwrap_or_else(|| MenuItem::Offers.path());
             return Ok(working_draft::set(&context, &id, redirect_to(&editor)));
         }
         "leave" => return Ok(working_draft::set(&context, "", redirect_to(&draft_path))),
@@ -189,9 +189,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         @if !draft.approved_by.is_empty() { ", approved by " bdi { (draft.approved_by.join(", ")) } }
     };
     let (label, tone) = status(&draft);
-    let header = Header::new(&draft.name)
-        .back("Drafts", &format!("{CONSOLE_PREFIX}/drafts"))
-        .badge(ui::badge(label, tone));
+    let header = Header::new(&draft.name).back_to(MenuItem::Drafts).badge(ui::badge(label, tone));
     let body = html! {
         (header.description(description).actions(actions))
         (form.errors())

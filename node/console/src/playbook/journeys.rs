@@ -183,7 +183,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let hold = if context.may(Right::Hold) { pauses::journey_hold(context, id) } else { None };
 
     let body = html! {
-        (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).badge(ui::badge(state.0, state.1))
+        (Header::new(&title).back_to(MenuItem::Journeys).badge(ui::badge(state.0, state.1))
             .actions(actions))
         @if let Some(hold) = hold {
             (ui::notice(Tone::Warn, html! {

@@ -11,7 +11,6 @@ use crate::ui::{self, Header};
 use actix_web::HttpResponse;
 use maud::html;
 use node_api::time::Time;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
@@ -106,7 +105,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&context, section, "")) }
         (edit::new_link(&context, "caps", "primary"))
     };
-    let header = Header::new("Contact policy").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
+    let header = Header::new("Contact policy").back_to(MenuItem::Settings);
     let body = html! {
         (header.description("These rules apply to every offer, campaign and journey.").actions(actions))
         (caps.render(&context)) (quiet_hours.render(&context)) (suppression.render(&context)) (groups.render(&context))

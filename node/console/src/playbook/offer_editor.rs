@@ -24,7 +24,6 @@ use node_api::proposal::{PARTNER_KEYS, PartnerOffer};
 use node_api::value::plain_text;
 use node_playbooks::files::price_check::with_placeholder;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
 use serde_json::{Value as Json, json};
@@ -311,7 +310,7 @@ impl<'a> Editor<'a> {
         let control_hint = "They never get the offer, so that reports can show what it adds.";
         let body = html! {
             form.offer-editor method="post" action=(context.request.path()) {
-                (Header::new(&title).back("Offers", &format!("{CONSOLE_PREFIX}/offers")).actions(&review))
+                (Header::new(&title).back_to(MenuItem::Offers).actions(&review))
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
                 input type="hidden" name="copy_of" value=(form.text("copy_of"));
                 input type="hidden" name=(FIELD_BEFORE) value=(form.text(FIELD_BEFORE));

@@ -166,9 +166,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
             (ui::link_button(&format!("{}/edit", offer_path(id)), "Edit", "primary"))
         }
     };
-    let header = Header::new(&*offer.title)
-        .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
-        .badge(ui::badge(state.0, state.1));
+    let header = Header::new(&*offer.title).back_to(MenuItem::Offers).badge(ui::badge(state.0, state.1));
     let tone_variants = offer
         .extras
         .iter()

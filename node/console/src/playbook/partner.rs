@@ -130,9 +130,7 @@ pub(super) async fn show(context: &PageContext, id: &str) -> Result<HttpResponse
     let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |amount| context.formatter.money(amount))) };
     let day = |key: &str| html! { (item["valid"][key].as_str().unwrap_or("Open")) };
     let properties = [("Price", money("price")), ("First day", day("from")), ("Last day", day("to"))];
-    let header = Header::new(title(offer))
-        .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
-        .badge(ui::badge(label, tone));
+    let header = Header::new(title(offer)).back_to(MenuItem::Offers).badge(ui::badge(label, tone));
     let body = html! {
         (header.description(description).actions(actions))
         @if let Some(reason) = &offer.reason { (ui::notice(Tone::Bad, html! { "Rejected: " bdi { (reason) } })) }
@@ -221,7 +219,7 @@ pub(super) async fn withdraw(
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
-    let list = format!("{CONSOLE_PREFIX}/offers");
+    let list = MenuItem::Offers.path();
     if !form.is_confirmed() {
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };

@@ -19,7 +19,6 @@ use node_api::proposal::{PartnerOffersAnswer, ProposalState, ProposalsAnswer, Re
 use node_api::time::Time;
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 
 /// Identifies a proposal. Without `offer`, it is the partner's proposed files.
@@ -89,7 +88,7 @@ pub(super) async fn decide(
 }
 
 async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
-    let inbox = format!("{CONSOLE_PREFIX}/drafts");
+    let inbox = MenuItem::Drafts.path();
     let Some(proposal) = load(context, target).await? else {
         let notice = "This proposal has already been decided or withdrawn.";
         return Ok(context.redirect_with_notice(&inbox, notice));
@@ -208,7 +207,7 @@ async fn approve(
         .await?;
     Ok(Some(if is_final {
         context.redirect_with_notice(
-            &format!("{CONSOLE_PREFIX}/drafts"),
+            &MenuItem::Drafts.path(),
             &format!("Approved and published: {}", proposal.title),
         )
     } else {

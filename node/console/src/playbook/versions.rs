@@ -130,7 +130,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Published", |version| Cell::time(&context.formatter, version.published_at))
         .column("Version", |version| Cell::text(short_id(&version.entry.id)))
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
-    let header = Header::new("Versions").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
+    let header = Header::new("Versions").back_to(MenuItem::Settings);
     let body = html! {
         (header.description("Every change makes a new version of the playbook. Open one to undo its change, or to roll back to it."))
         @for version in &versions { (version.schedule_notice(&context)) }

@@ -168,7 +168,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let experiment = experiments.find(|experiment| *experiment.id == **id && !has_ended);
     let title = label(&id);
     let baseline = report.against.as_deref().filter(|_| report.phase.is_some() && !is_holdout);
-    let mut header = Header::new(&title).back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"));
+    let mut header = Header::new(&title).back_to(MenuItem::Experiments);
     if let Some(experiment) = experiment {
         let (status_label, tone) = status(&context, experiment, Some(&report));
         header =
@@ -398,7 +398,7 @@ pub(super) async fn end(
     item["enabled"] = false.into();
     let (edit, return_path) = match verb.as_str() {
         "stop" => (ItemEdit::replace("experiments", &id, item), report_path("experiment", &id)),
-        _ => (ItemEdit::remove("experiments", &id), format!("{CONSOLE_PREFIX}/experiments")),
+        _ => (ItemEdit::remove("experiments", &id), MenuItem::Experiments.path()),
     };
     let summary = format!("{} the experiment {}", label(&verb), label(&id));
     change::submit_or_fail(&context, &form, Change { summary, edits: vec![edit], success_path: return_path })

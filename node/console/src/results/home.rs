@@ -110,7 +110,7 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
     }
     if overview.days.is_empty() && overview.months.is_empty() {
         let offers = html! { @if context.may(Right::SeePlaybooks) {
-            (ui::link_button(&format!("{CONSOLE_PREFIX}/offers"), "Go to offers", "primary"))
+            (ui::link_button(&MenuItem::Offers.path(), "Go to offers", "primary"))
         } };
         let text = "Once customers get offers, this page shows what they earned against the control group.";
         return ui::card("", ui::empty("No results in this period", text, offers));

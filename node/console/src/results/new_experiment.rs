@@ -244,7 +244,7 @@ fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
 }
 
 fn header() -> Header {
-    Header::new("New experiment").back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"))
+    Header::new("New experiment").back_to(MenuItem::Experiments)
 }
 
 fn choice_page(context: &PageContext, playbook: &Playbook, form: &Form) -> HttpResponse {

@@ -152,7 +152,7 @@ pub(super) async fn show(
     );
     let lifetime = run.filter(|run| period.key == "all-time" && !run.legacy).map(|run| run.messages);
     let body = html! {
-        (Header::new(&title).back(&format!("{menu_item:?}"), &menu_item.path()).description(description))
+        (Header::new(&title).back_to(menu_item).description(description))
         (period.picker(&context, LIFETIME))
         @match &uplift {
             Some(Err(error)) => { (error_notice("The report", error)) }

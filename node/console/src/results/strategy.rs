@@ -298,7 +298,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         button.primary name="do" value="what-if" { "See what would change" }
         button name="do" value="review" { "Review" }
     } };
-    let header = Header::new("Strategy").back("Settings", "/console/settings");
+    let header = Header::new("Strategy").back_to(MenuItem::Settings);
     let body = html! {
         form method="post" action=(PATH) {
             (header.description("What decides which eligible offer comes first.").actions(&actions))

@@ -104,7 +104,7 @@ async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErr
     }
     let hint = "Optional. This customer's attributes fill the texts, so every marketer can read them.";
     let body = html! {
-        (Header::new("Test recipients").back("Settings", "/console/settings").description("Marketers can send test messages only to these people. If campaigns need approval, that holds for everybody."))
+        (Header::new("Test recipients").back_to(MenuItem::Settings).description("Marketers can send test messages only to these people. If campaigns need approval, that holds for everybody."))
         (table.render(context))
         @if context.may(Right::Access) {
             form.card.narrow method="post" action=(PATH) {

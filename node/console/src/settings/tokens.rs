@@ -66,7 +66,7 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
         .search("Search tokens")
         .empty(ui::empty("No tokens yet", "Create one for each person, system and partner.", ""));
     let new_button = ui::link_button(&format!("{PATH}/new"), "New token", "primary");
-    let header = Header::new("Access tokens").back("Settings", "/console/settings").actions(new_button);
+    let header = Header::new("Access tokens").back_to(MenuItem::Settings).actions(new_button);
     let body = html! { (header) (table.render(&context)) };
     Ok(context.page("Access tokens", MenuItem::Settings, &body))
 }

@@ -23,7 +23,6 @@ use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::step_key;
@@ -309,7 +308,7 @@ impl<'a> Editor<'a> {
             form.journey-editor method="post" action=(context.request.path()) novalidate data-changed[form.has("do")] {
                 // The Enter key presses a form's first button.
                 button hidden name="do" value=(if is_test { "run" } else { "apply" }) {}
-                (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).actions(actions))
+                (Header::new(&title).back_to(MenuItem::Journeys).actions(actions))
                 (context.form_fields()) (change::base_field(context, Some(&form))) (form.errors())
                 input type="hidden" name="journey" value=(self.item.to_string());
                 input type="hidden" name="panel" value=(self.panel);

@@ -37,7 +37,7 @@ struct ItemCard {
 /// `GET /console/journeys/new`
 pub(super) fn list(context: &PageContext, playbook: &Playbook) -> HttpResponse {
     let header = Header::new("New journey")
-        .back("Journeys", &format!("{CONSOLE_PREFIX}/journeys"))
+        .back_to(MenuItem::Journeys)
         .description("Start from a tested recipe, and adjust its amounts and texts.")
         .actions(ui::link_button(
             &format!("{CONSOLE_PREFIX}/journeys/new?template=blank"),

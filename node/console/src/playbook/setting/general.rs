@@ -95,7 +95,7 @@ fn page(context: &PageContext, general: &General, form: &Form) -> HttpResponse {
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form.narrow method="post" action=(PATH) {
-            (Header::new("General").back("Settings", &format!("{CONSOLE_PREFIX}/settings")).actions(&review))
+            (Header::new("General").back_to(MenuItem::Settings).actions(&review))
             (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
             (general.fields(context, form))
             div.actions { (review) }

@@ -20,7 +20,6 @@ use node_api::uses::{UsedSection, UsesAnswer};
 use node_api::value::plain_text;
 use node_outbound::allowlist::address;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::contact_rules::CapWindow;
 use playbook::vouchers::voucher_pool_name;
@@ -44,7 +43,7 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
         "replies" => replies(&context).await?,
         _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
     };
-    let header = Header::new(setting.list.0).back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
+    let header = Header::new(setting.list.0).back_to(MenuItem::Settings);
     let body = html! { (header.actions(edit::new_link(&context, setting.section, "primary"))) (table) };
     Ok(context.page(setting.list.0, MenuItem::Settings, &body))
 }
