@@ -29,7 +29,8 @@ use node_api::customer::CustomerAnswer;
 use node_api::dry_run::LookQuestion;
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::{DecisionsPage, PageQuery};
-use node_api::url::customer_path;
+use node_api::identity::MatchesAnswer;
+use node_api::url::{customer_path, encode};
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 
@@ -43,6 +44,16 @@ pub fn configure(pages: &mut web::ServiceConfig) {
     for path in ["/customers/{id:[^/]*}", "/frame/{id:[^/]*}"] {
         pages.route(path, web::get().to(show)).route(path, web::post().to(handle_post));
     }
+}
+
+/// The address of a customer's page.
+pub fn path(id: &str) -> String {
+    format!("{CONSOLE_PREFIX}/customers/{}", encode(id))
+}
+
+/// The ids of the customers that an id, a phone number or an e-mail address may mean.
+pub async fn matches(context: &PageContext, search: &str) -> Result<Vec<String>, ApiError> {
+    Ok(context.api.get::<MatchesAnswer>(&customer_path(search, "/matches")).await?.customers)
 }
 
 async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {

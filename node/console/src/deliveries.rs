@@ -5,14 +5,12 @@ use crate::formatting::{capitalize, format_count, humanize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
-use crate::ui;
+use crate::{customer, ui};
 use maud::{Markup, html};
 use node_api::delivery::{JourneyMessages, RunExplanation};
-use node_api::identity::MatchesAnswer;
 use node_api::origin::MessageTotals;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 
 /// Queued and unsent messages by reason; empty if everything was sent.
 pub fn unsent_card(messages: &MessageTotals) -> Markup {
@@ -42,7 +40,7 @@ pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
                         Some(explanation) => { (capitalize(&explanation.summary())) ". " }
                         None => { "Several customers match. Enter the customer's ID. " }
                     }
-                    a href={ (CONSOLE_PREFIX) "/customers/" (encode(&id)) "#history" } { "Contact history" }
+                    a href={ (customer::path(&id)) "#history" } { "Contact history" }
                 }
             }
         }
@@ -51,7 +49,7 @@ pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
 
 /// Finds the customer as the search does. `None` if several match.
 async fn explain(context: &PageContext, search: &str, run: &str) -> Result<Option<RunExplanation>, ApiError> {
-    let MatchesAnswer { customers } = context.api.get(&customer_path(search, "/matches")).await?;
+    let customers = customer::matches(context, search).await?;
     let id = match &customers[..] {
         [] => search,
         [id] => id.as_str(),

@@ -6,11 +6,9 @@ use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header};
-use crate::{audience, campaigns};
+use crate::{audience, campaigns, customer};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
-use node_api::identity::MatchesAnswer;
-use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
@@ -83,13 +81,9 @@ async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<V
     let Some(playbook) = context.formatter.playbook() else { return Vec::new() };
     let mut groups = Vec::new();
     if context.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {
-        let matches = context.api.get::<MatchesAnswer>(&customer_path(query, "/matches")).await;
-        let hit = |id: String| Hit {
-            title: id.clone(),
-            path: format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)),
-            id,
-        };
-        groups.push(("Customers", matches.map(|matches| matches.customers.into_iter().map(hit).collect())));
+        let matches = customer::matches(context, query).await;
+        let hit = |id: String| Hit { title: id.clone(), path: customer::path(&id), id };
+        groups.push(("Customers", matches.map(|matches| matches.into_iter().map(hit).collect())));
     }
     groups.push(("Offers", Ok(matching_offers(context, query))));
     if context.may(Right::Report) {

@@ -2,6 +2,7 @@
 
 use super::{path, title};
 use crate::api_client::ApiError;
+use crate::customer;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Header};
@@ -15,7 +16,6 @@ use node_api::scan::EngagedQuery;
 use node_api::url::encode;
 use node_tables::cells::csv_line;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,7 +41,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let list = html! {
         @if members.is_empty() { p.quiet { "None of the customers read for this page is a member." } }
         ul.chips { @for member in &members { li.chip {
-            @if context.may(Right::SeeCustomer) { a href={ (CONSOLE_PREFIX) "/customers/" (encode(member)) } { bdi { (member) } } }
+            @if context.may(Right::SeeCustomer) { a href=(customer::path(member)) { bdi { (member) } } }
             @else { bdi { (member) } }
         } } }
         @if let Some(cursor) = &cursor { div.actions { (ui::link_button(&format!("?cursor={}", encode(cursor)), "Next", "")) } }

@@ -15,9 +15,8 @@ use node_api::consent::{ConsentAnswer, ConsentWord, ConsentsAnswer};
 use node_api::customer::CustomerAnswer;
 use node_api::export_text;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
-use node_api::url::{customer_path, encode};
+use node_api::url::customer_path;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
@@ -104,8 +103,8 @@ pub(super) async fn personal_data(context: &PageContext, customer: &CustomerAnsw
             @else { "If private attributes exist, only an administrator's download is complete." }
         }
         div.actions {
-            a.button download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data?as=text" } { "Download data" }
-            a.button.quiet download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data" } { "As JSON" }
+            a.button download href={ (super::path(id)) "/data?as=text" } { "Download data" }
+            a.button.quiet download href={ (super::path(id)) "/data" } { "As JSON" }
             @if context.may(Right::Consents) {
                 @if request.is_some() { (button(context, "keep", "Withdraw request", "", &[])) }
                 @else { (button(context, "request_erasure", "Request erasure", "", &[])) }

@@ -5,17 +5,15 @@ use crate::formatting::{capitalize, channel, pluralize};
 use crate::page_context::PageContext;
 use crate::sample::{requested_search, scan};
 use crate::table::{Cell, Table};
-use crate::ui;
+use crate::{customer, ui};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::CampaignsAnswer;
 use node_api::code_labels::waiting;
 use node_api::sample::SEARCH_SECONDS;
-use node_api::url::encode;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::CONSOLE_PREFIX;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -62,10 +60,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         .title(if queued.len() < LISTED_MAX { "Messages" } else { "The first 10,000 messages" })
         .column("Customer", |message| {
             if context.may(Right::SeeCustomer) {
-                Cell::link(
-                    &message.customer,
-                    format!("{CONSOLE_PREFIX}/customers/{}", encode(&message.customer)),
-                )
+                Cell::link(&message.customer, customer::path(&message.customer))
             } else {
                 Cell::text(&message.customer)
             }

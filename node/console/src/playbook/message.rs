@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
 };
-use node_api::url::encode;
+use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::fields::TARGET;
@@ -187,10 +187,7 @@ async fn send_test(
         arm: request.arm.clone(),
         edits: request.edits.clone(),
     };
-    let path = format!(
-        "/v1/customers/{}/test-messages",
-        encode(request.customer.as_deref().unwrap_or(BLANK_CUSTOMER))
-    );
+    let path = customer_path(request.customer.as_deref().unwrap_or(BLANK_CUSTOMER), "/test-messages");
     match context.api.post::<MessageTestAnswer>(&path, &test).await {
         Ok(response) if &*response.result == "sent" => {
             ui::notice(Tone::Good, html! { "Test message sent to " bdi { (response.to) } "." })

@@ -4,12 +4,11 @@ use super::{PATH, step_page};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
-use crate::import;
 use crate::page_context::PageContext;
+use crate::{customer, import};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::html;
-use node_api::identity::MatchesAnswer;
 use node_api::import::ImportAnswer;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
@@ -53,7 +52,7 @@ fn tags(context: &PageContext) -> Vec<&Tag> {
 
 async fn create(context: &PageContext, form: &Form, id: &str) -> Result<(), ApiError> {
     // Test data must not replace a real customer's attributes or consent.
-    if exists(context, id).await? {
+    if !customer::matches(context, id).await?.is_empty() {
         form.fail("id", "This customer exists already. Choose another ID.");
         return Ok(());
     }
@@ -68,7 +67,7 @@ async fn create(context: &PageContext, form: &Form, id: &str) -> Result<(), ApiE
         let address = import::normalize_address(context, form.text(&name))
             .filter(|address| tag.kind == TagKind::Text && address != id);
         if let Some(address) = address {
-            if exists(context, &address).await? {
+            if !customer::matches(context, &address).await?.is_empty() {
                 form.fail(&name, "Another customer has this address. Enter a different one.");
             }
             aliases.push(address);
@@ -99,10 +98,6 @@ async fn create(context: &PageContext, form: &Form, id: &str) -> Result<(), ApiE
             .await?;
     }
     Ok(())
-}
-
-async fn exists(context: &PageContext, id: &str) -> Result<bool, ApiError> {
-    Ok(!context.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
 }
 
 fn page(context: &PageContext, form: &Form) -> HttpResponse {

@@ -4,16 +4,15 @@ use super::step_page;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, percent, pluralize};
+use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::ui;
+use crate::{customer, ui};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::code_labels::reason;
 use node_api::decision::DecisionAnswer;
-use node_api::identity::MatchesAnswer;
-use node_api::url::{customer_path, encode};
+use node_api::url::customer_path;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -35,7 +34,8 @@ async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, 
     let mut id = form.required("id").to_owned();
     // A decision creates its customer, so reject a mistyped id first.
     if form.is_valid() && context.may(Right::SeeCustomer) {
-        match &context.api.get::<MatchesAnswer>(&customer_path(&id, "/matches")).await?.customers[..] {
+        let matches = customer::matches(context, &id).await?;
+        match &matches[..] {
             [only] => id.clone_from(only),
             _ => form.fail("id", "No customer has this ID. Check the spelling, or add the customer first."),
         }
@@ -62,9 +62,9 @@ async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, 
             p.quiet { "Your channel gets the same with this request:" }
             pre { (call) }
             div.actions {
-                (ui::link_button(&format!("{CONSOLE_PREFIX}/offers"), "Edit the offers", "primary"))
+                (ui::link_button(&MenuItem::Offers.path(), "Edit the offers", "primary"))
                 @if context.may(Right::SeeCustomer) {
-                    (ui::link_button(&format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)), "Open the customer", ""))
+                    (ui::link_button(&customer::path(&id), "Open the customer", ""))
                 }
             }
         },

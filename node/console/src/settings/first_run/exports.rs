@@ -4,11 +4,11 @@ use super::{PATH, needs_setup};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, with_code_spans};
-use crate::import;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use crate::upload::{Upload, run_blocking};
+use crate::{customer, import};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use compiler::compile::id_of;
@@ -171,7 +171,7 @@ async fn apply(
         }
         div.actions {
             @if let Some(id) = &setup.example_customer {
-                (ui::link_button(&format!("/console/customers/{}", encode(id)), "See a customer's offers", "primary"))
+                (ui::link_button(&customer::path(id), "See a customer's offers", "primary"))
             }
             (ui::link_button(&MenuItem::Offers.path(), "See all offers", ""))
         }
