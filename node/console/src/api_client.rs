@@ -172,6 +172,11 @@ impl ApiError {
         Problem::internal("internal", detail).into()
     }
 
+    /// A form that can't be acted on.
+    pub fn bad_request(detail: &str) -> Self {
+        Problem::bad_request("bad_request", detail).into()
+    }
+
     /// The error message for the user.
     pub fn detail(&self) -> &str {
         &self.problem.detail

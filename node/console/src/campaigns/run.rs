@@ -18,7 +18,6 @@ use node_api::campaign::CampaignAnswer;
 use node_api::code_labels::reason;
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 
 /// The page's refresh interval in seconds: while the run is sending, and while it is scheduled or paused.
@@ -198,11 +197,7 @@ pub(super) async fn change(
         }
         "archive" => (LIST, "The campaign is archived."),
         "unarchive" => (&*page, "The campaign is back in the list."),
-        _ => {
-            return Err(
-                Problem::bad_request("bad_request", "the form names no action; reload the page").into()
-            );
-        }
+        _ => return Err(ApiError::bad_request("the form names no action; reload the page")),
     };
     context.api.post::<CampaignAnswer>(&format!("/v1/campaigns/{}/{verb}", encode(&id)), &()).await?;
     Ok(context.redirect_with_notice(next, message))

@@ -99,10 +99,7 @@ pub(super) async fn perform(
                 format!("The customer has been erased. {}", receipt.remaining_files().unwrap_or_default());
             return Ok(context.redirect_with_notice(&MenuItem::Customers.path(), notice.trim_end()));
         }
-        _ => {
-            let detail = "the form names no action; reload the page";
-            return Err(Problem::bad_request("bad_request", detail).into());
-        }
+        _ => return Err(ApiError::bad_request("the form names no action; reload the page")),
     };
     result.map(|()| context.redirect_with_notice(context.request.path(), message))
 }

@@ -25,7 +25,6 @@ use node_playbooks::PlaybookFiles;
 use node_playbooks::versions::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
-use node_web::error::Problem;
 use node_web::request::percent_decoded;
 use serde_json::Value as Json;
 
@@ -218,7 +217,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
     };
     if edit.activate {
         if launch_check::blocks(context, &edit.edits).await {
-            return Err(Problem::bad_request("bad_request", launch_check::BLOCKED).into());
+            return Err(ApiError::bad_request(launch_check::BLOCKED));
         }
         context.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
         return Ok(context.redirect_with_notice(&success_path, &format!("Published: {summary}")));
@@ -231,7 +230,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
         return Ok(versions::patch_response("playbook-change", &checked.patch));
     }
     if checked.items.is_empty() {
-        return Err(Problem::bad_request("bad_request", "nothing has been changed yet").into());
+        return Err(ApiError::bad_request("nothing has been changed yet"));
     }
     // The review does not show another draft's version of an item.
     let mut open_drafts = drafts::load(context).await?;

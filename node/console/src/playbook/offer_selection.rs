@@ -14,7 +14,6 @@ use node_api::playbook_edit::ItemEdit;
 use node_playbooks::files::edits::end_offers;
 use node_tables::ids::unique_slug;
 use node_web::access::rights::Right;
-use node_web::error::Problem;
 use playbook::fields::OFFER_FIELDS;
 use playbook::life_cycle::Pause;
 use playbook::offer::Offer;
@@ -166,7 +165,7 @@ pub(super) async fn pause(context: PageContext, payload: web::Payload) -> Result
     let Some(rule) = selection.rule(&offers, playbook, now).filter(|_| !offers.is_empty()) else {
         let detail =
             "a pause can't name these offers one by one; select them by partner, family or group alone";
-        return Err(Problem::bad_request("bad_request", detail).into());
+        return Err(ApiError::bad_request(detail));
     };
     let id = unique_slug(&format!("offers {}", selection.describe()), |id| {
         playbook.pauses.iter().any(|pause| *pause.id == *id)
@@ -188,7 +187,7 @@ pub(super) async fn end(context: PageContext, payload: web::Payload) -> Result<H
     let offers = selection.offers(playbook, (context.core.clock)());
     if offers.is_empty() || offers.iter().any(|offer| !playbook.declares_offer(&offer.id)) {
         let detail = "select offers of the playbook; those of a connected catalogue can be paused here, or retired there";
-        return Err(Problem::bad_request("bad_request", detail).into());
+        return Err(ApiError::bad_request(detail));
     }
 
     let ids = BTreeSet::from_iter(offers.iter().map(|offer| offer.id.to_string()));

@@ -46,7 +46,7 @@ pub(super) async fn adopt(
                 Entry::Vacant(entry) => entry.insert(change::item(&context, Some(&form), section, id).await?),
             };
             let parent = tested_text::content_parent_mut(item, step, language).ok_or_else(|| {
-                Problem::bad_request("bad_request", "the journey has changed; reload the experiment's page")
+                ApiError::bad_request("the journey has changed; reload the experiment's page")
             })?;
             for (channel, text) in texts.as_object().into_iter().flatten() {
                 match step {

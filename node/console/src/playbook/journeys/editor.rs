@@ -22,7 +22,6 @@ use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
-use node_web::error::Problem;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::step_key;
@@ -76,9 +75,8 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
             .is_some_and(|all_steps| all_steps.len() <= STEPS_MAX && all_steps.iter().all(Json::is_object))
     };
     let item = serde_json::from_str(form.text("journey")).ok().filter(is_journey);
-    editor.item = item.ok_or_else(|| {
-        Problem::bad_request("bad_request", "this form has no journey; open the editor again")
-    })?;
+    editor.item =
+        item.ok_or_else(|| ApiError::bad_request("this form has no journey; open the editor again"))?;
     form.text("panel").clone_into(&mut editor.panel);
     if let Some(panel) = editor.fields(&mut form).filter(|_| form.text("do") != "remove") {
         let item = panel.apply(&form);
