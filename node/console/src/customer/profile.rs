@@ -73,34 +73,32 @@ pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnsw
     let (current, ended): (Vec<_>, Vec<_>) =
         customer.holdings.iter().partition(|holding| holding.end.is_none_or(|end| end > now));
 
-    html! {
-        section.card {
-            h2 { "Products and orders" }
-            @if products.is_empty() && orders.is_empty() { p.quiet { "None." } }
-            ul.plain {
-                @for holding in &current { (holding_item(context, holding)) }
-                @if customer.holdings.is_empty() {
-                    @for product in products { li { bdi { (context.formatter.offer(product)) } } }
-                }
-                @for order in orders {
-                    li {
-                        (capitalize(&humanize(&order.order)))
-                        @if let Some(offer) = order.offer.as_deref() { " for " bdi { (context.formatter.offer(offer)) } }
-                        ": " strong { (order_state(&order.state)) }
-                        @if let Some(code) = &order.code { ", code " code { (code) } }
-                        @if let Some(reason) = &order.reason { ", " bdi { (reason) } }
-                        span.quiet { " · " (context.formatter.timestamp(order.ordered_at)) }
-                    }
-                }
+    let body = html! {
+        @if products.is_empty() && orders.is_empty() { p.quiet { "None." } }
+        ul.plain {
+            @for holding in &current { (holding_item(context, holding)) }
+            @if customer.holdings.is_empty() {
+                @for product in products { li { bdi { (context.formatter.offer(product)) } } }
             }
-            @if !ended.is_empty() {
-                details {
-                    summary { "Earlier products (" (ended.len()) ")" }
-                    ul.plain { @for holding in ended { (holding_item(context, holding)) } }
+            @for order in orders {
+                li {
+                    (capitalize(&humanize(&order.order)))
+                    @if let Some(offer) = order.offer.as_deref() { " for " bdi { (context.formatter.offer(offer)) } }
+                    ": " strong { (order_state(&order.state)) }
+                    @if let Some(code) = &order.code { ", code " code { (code) } }
+                    @if let Some(reason) = &order.reason { ", " bdi { (reason) } }
+                    span.quiet { " · " (context.formatter.timestamp(order.ordered_at)) }
                 }
             }
         }
-    }
+        @if !ended.is_empty() {
+            details {
+                summary { "Earlier products (" (ended.len()) ")" }
+                ul.plain { @for holding in ended { (holding_item(context, holding)) } }
+            }
+        }
+    };
+    ui::card("Products and orders", body)
 }
 
 fn holding_item(context: &PageContext, holding: &HoldingAnswer) -> Markup {

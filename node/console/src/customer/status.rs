@@ -25,36 +25,34 @@ pub(super) fn upcoming(
     let queued = &outbox.waiting;
     let deferred = &outbox.deferred;
     let next_free_at = preview.and_then(|preview| preview.decision.next_free_at);
-    html! {
-        section.card {
-            h2 { "Upcoming" }
-            @if journeys.is_empty() && queued.is_empty() && deferred.is_empty() && next_free_at.is_none() {
-                p.quiet { "Nothing is planned." }
-            }
-            ul.plain {
-                @for journey in journeys {
-                    li.row {
-                        span {
-                            strong { (capitalize(&humanize(&journey.journey))) } " "
-                            @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
-                            span.quiet {
-                                @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
-                                @else { " · waits for an event" }
-                            }
-                        }
-                        @if context.may(Right::Override) { (button(context, "leave_journey", "End journey", "small quiet", &[("journey", &*journey.journey)])) }
-                    }
-                }
-                @for message in queued {
-                    li { "A message waits, next try " (formatter.timestamp(message.next_at)) }
-                }
-                @for message in deferred {
-                    li { (capitalize(&channel(&message.channel))) " message, deferred until " (formatter.timestamp(message.next_at)) }
-                }
-                @if let Some(at) = next_free_at { li { "More offers become available " (formatter.relative_time(at)) } }
-            }
+    let body = html! {
+        @if journeys.is_empty() && queued.is_empty() && deferred.is_empty() && next_free_at.is_none() {
+            p.quiet { "Nothing is planned." }
         }
-    }
+        ul.plain {
+            @for journey in journeys {
+                li.row {
+                    span {
+                        strong { (capitalize(&humanize(&journey.journey))) } " "
+                        @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
+                        span.quiet {
+                            @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
+                            @else { " · waits for an event" }
+                        }
+                    }
+                    @if context.may(Right::Override) { (button(context, "leave_journey", "End journey", "small quiet", &[("journey", &*journey.journey)])) }
+                }
+            }
+            @for message in queued {
+                li { "A message waits, next try " (formatter.timestamp(message.next_at)) }
+            }
+            @for message in deferred {
+                li { (capitalize(&channel(&message.channel))) " message, deferred until " (formatter.timestamp(message.next_at)) }
+            }
+            @if let Some(at) = next_free_at { li { "More offers become available " (formatter.relative_time(at)) } }
+        }
+    };
+    ui::card("Upcoming", body)
 }
 
 /// Pins, blocks, and the suppressions that follow from the customer's responses.
@@ -65,36 +63,34 @@ pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Mar
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};
     }
-    html! {
-        section.card {
-            h2 { "Pinned and suppressed" }
-            ul.plain {
-                @for offer_override in overrides {
-                    li.row {
-                        span {
-                            bdi { (formatter.offer(&offer_override.offer)) } ": "
-                            strong { (if offer_override.action == "pin" { "pinned" } else { "blocked" }) }
-                            span.quiet { " until " (formatter.timestamp(offer_override.expires_at)) ", " bdi { (offer_override.reason) } " (" bdi { (offer_override.by) } ")" }
-                        }
-                        @if context.may(Right::Override) { (button(context, "release", "Remove", "small quiet", &[("offer", &*offer_override.offer)])) }
+    let body = html! {
+        ul.plain {
+            @for offer_override in overrides {
+                li.row {
+                    span {
+                        bdi { (formatter.offer(&offer_override.offer)) } ": "
+                        strong { (if offer_override.action == "pin" { "pinned" } else { "blocked" }) }
+                        span.quiet { " until " (formatter.timestamp(offer_override.expires_at)) ", " bdi { (offer_override.reason) } " (" bdi { (offer_override.by) } ")" }
                     }
+                    @if context.may(Right::Override) { (button(context, "release", "Remove", "small quiet", &[("offer", &*offer_override.offer)])) }
                 }
-                @for suppression in refusals {
-                    li {
-                        bdi { (describe_suppression(formatter, suppression)) } ": " strong { "suppressed" }
-                        span.quiet {
-                            @if suppression.until.is_some() { " until " (formatter.timestamp(suppression.until)) } @else { " for good" }
-                            @match suppression.after.as_deref() {
-                                Some("seen") => ", the customer saw it and did not react",
-                                Some(after) => { ", the customer " (response_label(after)) },
-                                None => {},
-                            }
+            }
+            @for suppression in refusals {
+                li {
+                    bdi { (describe_suppression(formatter, suppression)) } ": " strong { "suppressed" }
+                    span.quiet {
+                        @if suppression.until.is_some() { " until " (formatter.timestamp(suppression.until)) } @else { " for good" }
+                        @match suppression.after.as_deref() {
+                            Some("seen") => ", the customer saw it and did not react",
+                            Some(after) => { ", the customer " (response_label(after)) },
+                            None => {},
                         }
                     }
                 }
             }
         }
-    }
+    };
+    ui::card("Pinned and suppressed", body)
 }
 
 fn describe_suppression(formatter: &Formatter, suppression: &RefusalAnswer) -> String {

@@ -11,7 +11,7 @@ use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::http::Method;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{
@@ -213,11 +213,7 @@ pub(super) async fn propose(
 }
 
 /// `POST /console/offers/id/{id}/withdraw`, and `POST /console/offers/withdraw` for proposed files.
-pub(super) async fn withdraw(
-    context: PageContext,
-    request: HttpRequest,
-    payload: web::Payload,
-) -> Result<HttpResponse, ApiError> {
+pub(super) async fn withdraw(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let list = MenuItem::Offers.path();
     if !form.is_confirmed() {
@@ -226,7 +222,8 @@ pub(super) async fn withdraw(
         let confirmation = Confirm::danger("Withdraw this proposal?", body, "Withdraw", &list);
         return Ok(context.confirm(&form, MenuItem::Offers, &confirmation));
     }
-    let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
+    let offer =
+        context.request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
     context.api.send(Method::DELETE, &api_path(&context, &offer.unwrap_or_default()), &()).await?;
     Ok(context.redirect_with_notice(&list, "The proposal was withdrawn."))
 }

@@ -1,7 +1,7 @@
 //! A partner's proposal, as a publisher reviews it. Approving makes a draft of it, which is published unless more people have to approve.
 
 use super::inputs::Input;
-use super::{active_playbook, drafts, offer_editor, partner, review};
+use super::{active_playbook, change, drafts, offer_editor, partner, review};
 use crate::api_client::ApiError;
 use crate::audience::reach;
 use crate::form::Form;
@@ -14,7 +14,7 @@ use actix_web::{HttpResponse, web};
 use maud::html;
 use node_api::campaign::ReachBody;
 use node_api::draft::{DraftAnswer, DraftEdit};
-use node_api::playbook_edit::{EditAction, EditAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX};
+use node_api::playbook_edit::{EditAction, EditAnswer, ItemEdit, PlaybookEdit};
 use node_api::proposal::{PartnerOffersAnswer, ProposalState, ProposalsAnswer, RefusalBody};
 use node_api::time::Time;
 use node_api::url::encode;
@@ -196,8 +196,7 @@ async fn approve(
     if !form.is_valid() {
         return Ok(None);
     }
-    let mut name = format!("Partner proposal: {}", proposal.title).replace(char::is_control, " ");
-    name.truncate(name.floor_char_boundary(SUMMARY_BYTES_MAX));
+    let name = change::clean_summary(&format!("Partner proposal: {}", proposal.title));
     let edit = DraftEdit { name: Some(name), edits, began_from: None };
     let draft: DraftAnswer = context.api.post(&drafts::api_path(id, "/edits"), &edit).await?;
     let is_final = draft.approvals_missing == 0;
