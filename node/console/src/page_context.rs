@@ -56,6 +56,12 @@ pub struct IdPath {
     pub id: String,
 }
 
+#[derive(serde::Deserialize)]
+pub struct ActionPath {
+    pub id: String,
+    pub verb: String,
+}
+
 impl PageContext {
     /// Unlike the extractor, this also accepts a user who has not signed in.
     pub fn new(request: &HttpRequest) -> Result<PageContext, ApiError> {

@@ -6,7 +6,7 @@ use crate::campaigns::plan;
 use crate::form::{self, Form};
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::PageContext;
+use crate::page_context::{ActionPath, PageContext};
 use crate::playbook::change::{self, Change};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
@@ -115,12 +115,6 @@ async fn submit(
             Ok(None)
         }
     }
-}
-
-#[derive(serde::Deserialize)]
-pub(super) struct ActionPath {
-    id: String,
-    verb: String,
 }
 
 /// `POST /console/audiences/id/{id}/{archive|restore|track}`

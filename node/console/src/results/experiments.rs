@@ -11,7 +11,7 @@ use super::{label, load_report, report_path};
 use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::PageContext;
+use crate::page_context::{ActionPath, PageContext};
 use crate::playbook::change::{self, Change};
 use crate::playbook::message;
 use crate::table::{Cell, Table};
@@ -378,12 +378,6 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .column("95 % interval of the difference", |(_, comparison)| comparison.interval_cell())
         .column("Verdict", |(_, comparison)| comparison.verdict.cell())
         .render(context)
-}
-
-#[derive(serde::Deserialize)]
-pub(super) struct ActionPath {
-    id: String,
-    verb: String,
 }
 
 /// `POST /console/experiments/id/{id}/stop` and `/archive`
