@@ -160,21 +160,8 @@ fn sides(change: &ItemChange) -> [&Json; 2] {
 fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
     let before_after = sides(change);
     match change.section.as_str() {
-        "channels" => {
-            let ids = BTreeSet::from_iter(
-                before_after.into_iter().flat_map(view::pairs).map(|(id, _)| id.as_str()),
-            );
-            let channels = ids.into_iter().map(|id| (id, before_after.map(|side| &side[id])));
-            channels.filter(|(id, [old, new])| *id != "id" && old != new).collect()
-        }
-        "replies" => {
-            let languages = before_after.map(|side| &side["entries"]);
-            let codes = BTreeSet::from_iter(
-                languages.into_iter().flat_map(view::pairs).map(|(code, _)| code.as_str()),
-            );
-            let entries = codes.into_iter().map(|code| (code, languages.map(|side| &side[code])));
-            entries.filter(|(_, [old, new])| old != new).collect()
-        }
+        "channels" => changed_members(before_after).filter(|(id, _)| *id != "id").collect(),
+        "replies" => changed_members(before_after.map(|side| &side["entries"])).collect(),
         "quiet_hours" | "suppress" | "context_weights" => {
             let [mut old, mut new] = before_after.map(|side| Vec::from_iter(view::entries(&side["entries"])));
             old.retain(|entry| {
@@ -186,6 +173,11 @@ fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
         }
         _ => vec![(change.id.as_str(), before_after)],
     }
+}
+
+fn changed_members(maps: [&Json; 2]) -> impl Iterator<Item = (&str, [&Json; 2])> {
+    let keys = BTreeSet::from_iter(maps.into_iter().flat_map(view::pairs).map(|(key, _)| key.as_str()));
+    keys.into_iter().map(move |key| (key, maps.map(|map| &map[key]))).filter(|(_, [old, new])| old != new)
 }
 
 pub(super) fn patch(patch: &str) -> Markup {
