@@ -194,6 +194,10 @@ impl Options {
             let option = |tag: &Tag| (format!("{prefix} {}", tag.text), format!("t.{}", tag.id));
             BTreeSet::from_iter(playbook.tags.values().filter(|tag| tag.kind == TagKind::Text).map(option))
         };
+        let attributes = |is_listed: fn(&Tag) -> bool| {
+            let tags = playbook.tags.values().filter(|tag| is_listed(tag));
+            BTreeSet::from_iter(tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())))
+        };
         let vocabulary = &playbook.vocabulary;
         let offers = playbook.offers.iter();
         let by_label: BTreeSet<(String, String)> = match self {
@@ -215,9 +219,7 @@ impl Options {
                 .take(OPTIONS_MAX + 2)
                 .map(to_option)
                 .collect(),
-            Options::Attributes => {
-                playbook.tags.values().map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
-            }
+            Options::Attributes => attributes(|_| true),
             Options::Events => playbook.events.keys().map(|id| (id.to_string(), id.to_string())).collect(),
             Options::Amounts => {
                 let fields = playbook.events.values().flat_map(|event| &event.data);
@@ -232,15 +234,8 @@ impl Options {
             }
             Options::Subjects => text_attributes("Customers with the same"),
             Options::Addresses => text_attributes("The attribute"),
-            Options::TextAttributes => {
-                let tags =
-                    playbook.tags.values().filter(|tag| matches!(tag.kind, TagKind::Text | TagKind::Enum));
-                tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
-            }
-            Options::Covariates => {
-                let tags = playbook.tags.values().filter(|tag| tag.can_be_covariate());
-                tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
-            }
+            Options::TextAttributes => attributes(|tag| matches!(tag.kind, TagKind::Text | TagKind::Enum)),
+            Options::Covariates => attributes(Tag::can_be_covariate),
             Options::Layouts => playbook.layouts.iter().map(|id| to_option(id)).collect(),
             Options::Countries => {
                 countries().map(|(code, name)| (name.to_owned(), code.to_owned())).collect()
