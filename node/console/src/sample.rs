@@ -49,14 +49,13 @@ impl SampleCoverage {
     }
 }
 
-/// Reads pages from `cursor` to the last one, or until `time_budget` is spent and the scan is not nearly done. `read_page` returns the
-/// number of customers that a page scanned, and its next cursor. The returned cursor resumes an unfinished scan.
+/// Reads pages up to the last one, or until `time_budget` is spent and the scan is not nearly done. `read_page` returns the
+/// number of customers that a page scanned, and its next cursor. Only an unfinished scan returns a cursor.
 pub async fn scan(
     time_budget: Duration,
-    cursor: Option<String>,
     mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiError>,
 ) -> Result<(SampleCoverage, Option<String>), ApiError> {
-    let mut sampler = Sampler::new(time_budget, cursor);
+    let mut sampler = Sampler::new(time_budget, None);
     while sampler.next_page().is_some() {
         let (scanned, next) = read_page(sampler.cursor.clone()).await?;
         sampler.advance(scanned, next);

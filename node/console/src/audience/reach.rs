@@ -164,7 +164,7 @@ pub(super) async fn size(context: &PageContext, id: &str) -> Result<String, ApiE
         });
     }
     let mut totals = ReachPage::default();
-    let (coverage, _) = scan(SIZE_SAMPLE_TIME, None, async |cursor| {
+    let (coverage, _) = scan(SIZE_SAMPLE_TIME, async |cursor| {
         let query = SegmentQuery {
             segment: audience_rule(Some(id), None),
             limit: Some(1_000),

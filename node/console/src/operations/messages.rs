@@ -27,7 +27,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let scan_time = requested_search(&context).search_time().map_err(Problem::from)?.max(FIRST_SCAN_TIME);
     let mut queued: Vec<WaitingDispatch> = Vec::new();
     let mut counts = BTreeMap::new();
-    let (coverage, next_cursor) = scan(scan_time, None, async |cursor| {
+    let (coverage, next_cursor) = scan(scan_time, async |cursor| {
         let query = WaitingQuery { channel: None, limit: Some(SCAN_PAGE_ROWS), cursor };
         let page: WaitingPage = context.api.query("/v1/messages/waiting", &query).await?;
         for message in &page.waiting {

@@ -240,7 +240,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
 async fn show_step_counts(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let journey = find(&context, &id)?;
     let mut step_counts: BTreeMap<String, u64> = BTreeMap::new();
-    let scan_result = scan(SCAN_BUDGET, None, async |cursor| {
+    let scan_result = scan(SCAN_BUDGET, async |cursor| {
         let query = JourneyPositionsQuery { journey: id.to_string(), limit: Some(500), cursor };
         let page: JourneyPositionsPage = context.api.query("/v1/journeys", &query).await?;
         for position in &page.standing {
