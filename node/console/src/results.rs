@@ -71,7 +71,7 @@ fn reports_header(context: &PageContext, tab: &str) -> Markup {
         "Programme" => format!("{CONSOLE_PREFIX}/reports{query}"),
         _ => format!("{CONSOLE_PREFIX}/reports/{}{query}", label.to_lowercase()),
     });
-    let tabs = Vec::from_iter(TABS.into_iter().zip(links.iter().map(String::as_str)));
+    let tabs = Vec::from_iter(TABS.into_iter().zip(links));
     html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }
 }
 

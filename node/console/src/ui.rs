@@ -121,11 +121,11 @@ pub fn link_button(href: &str, label: &str, class: &str) -> Markup {
 }
 
 /// Navigation tabs, each given as label and URL.
-pub fn tabs(items: &[(&str, &str)], current: &str) -> Markup {
+pub fn tabs(items: &[(impl AsRef<str>, impl AsRef<str>)], current: &str) -> Markup {
     html! {
         nav.tabs aria-label="Sections" {
             @for (label, href) in items {
-                a href=(href) aria-current=[(*label == current).then_some("page")] { (label) }
+                a href=(href.as_ref()) aria-current=[(label.as_ref() == current).then_some("page")] { (label.as_ref()) }
             }
         }
     }

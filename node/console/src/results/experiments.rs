@@ -213,9 +213,8 @@ fn phase_tabs(context: &PageContext, report: &ResultsAnswer) -> Markup {
     let links = Vec::from_iter(
         report.phases.iter().map(|phase| (name(phase.phase), format!("?phase={}", phase.phase))),
     );
-    let tabs = Vec::from_iter(links.iter().map(|(name, link)| (name.as_str(), link.as_str())));
     html! {
-        (ui::tabs(&tabs, &name(selected.phase)))
+        (ui::tabs(&links, &name(selected.phase)))
         p.quiet {
             "Started " (context.formatter.timestamp(selected.started_at)) ", because " (selected.reason) ". "
             @if let Some(end) = selected.ended_at { "Ended " (context.formatter.timestamp(end)) ". " }

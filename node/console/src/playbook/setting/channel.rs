@@ -114,8 +114,5 @@ pub(super) fn kind_tabs(form: &Form, current: &str) -> Markup {
     let kept = ["setup", "name", CARRIES].into_iter().filter(|field| form.has(field));
     let query = String::from_iter(kept.map(|field| format!("&{field}={}", encode(form.text(field)))));
     let links = Vec::from_iter(CHANNEL_KINDS.iter().map(|kind| (kind.1, format!("?kind={}{query}", kind.0))));
-    ui::tabs(
-        &Vec::from_iter(links.iter().map(|(label, link)| (*label, link.as_str()))),
-        super::kind_label(current),
-    )
+    ui::tabs(&links, super::kind_label(current))
 }
