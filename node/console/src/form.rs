@@ -20,6 +20,8 @@ pub const TOKEN_FIELD: &str = "form";
 pub const IDEMPOTENCY_FIELD: &str = "once";
 /// The field that the confirmation step adds.
 pub const CONFIRMED_FIELD: &str = "confirmed";
+/// With more offers than this, a text field for the id replaces the drop-down list.
+pub const OFFERS_MAX: usize = 500;
 const REQUIRED: &str = "This field is required.";
 
 /// A compiler's error and its fix, as the message of a field.

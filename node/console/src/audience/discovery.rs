@@ -2,7 +2,7 @@
 
 use super::{load_all, path};
 use crate::api_client::ApiError;
-use crate::form::Form;
+use crate::form::{Form, OFFERS_MAX};
 use crate::formatting::{capitalize, channel, format_count, format_decimal, percent, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
@@ -23,8 +23,6 @@ use playbook::offer::{Offer, OfferKind};
 use std::time::Duration;
 
 pub(super) const PATH: &str = "/console/audiences/discover";
-/// With more offers than this, a text field for the id replaces the drop-down list.
-const OFFERS_MAX: usize = 500;
 /// The groups that an offer's page shows.
 const SUMMARY_GROUPS_MAX: usize = 3;
 /// A node runs one discovery at a time. These retries outlast one that has just begun.

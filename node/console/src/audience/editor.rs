@@ -3,7 +3,7 @@
 use super::{is_tracked, lookalikes, membership_rule, path, title};
 use crate::api_client::ApiError;
 use crate::campaigns::plan;
-use crate::form::{self, Form};
+use crate::form::{self, Form, OFFERS_MAX};
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::{ActionPath, PageContext};
@@ -20,8 +20,6 @@ use playbook::outcomes::SEGMENTS_MAX;
 use serde_json::{Value as Json, json};
 
 const SECTION: &str = "audiences";
-/// With more offers than this, a text field for the id replaces the drop-down list.
-const OFFERS_MAX: usize = 500;
 const BEST_OFFER: &str = "The best for each customer";
 
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`

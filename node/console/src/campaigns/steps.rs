@@ -4,7 +4,7 @@ use super::budget;
 use super::plan::{self, Plan};
 use super::wizard::Wizard;
 use crate::audience;
-use crate::form::Form;
+use crate::form::{Form, OFFERS_MAX};
 use crate::formatting::{capitalize, channel, format_number, humanize};
 use crate::page_context::PageContext;
 use crate::rules::RuleField;
@@ -14,9 +14,6 @@ use maud::{Markup, html};
 use node_api::campaign::CampaignBody;
 use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
-
-/// With more offers than this, the drop-down becomes a text field.
-const DROPDOWN_OPTIONS_MAX: usize = 500;
 
 /// A select's options, starting with an empty one. The current value is always included, so that the browser can't silently replace it.
 pub(super) fn options(
@@ -60,7 +57,7 @@ pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
         let is_valid = offer.valid.to().is_none_or(|end| end > now);
         has_channel && is_valid && offer.kind != OfferKind::Nothing && !is_other_message
     };
-    let offers = playbook.offers.iter().filter(can_be_sent).take(DROPDOWN_OPTIONS_MAX + 1);
+    let offers = playbook.offers.iter().filter(can_be_sent).take(OFFERS_MAX + 1);
     let mut offers: Vec<_> = offers.map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
     offers.sort_by(|left, right| left.1.cmp(&right.1));
     let to_option = |id: &str| (id.to_owned(), capitalize(&humanize(id)));
@@ -77,7 +74,7 @@ pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
     let fields = html! {
         (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
         @if chosen.len() > 1 { (offer.checkboxes(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
-        @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").offer_id()) }
+        @else if offers.len() > OFFERS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").offer_id()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
         div.with-button {
             @if has_message { button name="go" value="write" { "Edit the message" } } @else {

@@ -3,6 +3,7 @@
 use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, RuleVocabulary};
 use super::{Input, RuleField};
 use crate::audience;
+use crate::form::OFFERS_MAX;
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::PageContext;
 use maud::{Markup, html};
@@ -10,8 +11,6 @@ use playbook::rules::expr::ANY_OFFER;
 use playbook::{Tag, TagKind};
 use std::collections::BTreeMap;
 
-/// With more offers than this, a text field for the id replaces the drop-down list.
-const OFFERS_MAX: usize = 500;
 /// Levels of groups that can be added; deeper ones don't fit a phone.
 const DEPTH_MAX: usize = 3;
 

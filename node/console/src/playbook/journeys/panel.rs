@@ -2,7 +2,7 @@
 
 use super::answers;
 use super::steps::{self, END, KINDS, name, text};
-use crate::form::{Form, unique_slug};
+use crate::form::{Form, OFFERS_MAX, unique_slug};
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::PageContext;
 use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
@@ -15,8 +15,6 @@ use playbook::{Playbook, Rule, Tag, TagKind};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
-/// With more offers than this, a text field for the id replaces the drop-down list.
-const OFFERS_MAX: usize = 500;
 const STEP_NAME: &str = "steps-name";
 const EVENT_RULE: &str = "entry-data";
 const NEW_TAG: &str = "steps-attribute";
