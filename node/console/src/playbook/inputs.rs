@@ -70,6 +70,10 @@ impl Input {
         }
     }
 
+    pub(super) fn labelled(self, label: &str, hint: &str) -> Input {
+        Input { label: label.to_owned(), hint: hint.to_owned(), ..self }
+    }
+
     /// Copies the item's value into the form, unless the form already has this field.
     pub(super) fn prefill(&self, form: &mut Form) {
         if form.raw(&self.name).is_none() {

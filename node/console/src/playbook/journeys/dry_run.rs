@@ -1,7 +1,7 @@
 //! The dry run of a journey: its form, and the customer's path as a timeline. Anybody can run it for a test customer; a stored
 //! customer needs the right `look`.
 
-use super::panel::{labelled_input, tags, value_kind};
+use super::panel::{tags, value_kind};
 use super::steps::{self, name};
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
@@ -42,7 +42,7 @@ impl<'a> DryRun<'a> {
         let tags_read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
         let input = |group: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
             let control = if kind == TagKind::Time { Kind::Date } else { value_kind(kind, values) };
-            labelled_input(&Json::Null, &[group.to_owned(), id.to_owned()], &capitalize(label), "", control)
+            Input::new(&Json::Null, &[group, id], control).labelled(&capitalize(label), "")
         };
         let attributes = tags(playbook).into_iter().filter(|tag| {
             let is_added = *form.text(NEW_TAG) == *tag.id || form.raw(&format!("set.{}", tag.id)).is_some();

@@ -312,9 +312,8 @@ fn item_inputs(section: &str, item: &Json) -> Vec<Input> {
     let mut add = |path: &str, label: &str, kind: Kind| {
         let keys = Vec::from_iter(path.split('.'));
         if !inputs::value_at(item, &keys).is_null() {
-            let mut input = Input::new(item, &keys, kind);
+            let mut input = Input::new(item, &keys, kind).labelled(label, "");
             input.name = format!("{section}.{}.{path}", plain_text(&item["id"]));
-            label.clone_into(&mut input.label);
             inputs.push(input);
         }
     };

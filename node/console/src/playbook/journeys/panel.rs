@@ -396,13 +396,8 @@ impl<'a> Panel<'a> {
         let path = self.path(key);
         let has_lines = matches!(kind, Kind::Text | Kind::Formula)
             && text(value_at(&self.item, &path)).trim().contains('\n');
-        self.add(Control::Input(labelled_input(
-            &self.item,
-            &path,
-            label,
-            hint,
-            if has_lines { Kind::Lines } else { kind },
-        )))
+        let input = Input::new(&self.item, &as_strs(&path), if has_lines { Kind::Lines } else { kind });
+        self.add(Control::Input(input.labelled(label, hint)))
     }
 
     fn add_duration(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
@@ -640,12 +635,6 @@ pub(super) fn value_kind(kind: TagKind, values: &[playbook::Name]) -> Kind {
         }
         _ => Kind::Text,
     }
-}
-
-pub(super) fn labelled_input(item: &Json, path: &[String], label: &str, hint: &str, kind: Kind) -> Input {
-    let mut input = Input::new(item, &as_strs(path), kind);
-    (input.label, input.hint) = (label.to_owned(), hint.to_owned());
-    input
 }
 
 fn choice(options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Kind {

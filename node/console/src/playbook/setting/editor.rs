@@ -153,11 +153,6 @@ impl<'a> Editor<'a> {
     fn add_cards(&mut self, form: &Form) -> Result<(), ApiError> {
         let playbook = active_playbook(self.context)?;
         let view = &self.view;
-        let input = |path: &[&str], label: String, hint: &str, kind: Kind| {
-            let mut input = Input::new(view, path, kind);
-            (input.label, input.hint) = (label, hint.to_owned());
-            input
-        };
         let variants = review::leaves(view, "arms").into_iter().filter_map(|path| {
             let path = Vec::from_iter(path.iter().map(String::as_str));
             let kind = match (*path.last()?, inputs::value_at(view, &path)) {
@@ -167,7 +162,7 @@ impl<'a> Editor<'a> {
                 (_, Json::Array(_)) => Kind::List,
                 _ => Kind::Lines,
             };
-            Some(input(&path, review::field_label(self.context, view, &path), "", kind))
+            Some(Input::new(view, &path, kind).labelled(&review::field_label(self.context, view, &path), ""))
         });
         let variants = Vec::from_iter(variants);
         self.cards.extend((!variants.is_empty()).then(|| ("Variants".to_owned(), variants)));
@@ -183,7 +178,11 @@ impl<'a> Editor<'a> {
                             self.segment_rule =
                                 Some((key.clone(), rule_field(self.context, &path, form, view)));
                         }
-                        _ => card.push(input(&path, numbered(label, row + 1), hint, kind)),
+                        _ => {
+                            card.push(
+                                Input::new(view, &path, kind).labelled(&numbered(label, row + 1), hint),
+                            );
+                        }
                     }
                 }
                 self.cards.push((numbered(title, row + 1), card));

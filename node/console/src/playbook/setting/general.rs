@@ -132,9 +132,8 @@ impl General {
             let (section, key) = name.split_once('.')?;
             let mut fields = Setting::from_section(section)?.groups.iter().flat_map(|group| group.1);
             let &(_, label, control, hint) = fields.find(|field| field.0 == key)?;
-            let mut input = Input::new(&views, &[section, key], control.kind(playbook, &views[section][key]));
-            (input.label, input.hint) = (label.to_owned(), hint.to_owned());
-            Some(input)
+            let kind = control.kind(playbook, &views[section][key]);
+            Some(Input::new(&views, &[section, key], kind).labelled(label, hint))
         };
         let cards =
             Vec::from(CARDS.map(|(title, names)| (title, Vec::from_iter(names.iter().filter_map(input)))));
