@@ -17,7 +17,7 @@ mod privacy;
 mod actions;
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
@@ -173,7 +173,7 @@ fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Head
     let stage = customer.tags.get("life_stage").and_then(|tag| tag.value.as_str());
     let badge = |stage: &str| {
         let is_at_risk = ["at_risk", "leaving", "left"].contains(&stage);
-        ui::badge(&capitalize(&humanize(stage)), if is_at_risk { Tone::Warn } else { Tone::Neutral })
+        ui::badge(&id_label(stage), if is_at_risk { Tone::Warn } else { Tone::Neutral })
     };
     let ids: Markup = html! {
         "ID " bdi { (customer.customer) } @for alias in &customer.aliases { " · " bdi { (alias) } }

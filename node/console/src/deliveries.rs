@@ -1,7 +1,7 @@
 //! Cards with the delivery status of a campaign's or journey's messages.
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, format_count, humanize};
+use crate::formatting::{capitalize, format_count, id_label};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -80,7 +80,7 @@ pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiEr
     };
     let mut table = Table::new("messages", steps)
         .title("Messages by step, since the journey began")
-        .column("Step", |step| Cell::text(capitalize(&humanize(&step.step))).note(reasons(&step.messages)))
+        .column("Step", |step| Cell::text(id_label(&step.step)).note(reasons(&step.messages)))
         .column("Withheld", |step| Cell::count(step.messages.withheld.values().sum()))
         .column("Waiting", |step| Cell::count(step.messages.waiting))
         .column("Not sent", |step| Cell::count(step.messages.not_sent.values().sum()))

@@ -155,6 +155,11 @@ pub fn humanize(id: &str) -> String {
     id.split(['_', '-', ' ']).map(format_word).collect::<Vec<_>>().join(" ")
 }
 
+/// Like [`humanize`], with a capital first letter.
+pub fn id_label(id: &str) -> String {
+    capitalize(&humanize(id))
+}
+
 /// Formats an integer with thousands separators: `1,234,567`.
 pub fn format_count(number: u64) -> String {
     let digits = number.to_string();

@@ -24,7 +24,7 @@ mod winner;
 pub use use_cases::use_case_table;
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, format_decimal, humanize};
+use crate::formatting::format_decimal;
 use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::web;
@@ -94,10 +94,6 @@ async fn load_report(
         ..ResultsQuery::default()
     };
     context.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await
-}
-
-fn label(id: &str) -> String {
-    capitalize(&humanize(id))
 }
 
 /// Formats an estimate in the tenant's currency. Amounts of 10 or more have no decimals.

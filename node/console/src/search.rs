@@ -1,7 +1,7 @@
 //! One search over offers, campaigns, journeys, audiences and customers, each for the roles that may open it.
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, format_count, humanize};
+use crate::formatting::{format_count, id_label};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
@@ -97,7 +97,7 @@ async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<V
         });
         groups.push(("Campaign drafts", hits));
     }
-    let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, capitalize(&humanize(&journey.id))));
+    let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, id_label(&journey.id)));
     groups.push(("Journeys", Ok(matching(query, journeys, journey_path))));
     if context.may(Right::Count) {
         let audiences = playbook.audiences.keys().map(|id| (&**id, audience::title(context, id)));

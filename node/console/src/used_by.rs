@@ -1,7 +1,7 @@
 //! Lists the references to a playbook item, and the items that a change would break.
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, humanize, pluralize};
+use crate::formatting::{capitalize, id_label, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
@@ -42,7 +42,7 @@ pub(crate) fn list(uses: &ItemUses) -> Markup {
     html! {
         ul.plain {
             @for referrer in uses.used_by.iter().take(SHOWN_MAX) {
-                li.row { (link(&referrer.kind, &referrer.id, &referrer.title)) (ui::badge(&capitalize(&humanize(&referrer.kind)), Tone::Neutral)) }
+                li.row { (link(&referrer.kind, &referrer.id, &referrer.title)) (ui::badge(&id_label(&referrer.kind), Tone::Neutral)) }
             }
         }
         @if others > 0 { p.quiet { "And " (pluralize(others, "other")) "." } }
@@ -66,7 +66,7 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
                 ul { @for (breakage, others) in breakages {
                     li {
                         @if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " }
-                        (capitalize(&humanize(&breakage.kind))) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) (others) "."
+                        (id_label(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) (others) "."
                     }
                 } }
             }))

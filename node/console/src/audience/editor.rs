@@ -4,7 +4,7 @@ use super::{is_tracked, lookalikes, membership_rule, path, title};
 use crate::api_client::ApiError;
 use crate::campaigns::plan;
 use crate::form::{self, Form, OFFERS_MAX};
-use crate::formatting::{capitalize, channel, humanize};
+use crate::formatting::{capitalize, channel, id_label};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::{ActionPath, PageContext};
 use crate::playbook::change::{self, Change};
@@ -211,8 +211,7 @@ fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
     let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX + 1);
     let mut offers: Vec<(&str, &str)> = offers.map(|offer| (&*offer.id, &*offer.title)).collect();
     offers.sort_by_key(|(_, title)| *title);
-    let use_cases =
-        playbook.use_cases.iter().map(|use_case| (&*use_case.id, capitalize(&humanize(&use_case.id))));
+    let use_cases = playbook.use_cases.iter().map(|use_case| (&*use_case.id, id_label(&use_case.id)));
     html! {
         div {
             (form.field("channel", "Channel").select(channels))

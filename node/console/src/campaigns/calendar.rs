@@ -2,7 +2,7 @@
 
 use super::{CALENDAR, all_runs, header, path, status, title};
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, humanize, pluralize};
+use crate::formatting::{id_label, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::edit;
@@ -42,7 +42,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         html! {
             li.today[day == today].outside[day.month() != first.month()].free[runs.is_empty() && periods.is_empty()] {
                 time datetime=(day.to_string()) { span { (day.strftime("%a ").to_string()) } (day.day()) }
-                @for period in periods { span.entry.period { bdi { (capitalize(&humanize(&period.id))) } } }
+                @for period in periods { span.entry.period { bdi { (id_label(&period.id)) } } }
                 @for run in runs {
                     @let is_past = day < today && run.every.is_some();
                     @let (state, tone) = if is_past { ("Past round", Tone::Neutral) } else { status(&context, run) };
@@ -111,7 +111,7 @@ fn table(context: &PageContext, periods: &[CalendarEntry]) -> Markup {
         let others = periods
             .iter()
             .filter(|other| other.id != period.id && period.from < other.to && other.from < period.to);
-        let names: Vec<String> = others.map(|other| capitalize(&humanize(&other.id))).collect();
+        let names: Vec<String> = others.map(|other| id_label(&other.id)).collect();
         if names.is_empty() { Cell::none() } else { Cell::text(names.join(", ")) }
     };
     let audience = |period: &CalendarEntry| {
@@ -123,9 +123,7 @@ fn table(context: &PageContext, periods: &[CalendarEntry]) -> Markup {
     };
     Table::new("periods", periods)
         .title("Campaign periods")
-        .column("Period", |period| {
-            Cell::link(capitalize(&humanize(&period.id)), report_path("campaign", &period.id))
-        })
+        .column("Period", |period| Cell::link(id_label(&period.id), report_path("campaign", &period.id)))
         .column("From", |period| day(days_in(period, zone).start()))
         .column("To", |period| day(days_in(period, zone).end()))
         .column("Audience", audience)

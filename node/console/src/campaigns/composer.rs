@@ -7,7 +7,7 @@ use super::wizard::{CONTENT, MESSAGE, SCHEDULE, Wizard};
 use super::{drafts, plan};
 use crate::api_client::ApiError;
 use crate::form::{self, Form, unique_slug};
-use crate::formatting::{Formatter, capitalize, channel, humanize};
+use crate::formatting::{Formatter, capitalize, channel, id_label};
 use crate::layout::redirect_to;
 use crate::page_context::PageContext;
 use crate::playbook::change::Rejected;
@@ -206,7 +206,7 @@ impl Editor {
         let playbook = wizard.playbook;
         let declared =
             playbook.vocabulary.messaging_purposes.iter().map(|id| &**id).filter(|id| !PURPOSES.contains(id));
-        let purposes = PURPOSES.into_iter().chain(declared).map(|id| (id, capitalize(&humanize(id))));
+        let purposes = PURPOSES.into_iter().chain(declared).map(|id| (id, id_label(id)));
         let purpose_hint = "Service and regulatory messages need no consent, and must not sell.";
         let fields = html! {
             p.hint {

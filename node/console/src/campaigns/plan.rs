@@ -3,7 +3,7 @@
 use super::budget;
 use crate::audience;
 use crate::form::{Form, unique_slug};
-use crate::formatting::{capitalize, channel, format_count, humanize, percent, pluralize};
+use crate::formatting::{capitalize, channel, format_count, humanize, id_label, percent, pluralize};
 use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
@@ -367,15 +367,9 @@ pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str
         ("Audience", body.audience.as_ref().map(|id| audience::title(context, id)).or(all_customers)),
         ("Conditions", body.segment.as_ref().map(|rule| rules::sentence(context, rule))),
         ("Sends", Some(describe_content(context, body))),
-        ("Goal", goal(context, body).map(|goal| capitalize(&humanize(goal.id())))),
+        ("Goal", goal(context, body).map(|goal| id_label(goal.id()))),
         ("Channel", body.channel.as_ref().map(|channel_id| capitalize(&channel(channel_id)))),
-        (
-            "Purpose",
-            body.purpose
-                .as_deref()
-                .filter(|purpose| *purpose != "marketing")
-                .map(|purpose| capitalize(&humanize(purpose))),
-        ),
+        ("Purpose", body.purpose.as_deref().filter(|purpose| *purpose != "marketing").map(id_label)),
         ("Notice", body.notice.then(|| "Also for customers without consent to profiling".to_owned())),
         ("Start", Some(body.start.as_ref().and_then(time).unwrap_or_else(|| "At launch".to_owned()))),
         ("End", body.end.as_ref().and_then(time)),

@@ -5,7 +5,7 @@ use super::plan::{self, Plan};
 use super::wizard::Wizard;
 use crate::audience;
 use crate::form::{Form, OFFERS_MAX};
-use crate::formatting::{capitalize, channel, format_number, humanize};
+use crate::formatting::{capitalize, channel, format_number, humanize, id_label};
 use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use crate::ui;
@@ -23,7 +23,7 @@ pub(super) fn options(
 ) -> Vec<(String, String)> {
     let mut choices: Vec<_> = [(String::new(), empty_label.to_owned())].into_iter().chain(others).collect();
     if choices.iter().all(|(value, _)| value != chosen) {
-        choices.push((chosen.to_owned(), capitalize(&humanize(chosen))));
+        choices.push((chosen.to_owned(), id_label(chosen)));
     }
     choices
 }
@@ -60,7 +60,7 @@ pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
     let offers = playbook.offers.iter().filter(can_be_sent).take(OFFERS_MAX + 1);
     let mut offers: Vec<_> = offers.map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
     offers.sort_by(|left, right| left.1.cmp(&right.1));
-    let to_option = |id: &str| (id.to_owned(), capitalize(&humanize(id)));
+    let to_option = |id: &str| (id.to_owned(), id_label(id));
     let use_cases = options(
         "None",
         form.text("use_case"),

@@ -1,7 +1,7 @@
 //! The texts that a campaign has sent, from the playbooks that were active at the time.
 
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, format_count, humanize};
+use crate::formatting::{format_count, id_label};
 use crate::page_context::PageContext;
 use crate::playbook::message::{error_detail, render_previews};
 use crate::playbook::offer_path;
@@ -151,7 +151,7 @@ impl Message<'_> {
         for arm in arms {
             let heading = html! {
                 p {
-                    a href=(report_path("experiment", &experiment.id)) { "Variant “" bdi { (capitalize(&humanize(&arm.id))) } "”" }
+                    a href=(report_path("experiment", &experiment.id)) { "Variant “" bdi { (id_label(&arm.id)) } "”" }
                     @if let Some(group) = group_of(arm) {
                         span.quiet { ": " (format_count(group.accepted)) " of " (format_count(group.customers)) " accepted in the whole experiment" }
                     }

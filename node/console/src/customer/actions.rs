@@ -5,7 +5,7 @@
 use super::{DESK, api_path, display_name};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, humanize, id_label};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
@@ -124,10 +124,8 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
             .map(|price| ("Price", html! { (context.formatter.money(price)) })),
     );
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
-    details.extend(order.map(|order| ("Order", html! { (capitalize(&humanize(order))) })));
-    details.extend(
-        form.has("journey").then(|| ("Journey", html! { (capitalize(&humanize(form.text("journey")))) })),
-    );
+    details.extend(order.map(|order| ("Order", html! { (id_label(order)) })));
+    details.extend(form.has("journey").then(|| ("Journey", html! { (id_label(form.text("journey"))) })));
     let (title, text, button, tone) = match action {
         "accepted" if is_order => (
             "Place this order?",

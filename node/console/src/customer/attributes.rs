@@ -1,6 +1,6 @@
 //! The customer's attributes: those that the offers' reasons rest on, and all of them by group.
 
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use crate::ui;
 use maud::{Markup, html};
@@ -61,7 +61,7 @@ pub(super) fn all(context: &PageContext, customer: &CustomerAnswer) -> Markup {
         details.card.attributes {
             summary { h2 { "Attributes (" (tags.len()) ")" } }
             @for (group, members) in &groups {
-                @let name = html! { bdi { (capitalize(&humanize(group))) } };
+                @let name = html! { bdi { (id_label(group)) } };
                 @if groups.len() == 1 { (list(context, members)) }
                 @else if tags.len() <= PLAIN_MAX { h3 { (name) } (list(context, members)) }
                 @else { details open[*group == UNGROUPED] { summary { (name) " (" (members.len()) ")" } (list(context, members)) } }

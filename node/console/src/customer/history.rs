@@ -1,6 +1,6 @@
 //! The contact history: the delivery log and the impressions, with their text and response.
 
-use crate::formatting::{capitalize, channel, humanize};
+use crate::formatting::{capitalize, channel, humanize, id_label};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use engine::state::sending::trace::summarize_content;
@@ -101,7 +101,7 @@ fn contact_content(context: &PageContext, contact: &ContactAnswer, decisions: &[
     let content = content.map(|content| summarize_content(&content)).filter(|text| !text.is_empty());
     let text = contact.text.as_deref().map(str::to_owned).or(content);
     let title = match contact.journey.as_deref() {
-        Some(journey) => capitalize(&humanize(journey)),
+        Some(journey) => id_label(journey),
         None => context.formatter.offer_title(&contact.offer, contact.title.as_deref()),
     };
     html! {
@@ -122,7 +122,7 @@ fn outcome(contact: &ContactAnswer, customer: &CustomerAnswer) -> String {
 
 /// Names the journey or campaign as the other pages do. Agents may not read campaigns, so a title is derived from the id.
 fn describe_origin(origin: &OriginAnswer) -> String {
-    let name = |id: &Option<Name>| Some(format!("“{}”", capitalize(&humanize(id.as_ref()?))).into());
+    let name = |id: &Option<Name>| Some(format!("“{}”", id_label(id.as_ref()?)).into());
     let named = OriginAnswer {
         campaign: name(&origin.campaign),
         journey: name(&origin.journey),

@@ -1,7 +1,7 @@
 //! Names the pauses of the playbook that leave a customer without offers.
 
 use super::DESK;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::rules;
@@ -34,7 +34,7 @@ fn render(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let pauses = BTreeSet::from_iter(preview.candidates.iter().filter_map(pause_of));
     html! {
         @for (id, rule) in pauses {
-            p { "Paused by “" bdi { (capitalize(&humanize(id))) } "”: " bdi { (rules::sentence(context, rule)) } "." }
+            p { "Paused by “" bdi { (id_label(id)) } "”: " bdi { (rules::sentence(context, rule)) } "." }
         }
     }
 }

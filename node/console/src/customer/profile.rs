@@ -1,6 +1,6 @@
 //! The customer's key figures, products and orders.
 
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
@@ -31,7 +31,7 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
     };
     let owned = customer.products.iter().map(|id| &**id).find(|id| is_plan(id));
     let plan = text(&["plan", "tariff"]).or(owned).map(|id| capitalize(&formatter.offer(id)));
-    let contract = text(&["contract"]).map(|kind| capitalize(&humanize(kind)));
+    let contract = text(&["contract"]).map(id_label);
     let plan_note = contract.clone().filter(|_| plan.is_some()).unwrap_or_default();
     let spend = tag(&SPEND_TAGS);
     let spend = spend
@@ -46,8 +46,7 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
     // A counter has no value until its first event.
     let is_counter = declared(&COMPLAINT_TAGS).is_some_and(|tag| tag.is_accumulated || tag.derived.is_some());
     let complaints = tag(&COMPLAINT_TAGS).and_then(|(_, value)| value.as_f64()).or(is_counter.then_some(0.0));
-    let topic = text(&["complaint_topic"])
-        .map_or_else(|| "Unresolved".to_owned(), |topic| capitalize(&humanize(topic)));
+    let topic = text(&["complaint_topic"]).map_or_else(|| "Unresolved".to_owned(), id_label);
     let figure = |label: &str, ids: &[&str], content: Option<(String, String)>| match content {
         Some((value, note)) => ui::figure(label, value, note),
         None if declared(ids).is_some() => ui::figure(label, "–", "Not known"),
@@ -82,7 +81,7 @@ pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnsw
             }
             @for order in orders {
                 li {
-                    (capitalize(&humanize(&order.order)))
+                    (id_label(&order.order))
                     @if let Some(offer) = order.offer.as_deref() { " for " bdi { (context.formatter.offer(offer)) } }
                     ": " strong { (order_state(&order.state)) }
                     @if let Some(code) = &order.code { ", code " code { (code) } }

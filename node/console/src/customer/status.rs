@@ -1,7 +1,7 @@
 //! The customer's current state: upcoming contacts, overrides, suppressions and frequency caps.
 
 use super::actions::button;
-use crate::formatting::{Formatter, capitalize, channel, humanize, pluralize};
+use crate::formatting::{Formatter, capitalize, channel, humanize, id_label, pluralize};
 use crate::page_context::PageContext;
 use crate::ui;
 use maud::{Markup, html};
@@ -33,7 +33,7 @@ pub(super) fn upcoming(
             @for journey in journeys {
                 li.row {
                     span {
-                        strong { (capitalize(&humanize(&journey.journey))) } " "
+                        strong { (id_label(&journey.journey)) } " "
                         @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
                         span.quiet {
                             @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
@@ -107,7 +107,7 @@ fn describe_suppression(formatter: &Formatter, suppression: &RefusalAnswer) -> S
 /// The frequency caps that the customer has begun to use.
 pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
     let row = |cap: &CapAnswer| {
-        let name = capitalize(&humanize(&cap.id));
+        let name = id_label(&cap.id);
         html! {
             li {
                 div.row {

@@ -1,6 +1,6 @@
 //! The cluster's key figures, its gateways and its nodes.
 
-use crate::formatting::{capitalize, channel, format_count, humanize};
+use crate::formatting::{capitalize, channel, format_count, id_label};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
@@ -43,7 +43,7 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer, load: Option<&Cluste
         })
         .status("Status", status)
         .column("Cause", |member| Cell::text(member.health.as_ref().map(cause).unwrap_or_default()))
-        .column("Phase", |member| Cell::text(capitalize(&humanize(&member.phase))))
+        .column("Phase", |member| Cell::text(id_label(&member.phase)))
         .column("Down since", |member| Cell::time(&context.formatter, member.down_since))
         .column("Shards", |member| Cell::count(member.owned_count as u64))
         .column("Moving", |member| Cell::count((member.incoming_count + member.outgoing_count) as u64))
@@ -82,6 +82,6 @@ fn cause(health: &MemberHealthAnswer) -> String {
         ("store", _) => "No connection to the store".to_owned(),
         ("clock", _) => "Wrong clock".to_owned(),
         ("link", Some(peer)) => format!("No connection to {peer}"),
-        (other, _) => capitalize(&humanize(other)),
+        (other, _) => id_label(other),
     }
 }

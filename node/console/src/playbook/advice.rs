@@ -1,7 +1,7 @@
 //! Advice in the review of a change: the compiler's warnings about the changed items, and caps that a stricter one overrides.
 
 use super::inputs::placement_label;
-use crate::formatting::{capitalize, format_duration, humanize};
+use crate::formatting::{capitalize, format_duration, id_label};
 use crate::ui::{self, Tone};
 use compiler::compile::duration_ms;
 use maud::{Markup, html};
@@ -60,8 +60,8 @@ pub(super) fn stricter_caps(playbook: &Playbook, items: &[ItemChange]) -> Markup
     html! {
         @for (change, cap) in overridden {
             (ui::notice(Tone::Warn, html! {
-                strong { "A stricter cap overrides “" bdi { (capitalize(&humanize(&change.id))) } "”. " }
-                "“" bdi { (capitalize(&humanize(&cap.id))) } "” allows at most " (cap.limit) " "
+                strong { "A stricter cap overrides “" bdi { (id_label(&change.id)) } "”. " }
+                "“" bdi { (id_label(&cap.id)) } "” allows at most " (cap.limit) " "
                 @match cap.window {
                     CapWindow::Calendar(unit) => { "per " (unit.as_str()) }
                     CapWindow::Rolling { length_ms } => { "in " (format_duration(length_ms / 1_000)) }

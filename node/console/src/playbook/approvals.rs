@@ -6,7 +6,7 @@ use super::{drafts, impact, partner, proposal, review, undo};
 use crate::api_client::ApiError;
 use crate::campaigns;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::id_label;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -343,7 +343,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                     .any(|item| section.starts_with(&format!("{}:", item.section)))));
                 @if !others.is_empty() {
                     (ui::card("Other changes", html! {
-                        ul { @for section in &others { li { (capitalize(&humanize(section))) } } }
+                        ul { @for section in &others { li { (id_label(section)) } } }
                     }))
                 }
                 (impact_card)

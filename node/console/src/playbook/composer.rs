@@ -10,7 +10,7 @@ use super::device::Medium;
 use super::general::company_layout;
 use super::inputs::{self, Input, Kind};
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use maud::{Markup, html};
 use playbook::Playbook;
 use playbook::text_message::{BASIC, EXTENDED};
@@ -242,7 +242,7 @@ fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
         "unsubscribe_label" => (field, "The words of the unsubscribe link.", Kind::Text),
         "html" => ("HTML", "Without a layout, add a link to `{{ unsubscribe_url }}`.", Kind::Lines),
         "layout" => {
-            let custom = playbook.layouts.iter().map(|id| (id.to_string(), capitalize(&humanize(id))));
+            let custom = playbook.layouts.iter().map(|id| (id.to_string(), id_label(id)));
             let choices = custom.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
             (
                 field,

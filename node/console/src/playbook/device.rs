@@ -2,7 +2,7 @@
 //!
 //! A message's HTML and images never enter the page. `assets/devices.js` writes them into a frame that runs no scripts.
 
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::id_label;
 use crate::layout;
 use crate::page_context::PageContext;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
@@ -128,7 +128,7 @@ pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images:
         } },
         Medium::Speech(_) => html! { blockquote.speech dir="auto" { (text) } },
     };
-    html! { (device) @for (key, value) in &others { p.note { (capitalize(&humanize(key))) ": " bdi { (plain_text(value)) } } } }
+    html! { (device) @for (key, value) in &others { p.note { (id_label(key)) ": " bdi { (plain_text(value)) } } } }
 }
 
 /// Like [`show`], for an unrendered template. A mail's layout is not available here, so the built-in one is used.

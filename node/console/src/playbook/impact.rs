@@ -2,7 +2,7 @@
 
 use super::journeys::describe_step;
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, humanize, pluralize};
+use crate::formatting::{humanize, id_label, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::sample::{SampleCoverage, requested_search, search_note};
@@ -93,7 +93,7 @@ fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
                 li {
                     strong { (coverage.format_estimate(step.people + step.approaching)) } " in the journey " (humanize(&step.journey))
                     ", at or before the step: "
-                    (describe_step(context, &step.journey, &step.step).unwrap_or_else(|| capitalize(&humanize(&step.step))))
+                    (describe_step(context, &step.journey, &step.step).unwrap_or_else(|| id_label(&step.step)))
                 }
             }
         }

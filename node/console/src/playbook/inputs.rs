@@ -4,7 +4,7 @@
 
 use super::journeys::duration;
 use crate::form::Form;
-use crate::formatting::{capitalize, channel, humanize};
+use crate::formatting::{capitalize, channel, humanize, id_label};
 use crate::numbers;
 use maud::{Markup, html};
 use node_api::value::plain_text;
@@ -227,7 +227,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], index)));
         }
         ["steps", id, rest @ ..] => {
-            return format!("{}: {}", capitalize(&humanize(id)), label(item, rest));
+            return format!("{}: {}", id_label(id), label(item, rest));
         }
         ["content", channel_id, rest @ ..] => {
             return format!(
@@ -242,7 +242,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["entries", index, key] => {
             let entry = member(&item["entries"], index);
             let scope = ["offer", "family", "group"].into_iter().find_map(|scope| entry[scope].as_str());
-            return format!("{}: {key}", capitalize(&humanize(scope.unwrap_or("all offers"))));
+            return format!("{}: {key}", id_label(scope.unwrap_or("all offers")));
         }
         ["lever"] => "Priority boost",
         ["outcome"] => "Goal",

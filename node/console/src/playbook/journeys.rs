@@ -13,7 +13,7 @@ mod editor;
 use super::{active_playbook, edit, journey_path};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, format_count, humanize, pluralize};
+use crate::formatting::{format_count, id_label, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
 use crate::page_context::PageContext;
@@ -76,7 +76,7 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let mut table = Table::new("journeys", &rows)
         .search("Search journeys")
         .column("Journey", |journey| {
-            Cell::link(capitalize(&humanize(&journey.id)), journey_path(&journey.id) + &period.query)
+            Cell::link(id_label(&journey.id), journey_path(&journey.id) + &period.query)
                 .note(trigger(journey))
         })
         .status("Status", |journey| status(&context, journey))
@@ -149,7 +149,7 @@ async fn run(
 async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
     let journey = find(context, id)?;
     let playbook = active_playbook(context)?;
-    let title = capitalize(&humanize(id));
+    let title = id_label(id);
     let path = journey_path(id);
     let state = status(context, &journey);
 

@@ -2,7 +2,7 @@
 
 use super::general;
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, humanize, pluralize};
+use crate::formatting::{capitalize, id_label, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::sample::SampleCoverage;
@@ -77,7 +77,7 @@ fn reach(journey: &JourneyReach, coverage: SampleCoverage) -> Markup {
     bars.extend(journey.excluded.iter().map(|(code, count)| bar(capitalize(&reason(code)), *count)));
 
     html! {
-        div { p { strong { "The first message of " bdi { (capitalize(&humanize(&journey.journey))) } } } (ui::bars(&bars)) }
+        div { p { strong { "The first message of " bdi { (id_label(&journey.journey)) } } } (ui::bars(&bars)) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{active_playbook, edit};
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
+use crate::formatting::{capitalize, channel, format_duration, id_label, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::rules;
@@ -24,7 +24,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
             Some(rule) => rules::sentence(&context, rule),
         })
     };
-    let name_cell = |id: &str| Cell::text(capitalize(&humanize(id)));
+    let name_cell = |id: &str| Cell::text(id_label(id));
 
     let caps = Table::new("caps", &playbook.caps)
         .title("Frequency caps")

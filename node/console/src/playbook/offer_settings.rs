@@ -1,7 +1,7 @@
 //! An offer's less common settings, grouped by purpose.
 
 use super::inputs::{self, Input, Kind};
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use playbook::Playbook;
 use playbook::channels::PREFERRED;
 use serde_json::Value as Json;
@@ -149,7 +149,7 @@ pub(super) fn purposes(playbook: &Playbook) -> Kind {
 
 fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
     let ids = std::collections::BTreeSet::from_iter(ids.into_iter().map(|id| id.to_string()));
-    Kind::Choice(ids.into_iter().map(|id| (id.clone(), capitalize(&humanize(&id)))).collect())
+    Kind::Choice(ids.into_iter().map(|id| (id.clone(), id_label(&id))).collect())
 }
 
 fn expand(item: &Json, path: &str) -> Vec<String> {

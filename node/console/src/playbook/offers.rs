@@ -8,7 +8,7 @@ use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
 use crate::audience::discovery;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize, percent, pluralize};
+use crate::formatting::{capitalize, id_label, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::results::counted::Figures;
@@ -223,8 +223,8 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
         ("Ends", time_or(offer.valid.to(), "Open")),
         ("Control group", html! { (control.as_deref().unwrap_or("None of its own")) }),
         ("Expected acceptance", html! { (percent(offer.prior_default)) }),
-        ("Purpose", html! { (capitalize(&humanize(&offer.purpose))) }),
-        ("Owner", html! { bdi { (capitalize(&humanize(&offer.owner))) } }),
+        ("Purpose", html! { (id_label(&offer.purpose)) }),
+        ("Owner", html! { bdi { (id_label(&offer.owner)) } }),
         ("ID", html! { code { (offer.id) } }),
     ];
     let conditions = [

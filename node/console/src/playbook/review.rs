@@ -4,7 +4,7 @@ use super::inputs::{self, label};
 use super::journeys::duration;
 use super::setting::{Setting, view};
 use crate::form::Form;
-use crate::formatting::{capitalize, channel, humanize, percent, pluralize};
+use crate::formatting::{capitalize, channel, humanize, id_label, percent, pluralize};
 use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
@@ -49,7 +49,7 @@ fn name(section: &str, id: &str, item: &Json) -> String {
         ("channels", _) => capitalize(&channel(id)),
         ("events", _) => id.to_owned(),
         ("replies", _) => inputs::language_name(id).to_owned(),
-        (_, title) => title.map_or_else(|| capitalize(&humanize(id)), str::to_owned),
+        (_, title) => title.map_or_else(|| id_label(id), str::to_owned),
     }
 }
 
@@ -85,7 +85,7 @@ pub(super) fn field_label(context: &PageContext, item: &Json, path: &[&str]) -> 
         }
         _ => label(arm, rest),
     };
-    format!("{}: {field}", capitalize(&humanize(arm["id"].as_str().unwrap_or("variant"))))
+    format!("{}: {field}", id_label(arm["id"].as_str().unwrap_or("variant")))
 }
 
 /// The paths of all values below a key.
@@ -304,9 +304,7 @@ fn format_value(context: &PageContext, path: &[&str], value: &Json) -> String {
         (["rules", _] | [.., "match" | "when" | "while" | "segment"], Json::String(rule), _) => {
             rules::sentence(context, rule)
         }
-        (["steps", .., "then" | "else" | "on_accept" | "on_reject"], Json::String(id), _) => {
-            capitalize(&humanize(id))
-        }
+        (["steps", .., "then" | "else" | "on_accept" | "on_reject"], Json::String(id), _) => id_label(id),
         (["steps", _, "offer"], Json::String(id), _) => context.formatter.offer(id),
         (["steps", .., "channel" | "send"], Json::String(id), _) => capitalize(&channel(id)),
         ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::humanize(value),

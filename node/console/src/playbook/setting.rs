@@ -12,7 +12,7 @@ pub(crate) mod general;
 use super::composer::languages;
 use super::inputs::Kind;
 use super::journeys::duration;
-use crate::formatting::{self, capitalize, humanize, percent};
+use crate::formatting::{self, capitalize, id_label, percent};
 use crate::page_context::PageContext;
 use crate::rules;
 use forms::{CHANNEL_KINDS, SETTINGS};
@@ -189,7 +189,7 @@ impl Options {
             Options::Layouts => &[("builtin", "Built-in")],
             _ => &[],
         };
-        let to_option = |id: &str| (capitalize(&humanize(id)), id.to_owned());
+        let to_option = |id: &str| (id_label(id), id.to_owned());
         let text_attributes = |prefix: &str| {
             let option = |tag: &Tag| (format!("{prefix} {}", tag.text), format!("t.{}", tag.id));
             BTreeSet::from_iter(playbook.tags.values().filter(|tag| tag.kind == TagKind::Text).map(option))

@@ -2,9 +2,9 @@
 
 use super::counted::{self, Figures};
 use super::period::format_day;
-use super::{label, rate, revenue};
+use super::{rate, revenue};
 use crate::chart::{self, Point};
-use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
+use crate::formatting::{capitalize, channel, format_decimal, format_number, id_label, percent};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
@@ -107,7 +107,7 @@ pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Markup {
     let rows = Vec::from_iter(&total.outcomes);
     Table::new("outcomes", &rows)
         .title("Outcomes, with or without marketing")
-        .column("Outcome", |(id, _)| Cell::text(label(id)))
+        .column("Outcome", |(id, _)| Cell::text(id_label(id)))
         .column("Events", |(_, outcome)| Cell::count(outcome.events))
         .column("Total amount", |(_, outcome)| {
             number((!is_survey(outcome) && outcome.amount != 0.0).then_some(outcome.amount), 2)
@@ -124,7 +124,7 @@ pub(super) fn drifts(context: &PageContext, kpis: &KpisAnswer) -> Markup {
             @for drift in &kpis.drifts {
                 @let name = if drift.by == "offer" { context.formatter.offer(&drift.id) } else { capitalize(&channel(&drift.id)) };
                 li {
-                    bdi { (name) } ": " (label(&drift.rate).to_lowercase()) " " (rate(drift.now.rate)) ", after "
+                    bdi { (name) } ": " (id_label(&drift.rate).to_lowercase()) " " (rate(drift.now.rate)) ", after "
                     (rate(drift.before.rate)) " in the four weeks before."
                 }
             }

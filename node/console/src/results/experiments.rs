@@ -7,9 +7,9 @@ use super::recent::reports;
 use super::report::{caveats, groups, segment_name};
 use super::tested_text;
 use super::winner::is_in_use;
-use super::{label, load_report, report_path};
+use super::{load_report, report_path};
 use crate::api_client::ApiError;
-use crate::formatting::{format_count, percent, pluralize};
+use crate::formatting::{format_count, id_label, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::{ActionPath, PageContext};
 use crate::playbook::change::{self, Change};
@@ -70,7 +70,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         (ui::link_button(&format!("{CONSOLE_PREFIX}/experiments/new"), "New experiment", "primary"))
     } };
     let name = |(experiment, _): &ExperimentWithReport<'_>| {
-        let link = Cell::link(label(&experiment.id), report_path("experiment", &experiment.id));
+        let link = Cell::link(id_label(&experiment.id), report_path("experiment", &experiment.id));
         if let Some(hypothesis) = &experiment.hypothesis { link.note(hypothesis) } else { link }
     };
     let result = |(experiment, report): &ExperimentWithReport<'_>| {
@@ -87,7 +87,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Experiment", name)
         .status("Status", |(experiment, report)| status(&context, experiment, report.as_ref()))
         .column("Success metric", |(experiment, _)| {
-            Cell::text(label(experiment.kpi.as_deref().unwrap_or("accepted")))
+            Cell::text(id_label(experiment.kpi.as_deref().unwrap_or("accepted")))
         })
         .column("Customers", customers)
         .column("Result", result)
@@ -140,12 +140,12 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
         .filter(|comparison| breaches.iter().all(|breach| breach.group != comparison.group));
     let best = better.max_by(|a, b| a.lift.abs().total_cmp(&b.lift.abs())).map(|best| best.group);
     if let Some(winner) = best.or(report.against.as_deref().filter(|_| all_variants_are(ResultWord::Worse))) {
-        return (format!("{} is better", label(winner)), Tone::Good, Some(winner));
+        return (format!("{} is better", id_label(winner)), Tone::Good, Some(winner));
     }
     let (text, tone) = if let Some(breach) = breaches.first() {
-        (format!("{} harms a guardrail", label(breach.group)), Tone::Bad)
+        (format!("{} harms a guardrail", id_label(breach.group)), Tone::Bad)
     } else if let Some(worse) = with_verdict(ResultWord::Worse).next() {
-        (format!("{} is worse", label(worse.group)), Tone::Bad)
+        (format!("{} is worse", id_label(worse.group)), Tone::Bad)
     } else if all_variants_are(ResultWord::Same) {
         ("No relevant difference".to_owned(), Tone::Neutral)
     } else {
@@ -166,7 +166,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let has_ended = !is_holdout
         && report.phases.iter().any(|phase| Some(phase.phase) == report.phase && phase.ended_at.is_some());
     let experiment = experiments.find(|experiment| *experiment.id == **id && !has_ended);
-    let title = label(&id);
+    let title = id_label(&id);
     let baseline = report.against.as_deref().filter(|_| report.phase.is_some() && !is_holdout);
     let mut header = Header::new(&title).back_to(MenuItem::Experiments);
     if let Some(experiment) = experiment {
@@ -257,13 +257,13 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
     let (headline, _, winner) = conclusion(report, is_running);
     let breaches = breaches(report);
     let lifts = success_metric_lifts(report, &report.groups);
-    let baseline = label(report.against.as_deref().unwrap_or_default());
+    let baseline = id_label(report.against.as_deref().unwrap_or_default());
     let bar = |name: String, comparison: &Lift<'_>, value: f64| (name, value, comparison.format_value(value));
     let first =
         lifts.first().map(|comparison| bar(baseline.clone(), comparison, comparison.baseline_value()));
     let bars =
         Vec::from_iter(first.into_iter().chain(
-            lifts.iter().map(|comparison| bar(label(comparison.group), comparison, comparison.value)),
+            lifts.iter().map(|comparison| bar(id_label(comparison.group), comparison, comparison.value)),
         ));
     let (days, days_note) = days_needed(&lifts, is_running, winner.is_some());
     let customers = report.groups.iter().map(|group| group.customers).sum();
@@ -275,7 +275,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
         p.total { strong { (headline) } }
         @for comparison in lifts.iter().filter(|comparison| comparison.verdict.kind != ResultWord::TooEarly) {
             p {
-                (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.format_difference(comparison.lift)) } " in " bdi { (label(comparison.group)) }
+                (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.format_difference(comparison.lift)) } " in " bdi { (id_label(comparison.group)) }
                 " against " bdi { (baseline) } "."
                 @if let Some(plain) = comparison.plain { " Unadjusted: " (comparison.format_difference(plain.estimate)) "." }
             }
@@ -288,11 +288,11 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
         @if !report.guardrails.is_empty() { h3 { "Guardrails" } }
         @for id in &report.guardrails {
             @let mut metric_breaches = breaches.iter().filter(|comparison| *comparison.metric == **id).peekable();
-            @if metric_breaches.peek().is_none() { p { (ui::badge("No harm seen", Tone::Good)) " " (label(id)) } }
+            @if metric_breaches.peek().is_none() { p { (ui::badge("No harm seen", Tone::Good)) " " (id_label(id)) } }
             @for breach in metric_breaches {
                 p {
                     (ui::badge("Harmed", Tone::Bad)) " " (breach.title) ": " strong { (breach.format_difference(breach.lift)) }
-                    " in " bdi { (label(breach.group)) } "."
+                    " in " bdi { (id_label(breach.group)) } "."
                 }
             }
         }
@@ -309,7 +309,7 @@ async fn setup_card(context: &PageContext, experiment: &Experiment, report: &Res
     let mut properties = vec![
         (
             "Success metric",
-            html! { (label(experiment.kpi.as_deref().unwrap_or("accepted"))) ", " (experiment.measure.as_str()) },
+            html! { (id_label(experiment.kpi.as_deref().unwrap_or("accepted"))) ", " (experiment.measure.as_str()) },
         ),
         ("Audience", html! { (crate::rules::sentence(context, audience_rule)) }),
         ("Taking part", html! { (percent(share)) }),
@@ -325,7 +325,7 @@ async fn setup_card(context: &PageContext, experiment: &Experiment, report: &Res
     let body = html! {
         (ui::properties(&properties))
         @for (arm, previews) in experiment.arms.iter().zip(&previews) {
-            h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
+            h3 { bdi { (id_label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
             (previews)
             @if !arm.levers.is_empty() || !arm.list.is_empty() || arm.explore.is_some() {
                 p.quiet { "Ranks offers differently." }
@@ -372,7 +372,7 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .column("Segment", |(id, _)| {
             Cell::text(segment_name(context, id)).note(format!("{} customers", format_count(customers(id))))
         })
-        .column("Variant", |(_, comparison)| Cell::text(label(comparison.group)))
+        .column("Variant", |(_, comparison)| Cell::text(id_label(comparison.group)))
         .column("Difference", |(_, comparison)| comparison.difference_cell())
         .column("95 % interval of the difference", |(_, comparison)| comparison.interval_cell())
         .column("Verdict", |(_, comparison)| comparison.verdict.cell())
@@ -393,7 +393,7 @@ pub(super) async fn end(
         "stop" => (ItemEdit::replace("experiments", &id, item), report_path("experiment", &id)),
         _ => (ItemEdit::remove("experiments", &id), MenuItem::Experiments.path()),
     };
-    let summary = format!("{} the experiment {}", label(&verb), label(&id));
+    let summary = format!("{} the experiment {}", id_label(&verb), id_label(&id));
     change::submit_or_fail(&context, &form, Change { summary, edits: vec![edit], success_path: return_path })
         .await
 }

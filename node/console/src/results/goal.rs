@@ -8,8 +8,8 @@ use super::lift::{Lift, SAMPLE_RATIO_WARNING};
 use super::period::{Period, format_day};
 use super::recent::{REPORT_CONCURRENCY, REPORTS_MAX};
 use super::uplift::{self, Uplift};
-use super::{label, rate, report_path, revenue};
-use crate::formatting::{format_count, percent, pluralize};
+use super::{rate, report_path, revenue};
+use crate::formatting::{format_count, id_label, percent, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -114,7 +114,7 @@ impl ListResults {
                 let group = if reached.uplift.has_own_control { "control" } else { "shared control" };
                 let control = reached.control().map(|control| format!(" · {group} {}", control.describe()));
                 Cell::number(reached.goal.count as f64, reached.treated().describe())
-                    .note(label(&reached.goal.id) + &control.unwrap_or_default())
+                    .note(id_label(&reached.goal.id) + &control.unwrap_or_default())
             }
             _ => Cell::none(),
         }
@@ -173,7 +173,7 @@ pub fn choices<'a>(
     let mut choices = vec![(String::new(), "Automatic".to_owned())];
     for id in own_goals.into_iter().chain(playbook.results.goal_ids()) {
         if choices.iter().all(|(other, _)| other != id) {
-            choices.push((id.to_owned(), label(id)));
+            choices.push((id.to_owned(), id_label(id)));
         }
     }
     choices
@@ -202,7 +202,7 @@ pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Markup)
         (reached.comparison())
         (reached.notes(context))
     };
-    ui::card_with(&format!("Goal: {}", label(&reached.goal.id)), actions, body)
+    ui::card_with(&format!("Goal: {}", id_label(&reached.goal.id)), actions, body)
 }
 
 /// The customers of a group, and how many of them reached the goal.

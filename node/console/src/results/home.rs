@@ -2,10 +2,10 @@
 
 use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
 use super::period::{CALENDAR, Period, format_day, format_day_range, period_name};
-use super::{activity, label, money, rate, revenue, signed};
+use super::{activity, money, rate, revenue, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
-use crate::formatting::{format_count, format_decimal, format_number, pluralize};
+use crate::formatting::{format_count, format_decimal, format_number, id_label, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::settings::first_run;
@@ -242,7 +242,7 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let counted = outcomes.iter().filter(|outcome| current.outcomes.contains_key(&*outcome.id));
     let revenue_note = html! {
         div { (comparison(&overview.previous, relative(earned, earlier_earned), &money(context, earlier_earned))) }
-        div { @for outcome in counted { (label(&outcome.id)) ", " } "with or without marketing" }
+        div { @for outcome in counted { (id_label(&outcome.id)) ", " } "with or without marketing" }
     };
 
     html! {

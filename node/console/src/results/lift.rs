@@ -1,9 +1,9 @@
 //! Differences to a control group or a first variant, each with its confidence interval and verdict.
 
 use super::period::format_day;
-use super::{label, money, rate, signed};
+use super::{money, rate, signed};
 use crate::chart;
-use crate::formatting::format_decimal;
+use crate::formatting::{format_decimal, id_label};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
@@ -99,7 +99,7 @@ impl<'a> Lift<'a> {
         outcome: &OutcomeAnswer,
         currency: Option<&str>,
     ) -> [Option<Lift<'a>>; 2] {
-        let name = label(metric);
+        let name = id_label(metric);
         let unit = outcome.money.as_ref().and_then(|money| money.unit.as_deref());
         let (rate_title, mean_title) = match unit {
             Some("nps" | "csat") => (format!("{name}, response rate"), format!("{name}, score")),
@@ -335,13 +335,13 @@ pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Optio
         Cell::text(&comparison.title).note(if comparison.is_rate { "% of customers" } else { "" })
     });
     if baseline.is_some() {
-        table = table.column("Variant", |comparison| Cell::text(label(comparison.group)));
+        table = table.column("Variant", |comparison| Cell::text(id_label(comparison.group)));
     }
     table = table
         .column(if baseline.is_some() { "Result" } else { "With marketing" }, |comparison| {
             value_cell(comparison, comparison.value)
         })
-        .column(&baseline.map_or_else(|| "Control group".to_owned(), label), |comparison| {
+        .column(&baseline.map_or_else(|| "Control group".to_owned(), id_label), |comparison| {
             value_cell(comparison, comparison.baseline_value())
         })
         .column(if is_adjusted { "Adjusted difference" } else { "Difference" }, Lift::difference_cell)

@@ -1,12 +1,12 @@
 //! A new A/B test: variants of an offer's text in one channel, or of a journey's message, against the current text.
 
 use super::experiments::{is_running, load_all};
+use super::report_path;
 use super::strategy::active_playbook;
 use super::tested_text::{self, by_language, translation};
-use super::{label, report_path};
 use crate::api_client::ApiError;
 use crate::form::{self, Field, Form};
-use crate::formatting::{capitalize, channel};
+use crate::formatting::{capitalize, channel, id_label};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
@@ -147,7 +147,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 
 /// Fills in the form from an experiment and the first text that it tests.
 fn prefill_from(source: &Experiment, form: &mut Form) {
-    form.set("name", format!("{} copy", label(&source.id)));
+    form.set("name", format!("{} copy", id_label(&source.id)));
     form.set("hypothesis", source.hypothesis.as_deref().unwrap_or_default());
     form.set("kpi", source.kpi.as_deref().unwrap_or("accepted"));
     form.set("adjust_by", source.adjust_by.as_deref().unwrap_or_default());
@@ -275,14 +275,14 @@ fn choice_page(context: &PageContext, playbook: &Playbook, form: &Form) -> HttpR
 
 async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
     let outcomes = active_playbook(context)?.results.outcomes.iter().map(|outcome| &*outcome.id);
-    let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
+    let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, id_label(id)));
 
     let mut running = load_all(context).await?;
     running.retain(|(experiment, report)| is_running(context, experiment, report.as_ref()));
     let enrols_all_customers = running
         .iter()
         .any(|(experiment, _)| experiment.ramp_buckets >= BUCKETS && experiment.segment.is_none());
-    let names = Vec::from_iter(running.iter().map(|(experiment, _)| label(&experiment.id))).join(", ");
+    let names = Vec::from_iter(running.iter().map(|(experiment, _)| id_label(&experiment.id))).join(", ");
     let running_notice = html! {
         "A customer takes part in one experiment at a time, and running ones come first: " bdi { (names) } ". "
         @if enrols_all_customers { strong { "They take all customers, so this one gets nobody until you stop them." } }

@@ -1,5 +1,6 @@
 //! The days that a page reports on, chosen by `period`, or by `from` and `to`.
 
+use crate::formatting::id_label;
 use crate::page_context::PageContext;
 use jiff::ToSpan;
 use jiff::civil::{Date, date};
@@ -96,7 +97,7 @@ impl Period {
                 @for key in choices {
                     @let segment = query.has("segment").then(|| format!("&segment={}", encode(query.text("segment"))));
                     a href={ "?period=" (key) (segment.unwrap_or_default()) @if let Some(phase) = self.phase { "&phase=" (phase) } }
-                        aria-current=[(*key == self.key).then_some("true")] { (super::label(key)) }
+                        aria-current=[(*key == self.key).then_some("true")] { (id_label(key)) }
                 }
                 (trailing)
             }

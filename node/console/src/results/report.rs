@@ -4,10 +4,10 @@ use super::counted::Figures;
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, format_day_range};
 use super::uplift::Uplift;
-use super::{activity, goal, label, load_kpis, load_report, reports_header};
+use super::{activity, goal, load_kpis, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
-use crate::formatting::{format_number, humanize, pluralize};
+use crate::formatting::{format_number, humanize, id_label, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table, collapsible};
@@ -109,7 +109,7 @@ fn programme_effect(context: &PageContext, report: &ResultsAnswer, segment: Opti
 }
 
 pub(super) fn segment_name(context: &PageContext, id: &str) -> String {
-    if is_audience(context, id) { audience::title(context, id) } else { label(id) }
+    if is_audience(context, id) { audience::title(context, id) } else { id_label(id) }
 }
 
 pub(super) fn is_audience(context: &PageContext, id: &str) -> bool {
@@ -136,9 +136,11 @@ pub(super) async fn show(
     };
     let (title, menu_item) = match kind.as_str() {
         "offer" => (context.formatter.offer(id), MenuItem::Offers),
-        "campaign" => (run.as_ref().map_or_else(|| label(id), crate::campaigns::title), MenuItem::Campaigns),
-        "journey" => (label(id), MenuItem::Journeys),
-        _ => (label(id), MenuItem::Offers),
+        "campaign" => {
+            (run.as_ref().map_or_else(|| id_label(id), crate::campaigns::title), MenuItem::Campaigns)
+        }
+        "journey" => (id_label(id), MenuItem::Journeys),
+        _ => (id_label(id), MenuItem::Offers),
     };
     let uplift = match Uplift::load(&context, &kind, id, &period).await {
         // A run has no report until it reaches somebody.
@@ -200,13 +202,13 @@ pub(super) fn caveats(report: &ResultsAnswer) -> Markup {
 /// The groups of a report, or the variants of an experiment.
 pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) -> Markup {
     let name = |group: &GroupAnswer| match group.id.as_str() {
-        id if report.measure.is_some() => Cell::text(label(id)),
+        id if report.measure.is_some() => Cell::text(id_label(id)),
         OPTIMISED => Cell::text("With marketing").note("Compared with the control group"),
         "test" => Cell::text("Exploration").note("Offered at random, to learn"),
         "listed" => Cell::text("Lower in the list").note("Responded although another offer led"),
         "follow_up" => Cell::text("Follow-up").note("Offered only after earlier marketing"),
-        id if *report.kind == *"experiment" => Cell::text(label(id)),
-        id => Cell::text("Control group").note(label(id)),
+        id if *report.kind == *"experiment" => Cell::text(id_label(id)),
+        id => Cell::text("Control group").note(id_label(id)),
     };
     let value = format!("Expected value ({})", report.kpi.as_deref().unwrap_or_default());
     Table::new("groups", &report.groups)

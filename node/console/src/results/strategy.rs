@@ -1,10 +1,10 @@
 //! The strategy: the KPI, the learning objective and the levers. A change is tried in a what-if before it is published.
 
 use super::new_experiment::offer_field;
-use super::{label, signed};
+use super::signed;
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{format_count, pluralize};
+use crate::formatting::{format_count, id_label, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
 use crate::page_context::PageContext;
@@ -47,11 +47,11 @@ impl StrategyChange<'_> {
             format!("Priority boost of {name} from {old}\u{a0}% to {new}\u{a0}%")
         };
         match self {
-            StrategyChange::Kpi(kpi) => format!("Switch the KPI to {}", label(kpi)),
+            StrategyChange::Kpi(kpi) => format!("Switch the KPI to {}", id_label(kpi)),
             StrategyChange::Objective("incremental") => "Rank by incremental value".to_owned(),
             StrategyChange::Objective(_) => "Rank by expected value".to_owned(),
             StrategyChange::Group(group, before_after) => {
-                lever(format!("the group {}", label(group)), before_after)
+                lever(format!("the group {}", id_label(group)), before_after)
             }
             StrategyChange::Offer(offer, before_after) => lever(context.formatter.offer(offer), before_after),
         }
@@ -259,9 +259,9 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
     let unlisted = offers.count().saturating_sub(LEVERS_MAX) as u64;
 
     let kpis = playbook.kpis.iter().map(|(id, count)| match playbook.offers.len().saturating_sub(*count) {
-        0 => (id, label(id)),
+        0 => (id, id_label(id)),
         missing_count => {
-            (id, format!("{} (no value for {})", label(id), pluralize(missing_count as u64, "offer")))
+            (id, format!("{} (no value for {})", id_label(id), pluralize(missing_count as u64, "offer")))
         }
     });
     let goal = html! {
@@ -278,7 +278,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         @if !groups.is_empty() {
             h3 { "Groups" }
             div.fields.levers { @for (id, size) in &groups {
-                (form.field(&format!("group.{id}"), &label(id)).unit("%").placeholder("0").hint(&pluralize(*size, "offer")).number())
+                (form.field(&format!("group.{id}"), &id_label(id)).unit("%").placeholder("0").hint(&pluralize(*size, "offer")).number())
             } }
         }
         h3 { "Offers" }
@@ -319,7 +319,7 @@ fn weights_table(context: &PageContext, playbook: &Playbook) -> Markup {
         .column("Offers", |(_, weight)| {
             let scope = &weight.scope;
             let name = scope.offer.as_ref().or(scope.family.as_ref()).or(scope.group.as_ref());
-            Cell::text(name.map_or_else(|| "All".to_owned(), |name| label(name)))
+            Cell::text(name.map_or_else(|| "All".to_owned(), |name| id_label(name)))
         })
         .column("Applies when", |(_, weight)| Cell::text(weight.when.public_text()))
         .column("Effect", |(_, weight)| {

@@ -1,8 +1,8 @@
 //! The texts that experiments vary: those of offers and of journeys' message steps, in each language.
 
-use super::label;
 use crate::api_client::ApiError;
 use crate::form::Form;
+use crate::formatting::id_label;
 use crate::page_context::PageContext;
 use crate::playbook::composer::languages;
 use crate::playbook::{change, journey_path, offer_path};
@@ -138,7 +138,7 @@ pub(super) fn channel<'a>(context: &'a PageContext, key: &str, fallback: &'a str
 pub(super) fn link(context: &PageContext, key: &str) -> Markup {
     match context.formatter.playbook().map(|playbook| locate(playbook, key)) {
         Some((_, id, Some(step))) => {
-            html! { a href=(journey_path(id)) { bdi { (label(id)) ": " (label(step)) } } }
+            html! { a href=(journey_path(id)) { bdi { (id_label(id)) ": " (id_label(step)) } } }
         }
         _ => html! { a href=(offer_path(key)) { bdi { (context.formatter.offer(key)) } } },
     }

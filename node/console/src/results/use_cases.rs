@@ -4,7 +4,8 @@ use super::counted::Figures;
 use super::goal::ListResults;
 use super::period::{Period, RECENT};
 use super::recent::reports;
-use super::{label, report_path};
+use super::report_path;
+use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -29,7 +30,7 @@ pub async fn use_case_table(context: &PageContext) -> Markup {
     let query = Period::query(context);
     let table = Table::new("use_case", &ids)
         .title("Use cases")
-        .column("Use case", |id| Cell::link(label(id), report_path("use_case", id) + &query))
+        .column("Use case", |id| Cell::link(id_label(id), report_path("use_case", id) + &query))
         .column("Customers first reached", |id| count(id, |figures| figures.reached))
         .column("Sent", |id| count(id, |figures| figures.sent))
         .column("Clicked", |id| count(id, |figures| figures.clicked))

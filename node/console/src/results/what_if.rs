@@ -1,11 +1,11 @@
 //! The what-if page for a change of the strategy: the offer mix, the expected value, underserved customers, and a backtest.
 
 use super::strategy::{PATH, StrategyChange, active_playbook, changes};
-use super::{label, rate, signed};
+use super::{rate, signed};
 use crate::api_client::ApiError;
 use crate::chart;
 use crate::form::Form;
-use crate::formatting::{capitalize, format_count, format_decimal, format_duration, pluralize};
+use crate::formatting::{capitalize, format_count, format_decimal, format_duration, id_label, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
 use crate::playbook::change;
@@ -134,7 +134,7 @@ fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample
         let offer = shift.offer.as_ref().and_then(|id| context.formatter.playbook()?.offer(id));
         let group = offer
             .filter(|offer| !offer.group.is_empty())
-            .map_or_else(|| name(shift), |offer| label(&offer.group));
+            .map_or_else(|| name(shift), |offer| id_label(&offer.group));
         let [before, after] = groups.entry(group).or_default();
         (*before, *after) = (*before + shift.before, *after + shift.after);
     }
@@ -154,7 +154,7 @@ fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample
         div.figures {
             (ui::figure("Top offer changes", rate(share(sample.changed)), format!("Of {}", pluralize(sample.decisions, "decision"))))
             @for shift in &sample.values {
-                (figure(&format!("{} per 1,000 decisions", label(&shift.kpi)), [shift.before, shift.after], &per_thousand, 1.0))
+                (figure(&format!("{} per 1,000 decisions", id_label(&shift.kpi)), [shift.before, shift.after], &per_thousand, 1.0))
             }
             (figure("Expected acceptance", [sample.acceptance.before, sample.acceptance.after], &rate, 1.0))
             (figure("Underserved customers", underserved.map(|count| count as f64), &|count| format_decimal(count, 0), -1.0))
@@ -201,7 +201,7 @@ fn backtest(response: &WhatIfAnswer) -> Markup {
     if *decisions == 0 && report.inputs_expired == 0 {
         return html! { p.quiet { "No decision was logged in the last " (period) "." } };
     }
-    let kpi = label(kpi.as_deref().unwrap_or_default());
+    let kpi = id_label(kpi.as_deref().unwrap_or_default());
     html! {
         p { (pluralize(*decisions, "logged decision")) " of the last " (period) " replayed: " strong { (format_count(*changed)) } " get another top offer." }
         @if report.inputs_expired > 0 { p.quiet { (pluralize(report.inputs_expired, "decision")) " skipped: too old to replay." } }

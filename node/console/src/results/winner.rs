@@ -1,8 +1,9 @@
 //! Ends an A/B test of texts by copying one variant's texts to the offers and journeys.
 
 use super::strategy::active_playbook;
-use super::{label, report_path, tested_text};
+use super::{report_path, tested_text};
 use crate::api_client::ApiError;
+use crate::formatting::id_label;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use actix_web::{HttpResponse, web};
@@ -60,7 +61,7 @@ pub(super) async fn adopt(
         Vec::from_iter(items.into_iter().map(|((section, id), item)| ItemEdit::replace(section, &id, item)));
     experiment["enabled"] = false.into();
     edits.push(ItemEdit::replace("experiments", &id, experiment));
-    let summary = format!("Use {} and stop the experiment {}", label(form.text("variant")), label(&id));
+    let summary = format!("Use {} and stop the experiment {}", id_label(form.text("variant")), id_label(&id));
     change::submit_or_fail(
         &context,
         &form,

@@ -4,7 +4,7 @@ use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, RuleV
 use super::{Input, RuleField};
 use crate::audience;
 use crate::form::OFFERS_MAX;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use maud::{Markup, html};
 use playbook::rules::expr::ANY_OFFER;
@@ -114,7 +114,7 @@ impl View<'_> {
         let mut groups: BTreeMap<String, Options> = BTreeMap::new();
         for tag in self.vocabulary.playbook.tags.values().filter(|tag| !self.vocabulary.mask.hides(tag)) {
             let group = tag.governance.as_ref().and_then(|governance| governance.group.as_deref());
-            let options = groups.entry(capitalize(&humanize(group.unwrap_or("attributes")))).or_default();
+            let options = groups.entry(id_label(group.unwrap_or("attributes"))).or_default();
             options.push((format!("t.{}", tag.id), capitalize(&tag.text)));
         }
         groups.values_mut().for_each(|options| options.sort_by(|a, b| a.1.cmp(&b.1)));
@@ -208,7 +208,7 @@ impl View<'_> {
     fn enum_values(&self, tag: Option<&Tag>) -> Options {
         let values =
             tag.into_iter().flat_map(|tag| self.vocabulary.playbook.dictionary.enum_values(tag.number));
-        values.map(|value| (value.to_string(), capitalize(&humanize(value)))).collect()
+        values.map(|value| (value.to_string(), id_label(value))).collect()
     }
 
     fn select(&self, index: usize, first: (&str, &str), mut options: Options) -> Markup {

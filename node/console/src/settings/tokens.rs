@@ -2,7 +2,7 @@
 
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -74,9 +74,8 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
 fn form_page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiError> {
     context.require(Right::Access)?;
     let partners = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.partners);
-    let partners = partners.map(|partner| {
-        (format!("partner:{}", partner.id), format!("Partner: {}", capitalize(&humanize(&partner.id))))
-    });
+    let partners = partners
+        .map(|partner| (format!("partner:{}", partner.id), format!("Partner: {}", id_label(&partner.id))));
     let roles = ROLES.into_iter().map(|(role, label)| (role.to_owned(), label.to_owned())).chain(partners);
     let body = html! {
         (Header::new("New token").back("Access tokens", PATH))

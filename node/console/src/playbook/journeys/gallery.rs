@@ -4,7 +4,7 @@ use super::diagram::Diagram;
 use super::steps;
 use crate::api_client::ApiError;
 use crate::form::{Form, TOKEN_FIELD};
-use crate::formatting::{capitalize, channel, humanize, with_code_spans};
+use crate::formatting::{capitalize, channel, id_label, with_code_spans};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
@@ -169,7 +169,7 @@ fn apply_inputs(document: &mut Json, form: &mut Form) -> Vec<ItemCard> {
                 }
             }
 
-            let name = capitalize(&humanize(&plain_text(&item["id"])));
+            let name = id_label(&plain_text(&item["id"]));
             let title = format!("{}: {name}", capitalize(&review::noun(section)));
             cards.extend((!inputs.is_empty()).then_some(ItemCard { title, inputs }));
         }
@@ -335,7 +335,7 @@ fn item_inputs(section: &str, item: &Json) -> Vec<Input> {
             for (key, _) in
                 item["data"].as_object().into_iter().flatten().filter(|(_, value)| value.is_number())
             {
-                let label = if key == "gb" { "Data (GB)".to_owned() } else { capitalize(&humanize(key)) };
+                let label = if key == "gb" { "Data (GB)".to_owned() } else { id_label(key) };
                 add(&format!("data.{key}"), &label, Kind::Number);
             }
             add("cost", "Cost of one order", Kind::Number);

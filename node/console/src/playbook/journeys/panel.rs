@@ -3,7 +3,7 @@
 use super::answers;
 use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, OFFERS_MAX, unique_slug};
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, humanize, id_label};
 use crate::page_context::PageContext;
 use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
 use crate::playbook::edit::apply_rule;
@@ -142,11 +142,7 @@ impl<'a> Panel<'a> {
             "Within a group, the journey with the highest value is entered.",
             Kind::Formula,
         );
-        let use_cases = self
-            .playbook
-            .use_cases
-            .iter()
-            .map(|use_case| (&use_case.id, capitalize(&humanize(&use_case.id))));
+        let use_cases = self.playbook.use_cases.iter().map(|use_case| (&use_case.id, id_label(&use_case.id)));
         self.add_input("use_case", "Use case", "", choice(use_cases));
     }
 
@@ -266,7 +262,7 @@ impl<'a> Panel<'a> {
                     (true, Some(("add-path".to_owned(), "Add path".to_owned())));
             }
             "order" => {
-                let orders = choice(playbook.orders.keys().map(|id| (id, capitalize(&humanize(id)))));
+                let orders = choice(playbook.orders.keys().map(|id| (id, id_label(id))));
                 self.add_input("order", "Order", "The journey waits for its result.", orders).is_required =
                     true;
                 let hint =
@@ -630,9 +626,7 @@ pub(super) fn value_kind(kind: TagKind, values: &[playbook::Name]) -> Kind {
     match kind {
         TagKind::Int | TagKind::Number => Kind::Number,
         TagKind::Bool => Kind::Flag,
-        TagKind::Enum if !values.is_empty() => {
-            choice(values.iter().map(|value| (value, capitalize(&humanize(value)))))
-        }
+        TagKind::Enum if !values.is_empty() => choice(values.iter().map(|value| (value, id_label(value)))),
         _ => Kind::Text,
     }
 }

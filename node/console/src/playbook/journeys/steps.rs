@@ -4,7 +4,7 @@
 
 use super::{answers, duration};
 use crate::form::unique_slug;
-use crate::formatting::{capitalize, channel, elide_placeholders, humanize};
+use crate::formatting::{capitalize, channel, elide_placeholders, humanize, id_label};
 use crate::page_context::PageContext;
 use crate::playbook::inputs::{set, value_at};
 use crate::rules;
@@ -57,7 +57,7 @@ pub(super) fn text(value: &Json) -> String {
 
 /// The display name for the id of a step or journey.
 pub(super) fn name(id: &Json) -> String {
-    capitalize(&humanize(&text(id)))
+    id_label(&text(id))
 }
 
 pub(super) fn position(item: &Json, id: &str) -> Option<usize> {

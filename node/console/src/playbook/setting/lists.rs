@@ -3,7 +3,7 @@
 use super::forms::{SETTINGS, TYPES};
 use super::view;
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
+use crate::formatting::{capitalize, channel, format_duration, id_label, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::inputs::language_name;
@@ -83,7 +83,7 @@ fn events(context: &PageContext, playbook: &Playbook) -> Markup {
 
 fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("outcomes", &playbook.results.outcomes)
-        .column("Outcome", |outcome| Cell::text(capitalize(&humanize(&outcome.id))))
+        .column("Outcome", |outcome| Cell::text(id_label(&outcome.id)))
         .column("Event", |outcome| Cell::text(outcome.event_type().map_or("Imported purchases", |kind| kind)))
         .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
         .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
@@ -94,9 +94,9 @@ fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
 fn orders(context: &PageContext, playbook: &Playbook) -> Markup {
     let orders = Vec::from_iter(&playbook.orders);
     Table::new("orders", &orders)
-        .column("Order", |(id, _)| Cell::text(capitalize(&humanize(id))))
+        .column("Order", |(id, _)| Cell::text(id_label(id)))
         .column("System", |(_, order)| match voucher_pool_name(&order.to) {
-            Some(pool) => Cell::text("Vouchers").note(capitalize(&humanize(pool))),
+            Some(pool) => Cell::text("Vouchers").note(id_label(pool)),
             None => Cell::text(capitalize(&channel(&order.to))),
         })
         .column("Cost", |(_, order)| {
@@ -131,7 +131,7 @@ fn describe_window(window: CapWindow) -> String {
 
 fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("partners", &playbook.partners)
-        .column("Partner", |partner| Cell::text(capitalize(&humanize(&partner.id))))
+        .column("Partner", |partner| Cell::text(id_label(&partner.id)))
         .column("Attributes", |partner| Cell::count(partner.tags.len() as u64))
         .column("Smallest audience", |partner| Cell::count(partner.audience_min))
         .actions(|partner| {
@@ -144,7 +144,7 @@ fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
 
 fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("layouts", &playbook.layouts)
-        .column("Layout", |id| Cell::text(capitalize(&humanize(id))))
+        .column("Layout", |id| Cell::text(id_label(id)))
         .actions(|id| edit::link(context, "layouts", id))
         .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
         .render(context)
@@ -152,7 +152,7 @@ fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
 
 fn pauses(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("pauses", &playbook.pauses)
-        .column("Pause", |pause| Cell::text(capitalize(&humanize(&pause.id))))
+        .column("Pause", |pause| Cell::text(id_label(&pause.id)))
         .column("Lasts while", |pause| Cell::text(rules::sentence(context, pause.when.public_text())))
         .actions(|pause| edit::link(context, "pauses", &pause.id))
         .empty(ui::empty(

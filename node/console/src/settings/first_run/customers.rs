@@ -3,7 +3,7 @@
 use super::{PATH, step_page};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize};
+use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use crate::{customer, import};
 use actix_web::http::Method;
@@ -109,7 +109,7 @@ fn page(context: &PageContext, form: &Form) -> HttpResponse {
             .formatter
             .playbook()
             .map_or(&[][..], |playbook| playbook.dictionary.enum_values(tag.number));
-        let choices = values.iter().map(|value| (&**value, capitalize(&humanize(value))));
+        let choices = values.iter().map(|value| (&**value, id_label(value)));
         let field = form.field(&name, &label);
         match tag.kind {
             TagKind::Int | TagKind::Number => field.number(),
