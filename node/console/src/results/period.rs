@@ -127,9 +127,9 @@ impl Period {
 pub(super) fn period_name(period: &str) -> String {
     match period.split_once("-Q") {
         Some((year, quarter)) => format!("Q{quarter} {year}"),
-        None => {
-            format!("{period}-01").parse().map_or_else(|_| period.to_owned(), |day| format_date(day, "%B %Y"))
-        }
+        None => format!("{period}-01")
+            .parse()
+            .map_or_else(|_| period.to_owned(), |day: Date| day.strftime("%B %Y").to_string()),
     }
 }
 
@@ -144,11 +144,7 @@ pub(super) fn format_day_range(from: &str, to: &str) -> String {
 
 /// Reformats an ISO date from the API.
 pub(super) fn format_day(day: &str, format: &str) -> String {
-    day.parse().map_or_else(|_| day.to_owned(), |day| format_date(day, format))
-}
-
-fn format_date(day: Date, format: &str) -> String {
-    day.strftime(format).to_string()
+    day.parse().map_or_else(|_| day.to_owned(), |day: Date| day.strftime(format).to_string())
 }
 
 #[cfg(test)]
