@@ -91,10 +91,7 @@ impl<'a, T> Table<'a, T> {
         let status = Rc::new(status);
         let filter_status = Rc::clone(&status);
         self.grid.status = Some(Box::new(move |index| filter_status(&rows[index]).0));
-        self.column(title, move |row| {
-            let (text, tone) = status(row);
-            Cell::markup(text, ui::badge(text, tone))
-        })
+        self.column(title, move |row| Cell::badge(status(row)))
     }
 
     /// Links and buttons for a row's menu.

@@ -63,9 +63,9 @@ fn tables(context: &PageContext, response: &RecentEventsAnswer) -> Markup {
         .column("Time", |event| Cell::markup(event.at.0, context.formatter.timestamp_with_seconds(event.at)))
         .column("Customer (pseudonym)", |event| Cell::text(text(&event.customer)))
         .column("Result", |event| {
-            let (label, tone) =
+            let result =
                 if event.code.is_some() { ("Rejected", Tone::Bad) } else { ("Accepted", Tone::Good) };
-            Cell::markup(label, ui::badge(label, tone)).note(text(&event.detail))
+            Cell::badge(result).note(text(&event.detail))
         })
         .column("Node", |event| Cell::text(&event.node))
         .empty(ui::empty("No events in the last hour", "Under load, accepted events are sampled.", ""));

@@ -77,7 +77,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         let has_customers = |report: &&ResultsAnswer| report.groups.iter().any(|group| group.customers > 0);
         let Some(report) = report.as_ref().filter(has_customers) else { return Cell::none() };
         let (text, tone, _) = conclusion(report, is_running(&context, experiment, Some(report)));
-        Cell::markup(&text, ui::badge(&text, tone))
+        Cell::badge((text.as_str(), tone))
     };
     let customers = |(_, report): &ExperimentWithReport<'_>| {
         Cell::count(report.iter().flat_map(|report| &report.groups).map(|group| group.customers).sum())
@@ -375,7 +375,7 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .column("Variant", |(_, comparison)| Cell::text(id_label(comparison.group)))
         .column("Difference", |(_, comparison)| comparison.difference_cell())
         .column("95 % interval of the difference", |(_, comparison)| comparison.interval_cell())
-        .column("Verdict", |(_, comparison)| comparison.verdict.cell())
+        .column("Verdict", |(_, comparison)| Cell::badge(comparison.verdict.status()))
         .render(context)
 }
 

@@ -54,10 +54,6 @@ impl Verdict {
     pub fn badge(self) -> Markup {
         ui::badge(self.status().0, self.status().1)
     }
-
-    pub fn cell(self) -> Cell {
-        Cell::markup(self.status().0, self.badge())
-    }
 }
 
 /// One metric of a group, compared with the baseline group.
@@ -312,8 +308,8 @@ pub(super) fn net_columns<'a, T>(
         .column("95 % low", amount(|net| net.interval()[0]))
         .column("95 % high", amount(|net| net.interval()[1]))
         .column("Verdict", move |row| match net(row).map(Verdict::from_net_value) {
-            Some(Some(verdict)) => verdict.cell(),
-            Some(None) => Cell::markup(COSTS_ONLY, ui::badge(COSTS_ONLY, Tone::Neutral)),
+            Some(Some(verdict)) => Cell::badge(verdict.status()),
+            Some(None) => Cell::badge((COSTS_ONLY, Tone::Neutral)),
             None => Cell::none(),
         })
 }
@@ -346,7 +342,7 @@ pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Optio
         })
         .column(if is_adjusted { "Adjusted difference" } else { "Difference" }, Lift::difference_cell)
         .column("95 % interval of the difference", Lift::interval_cell)
-        .column("Verdict", |comparison| comparison.verdict.cell());
+        .column("Verdict", |comparison| Cell::badge(comparison.verdict.status()));
     if is_adjusted {
         table = table.column("Unadjusted", Lift::plain_cell);
     }

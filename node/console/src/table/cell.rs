@@ -3,6 +3,7 @@
 #![allow(clippy::needless_pass_by_value, reason = "cells take literals, names and temporary strings")]
 
 use crate::formatting::{Formatter, format_decimal, percent};
+use crate::ui::{self, Tone};
 use maud::{Markup, Render, html};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
@@ -51,6 +52,10 @@ impl Cell {
     /// `text` is sorted and exported.
     pub fn markup(text: impl ToString, display: Markup) -> Cell {
         Cell::new(text.to_string(), None, CellFormat::Markup(display))
+    }
+
+    pub fn badge((text, tone): (&str, Tone)) -> Cell {
+        Cell::markup(text, ui::badge(text, tone))
     }
 
     /// `value` is sorted and exported.
