@@ -1,6 +1,6 @@
 //! Audit log entries, as stored and returned.
 
-use crate::limits::FieldError;
+use crate::limits::{FieldError, check_limit};
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The default page size.
 const PAGE_ENTRIES: i64 = 100;
 /// The maximum page size.
-const PAGE_ENTRIES_MAX: i64 = 1_000;
+const PAGE_ENTRIES_MAX: usize = 1_000;
 
 /// An audit log entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -81,11 +81,7 @@ pub struct AuditQuery {
 impl AuditQuery {
     /// The validated page size.
     pub fn entries_max(&self) -> Result<usize, FieldError> {
-        let limit = self.limit.unwrap_or(PAGE_ENTRIES);
-        let valid_limit =
-            (1..=PAGE_ENTRIES_MAX).contains(&limit).then(|| usize::try_from(limit).ok()).flatten();
-        valid_limit
-            .ok_or_else(|| FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ENTRIES_MAX}")))
+        check_limit(self.limit.unwrap_or(PAGE_ENTRIES), PAGE_ENTRIES_MAX)
     }
 }
 

@@ -89,10 +89,7 @@ pub enum DirectionWord {
 impl DecisionQuestion {
     /// Validates the body and converts it to the engine's request.
     pub fn into_request(mut self) -> Result<DecisionRequest, FieldError> {
-        let limit = usize::try_from(self.limit.unwrap_or(ITEMS_MAX as i64)).unwrap_or(0);
-        if !(1..=ITEMS_MAX).contains(&limit) {
-            return Err(FieldError::new("bad_limit", format!("limit must be 1 to {ITEMS_MAX}")));
-        }
+        let limit = limits::check_limit(self.limit.unwrap_or(ITEMS_MAX as i64), ITEMS_MAX)?;
         self.check_names()?;
 
         let context = self.context.take().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use crate::cursor::checksum;
 use crate::enums::EnumStr;
-use crate::limits::FieldError;
+use crate::limits::{FieldError, check_limit};
 use crate::strict;
 use crate::time::Time;
 use engine::state::fact::{DecodedFact, FactKind, decode, has_kind};
@@ -103,11 +103,7 @@ impl FactsQuery {
 
     /// The validated `limit`.
     pub fn lines_max(&self) -> Result<Option<u64>, FieldError> {
-        match self.limit.map(u64::try_from) {
-            None => Ok(None),
-            Some(Ok(lines @ 1..=FACTS_PAGE_MAX)) => Ok(Some(lines)),
-            Some(_) => Err(FieldError::new("bad_limit", format!("limit must be 1 to {FACTS_PAGE_MAX}"))),
-        }
+        self.limit.map(|limit| check_limit(limit, FACTS_PAGE_MAX)).transpose()
     }
 }
 

@@ -5,7 +5,7 @@ use crate::cursor::read_row_cursor;
 use crate::customer::{ContactAnswer, CustomerAnswer};
 use crate::decision::DecisionAnswer;
 use crate::fact::FactAnswer;
-use crate::limits::FieldError;
+use crate::limits::{FieldError, check_limit};
 use crate::plan::LedgerEntryAnswer;
 use crate::strict;
 use crate::time::Time;
@@ -49,10 +49,7 @@ impl PageQuery {
     /// # Errors
     /// `bad_limit`, `bad_cursor`, or `bad_query` if `to` is before `from`.
     pub fn page(&self) -> Result<storage::Page, FieldError> {
-        let rows_max = usize::try_from(self.limit.unwrap_or(PAGE_ROWS as i64)).unwrap_or(0);
-        if !(1..=PAGE_ROWS_MAX).contains(&rows_max) {
-            return Err(FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ROWS_MAX}")));
-        }
+        let rows_max = check_limit(self.limit.unwrap_or(PAGE_ROWS as i64), PAGE_ROWS_MAX)?;
         let after = self.cursor.as_deref().map(read_row_cursor).transpose()?;
         let from_ms = self.from.map_or(i64::MIN, |at| at.0.ms());
         let to_ms = self.to.map_or(i64::MAX, |at| at.0.ms());

@@ -3,6 +3,7 @@
 //! Customer ids have their own limit ([`playbook::base::customer_id::CustomerId`]).
 
 use playbook::base::value_map::ValueMap;
+use std::fmt::Display;
 
 /// The maximum length of channel, placement and purpose names, as in playbooks.
 pub const NAME_BYTES_MAX: usize = 128;
@@ -89,6 +90,15 @@ pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
         )),
         _ => Ok(()),
     }
+}
+
+/// Checks a request's `limit`, and returns it in the type of its maximum.
+pub(crate) fn check_limit<T>(limit: i64, limit_max: T) -> Result<T, FieldError>
+where
+    T: TryFrom<i64> + Copy + PartialOrd + Display,
+{
+    let valid = T::try_from(limit).ok().filter(|converted| limit > 0 && *converted <= limit_max);
+    valid.ok_or_else(|| FieldError::new("bad_limit", format!("limit must be 1 to {limit_max}")))
 }
 
 /// Checks the size of a decision's context.

@@ -1,6 +1,6 @@
 //! The latest events that the nodes received, with their outcomes.
 
-use crate::limits::{FieldError, elide_middle};
+use crate::limits::{FieldError, check_limit, elide_middle};
 use crate::strict;
 use crate::time::Time;
 use schemars::JsonSchema;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// The default number of events per response.
 const LIMIT_DEFAULT: i64 = 50;
 /// The maximum number of events per response.
-const LIMIT_MAX: i64 = 200;
+const LIMIT_MAX: usize = 200;
 
 /// Filters for the latest events.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -32,10 +32,7 @@ pub struct RecentEventsQuery {
 impl RecentEventsQuery {
     /// The validated `limit`.
     pub fn limit(&self) -> Result<usize, FieldError> {
-        match self.limit.unwrap_or(LIMIT_DEFAULT) {
-            limit @ 1..=LIMIT_MAX => Ok(usize::try_from(limit).unwrap_or_default()),
-            _ => Err(FieldError::new("bad_limit", format!("limit must be 1 to {LIMIT_MAX}"))),
-        }
+        check_limit(self.limit.unwrap_or(LIMIT_DEFAULT), LIMIT_MAX)
     }
 }
 

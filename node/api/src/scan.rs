@@ -2,7 +2,7 @@
 
 use crate::cursor::parse_store_cursor;
 use crate::lenient;
-use crate::limits::FieldError;
+use crate::limits::{FieldError, check_limit};
 use crate::outbound::UnsentAnswer;
 use crate::strict;
 use crate::time::Time;
@@ -17,7 +17,7 @@ pub const SAMPLE_CUSTOMERS: u64 = 100_000;
 /// The default number of customers per page.
 const PAGE_ROWS_DEFAULT: i64 = 200;
 /// Maximum customers per page: a few megabytes, and tens of milliseconds of CPU time.
-const PAGE_ROWS_MAX: i64 = 1_000;
+const PAGE_ROWS_MAX: usize = 1_000;
 /// Maximum parts into which a caller may split a scan.
 const PARTS_MAX: i64 = 4_096;
 
@@ -101,12 +101,9 @@ impl EngagedQuery {
 
 /// Validates a limit and a cursor.
 pub(super) fn parse_page(limit: Option<i64>, cursor: Option<&String>) -> Result<ScanPage, FieldError> {
-    let limit = limit.unwrap_or(PAGE_ROWS_DEFAULT);
-    if !(1..=PAGE_ROWS_MAX).contains(&limit) {
-        return Err(FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ROWS_MAX}")));
-    }
+    let rows_max = check_limit(limit.unwrap_or(PAGE_ROWS_DEFAULT), PAGE_ROWS_MAX)?;
     let after = cursor.map(|cursor| parse_store_cursor(cursor)).transpose()?;
-    Ok(ScanPage::full_range(after, limit as usize))
+    Ok(ScanPage::full_range(after, rows_max))
 }
 
 /// Validates paging parameters. Without `part` and `parts`, the page covers the full token range.
