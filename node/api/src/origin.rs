@@ -2,6 +2,7 @@
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
+use crate::import::is_zero;
 use crate::report::ShareAnswer;
 use crate::time::Time;
 use playbook::Name;
@@ -108,10 +109,6 @@ pub struct PlaybookUse {
     pub at: Time,
     /// The playbook's id, which `POST /v1/message-previews` accepts.
     pub playbook: Name,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 impl MessageTotals {
