@@ -182,16 +182,11 @@ fn summarise(arm: &str, counts: &ArmCounts, lift: Option<&Lift>, control: Option
         return format!("{arm}: {share}; too few have accepted to compare it with {control}");
     };
     let range = format!("{} to {}", percent(lift.lower), percent(lift.upper));
-    match lift.verdict() {
-        "better" => format!("{arm}: {share}, {} against {control} ({range}): better", percent(lift.gain)),
-        "worse" => format!("{arm}: {share}, {} against {control} ({range}): worse", percent(lift.gain)),
-        _ => {
-            format!(
-                "{arm}: {share}, {} against {control} ({range}): not statistically significant",
-                percent(lift.gain)
-            )
-        }
-    }
+    let verdict = match lift.verdict() {
+        verdict @ ("better" | "worse") => verdict,
+        _ => "not statistically significant",
+    };
+    format!("{arm}: {share}, {} against {control} ({range}): {verdict}", percent(lift.gain))
 }
 
 #[cfg(test)]
