@@ -143,9 +143,8 @@ impl fmt::Display for RowFile {
 /// Selects the one table that matches the schema, skipping sheets of remarks or lookup lists. Several matches are an error, so that no
 /// data is silently dropped.
 fn select_table(input: &Input, mapping: &Mapping, schema: &TableSchema) -> Result<(Text, Table), TableError> {
-    let detect = |text: &Text| {
-        Table::detect_parallel(input.threads, &*text.open, text.format.clone(), mapping, schema)
-    };
+    let detect =
+        |text: &Text| Table::detect(input.threads, &*text.open, text.format.clone(), mapping, schema);
     if let [text] = &input.texts[..] {
         return Ok((text.clone(), detect(text)?));
     }

@@ -77,21 +77,11 @@ struct Observations {
 }
 
 impl Table {
-    /// Detects the settings that the mapping omits.
+    /// Detects the settings that the mapping omits. Parses on `threads` threads, both here and in [`Table::rows`].
     ///
     /// # Errors
     /// [`TableError::Format`] if the format is invalid or ambiguous.
     pub fn detect(
-        reopen: &Reopen<'_>,
-        text: TextFormat,
-        mapping: &Mapping,
-        subject: &TableSchema,
-    ) -> Result<Table, TableError> {
-        Table::detect_parallel(1, reopen, text, mapping, subject)
-    }
-
-    /// Like [`Table::detect`], but parses on `threads` threads, both here and in [`Table::rows`].
-    pub fn detect_parallel(
         threads: usize,
         reopen: &Reopen<'_>,
         text: TextFormat,
@@ -642,7 +632,7 @@ mod tests {
     fn read(file: &str, mapping: &str) -> Result<Vec<String>, String> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.to_owned()))) };
         let mapping = if mapping.is_empty() { Mapping::default() } else { Mapping::parse(mapping).unwrap() };
-        let table = Table::detect(&reopen, TextFormat::plain(), &mapping, &tags())
+        let table = Table::detect(1, &reopen, TextFormat::plain(), &mapping, &tags())
             .map_err(|error| error.to_string())?;
         let describe = |row: io::Result<Row>| match row.unwrap() {
             Row::Ready(row) => {
@@ -713,8 +703,7 @@ mod tests {
         let file = format!("customer;name;bill\n{}last;x;0,5", (1..9_000).map(record).collect::<String>());
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.clone()))) };
         let [sequential, parallel] = [1, 3].map(|threads| {
-            let table =
-                Table::detect_parallel(threads, &reopen, TextFormat::plain(), &Mapping::default(), &tags());
+            let table = Table::detect(threads, &reopen, TextFormat::plain(), &Mapping::default(), &tags());
             let describe = |row: io::Result<Row>| match row.unwrap() {
                 Row::Ready(row) => (row.line, String::from_utf8(row.json).unwrap()),
                 Row::Rejected(reject) => (reject.line, reject.code),
@@ -735,7 +724,7 @@ mod tests {
 
     fn detect(file: &str, mapping: &Mapping, subject: &TableSchema) -> Table {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.to_owned()))) };
-        Table::detect(&reopen, TextFormat::plain(), mapping, subject).unwrap()
+        Table::detect(1, &reopen, TextFormat::plain(), mapping, subject).unwrap()
     }
 
     #[test]
