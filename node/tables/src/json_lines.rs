@@ -4,6 +4,7 @@ use crate::TableError;
 use crate::cell_values::was_converted_to_number;
 use crate::column_plan::TableSchema;
 use crate::column_plan::json_fields::FieldPlan;
+use crate::column_plan::records::from_json;
 use crate::consent_line::normalize;
 use crate::fields::RowKind;
 use crate::mapping::Mapping;
@@ -123,8 +124,9 @@ impl JsonLines {
             _ => serde_json::from_str(text).map_err(bad_json)?,
         };
 
-        if let Some(reject) =
-            self.mapping.filter.as_ref().and_then(|filter| Reject::from_json_filter(line, &fields, filter))
+        if let Some(filter) = &self.mapping.filter
+            && let Some(reject) =
+                Reject::from_filter(line, filter.passes_record(&from_json(fields.clone().into())))
         {
             return Err(reject);
         }

@@ -1,10 +1,7 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
 use crate::cell_values::is_corrupt_customer_id;
-use crate::column_plan::records::from_json;
 use playbook::base::customer_id::CustomerId;
-use playbook::sources::RecordFilter;
-use serde_json::{Map, Value};
 
 /// The result of parsing one row.
 #[derive(Debug)]
@@ -80,15 +77,6 @@ impl Reject {
             Ok(false) => Some(Reject::new(line, Reject::FILTERED, String::new())),
             Err(detail) => Some(Reject::new(line, "bad_value", detail)),
         }
-    }
-
-    /// The same for a line of JSON.
-    pub(crate) fn from_json_filter(
-        line: u64,
-        fields: &Map<String, Value>,
-        filter: &RecordFilter,
-    ) -> Option<Reject> {
-        Reject::from_filter(line, filter.passes_record(&from_json(fields.clone().into())))
     }
 
     /// Creates a rejection without a customer, original text or cell.
