@@ -191,11 +191,7 @@ impl RecordPlan {
             match value {
                 None | Some(Value::Null) if index == 0 => {
                     let name = if path == KEY_PATH { "the record's key" } else { path.as_str() };
-                    return Err(CellError {
-                        code,
-                        detail: format!("{name} is missing; it is the customer's id"),
-                        cell: None,
-                    });
+                    return Err(CellError::new(code, format!("{name} is missing; it is the customer's id")));
                 }
                 None => cells.push_absent(),
                 Some(Value::Null) if is_short_form => cells.push_absent(),
@@ -214,11 +210,11 @@ impl RecordPlan {
                     let detail = format!(
                         "{path} is a decimal in binary; set the connector's decimal.handling.mode to string"
                     );
-                    return Err(CellError { code, detail, cell: None });
+                    return Err(CellError::new(code, detail));
                 }
                 Some(other) => {
                     let detail = format!("{path} is {}, not a text or a whole number", other.kind());
-                    return Err(CellError { code, detail, cell: None });
+                    return Err(CellError::new(code, detail));
                 }
             }
         }
