@@ -1,5 +1,6 @@
 //! Recognises special cell values: null markers, booleans, and ids that were converted to numbers.
 
+use crate::numbers::is_digits;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::typed_text::is_invisible;
 
@@ -109,7 +110,6 @@ pub fn is_totals_label(cell: &str) -> bool {
 
 /// Whether an id was corrupted by conversion to a number: `4.91703E+11`, `49170001.0`, `49,170,001`.
 pub fn was_converted_to_number(id: &str) -> bool {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !id.starts_with(|first: char| first.is_ascii_digit()) {
         return false;
     }
@@ -117,14 +117,14 @@ pub fn was_converted_to_number(id: &str) -> bool {
         Some((digits, exponent)) => {
             let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, "0"));
             let exponent = exponent.strip_prefix('+').filter(|digits| digits.len() >= 2);
-            is_number(whole) && is_number(fraction) && exponent.is_some_and(is_number)
+            is_digits(whole) && is_digits(fraction) && exponent.is_some_and(is_digits)
         }
         None => {
             let mut groups = id.split(',');
-            let is_grouped = groups.next().is_some_and(|first| first.len() <= 3 && is_number(first))
+            let is_grouped = groups.next().is_some_and(|first| first.len() <= 3 && is_digits(first))
                 && id.contains(',')
-                && groups.all(|group| group.len() == 3 && is_number(group));
-            is_grouped || id.strip_suffix(".0").is_some_and(is_number)
+                && groups.all(|group| group.len() == 3 && is_digits(group));
+            is_grouped || id.strip_suffix(".0").is_some_and(is_digits)
         }
     }
 }
@@ -137,8 +137,7 @@ pub fn is_corrupt_customer_id(id: &str) -> bool {
 /// Returns `30024` for `30024.000`, and anything but such a whole number as it is.
 pub fn without_zero_fraction(text: &str) -> &str {
     let Some((whole, fraction)) = text.split_once(['.', ',']) else { return text };
-    let digits = whole.strip_prefix('-').unwrap_or(whole);
-    let is_integer = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+    let is_integer = is_digits(whole.strip_prefix('-').unwrap_or(whole));
     if is_integer && fraction.bytes().all(|byte| byte == b'0') { whole } else { text }
 }
 

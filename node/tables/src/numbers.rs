@@ -100,7 +100,7 @@ fn is_plain(cell: &str, decimal: Decimal) -> bool {
     }
 }
 
-fn is_digits(text: &str) -> bool {
+pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
