@@ -250,10 +250,7 @@ impl ColumnPlan {
                 ..PlannedColumn::new(index, name, rule, subject)?
             });
         }
-        for (field, literal) in &mapping.constants {
-            let constant = PlannedColumn::constant(field, literal, mapping, subject);
-            columns.push(constant.map_err(|error| format!("constants: {error}"))?);
-        }
+        columns.extend(PlannedColumn::constants(mapping, subject)?);
         if !columns.iter().any(|column| column.section != RowSection::TopLevel)
             && subject.kind == RowKind::Tags
         {
@@ -513,20 +510,19 @@ impl PlannedColumn {
         })
     }
 
-    /// A constant, parsed once as the type of its field. It uses YAML's number format, regardless of the file's.
-    fn constant(
-        field: &str,
-        literal: &str,
-        mapping: &Mapping,
-        subject: &TableSchema,
-    ) -> Result<Self, String> {
-        let mut column = PlannedColumn::new(0, field, ValueColumn::new(field), subject)?;
-        column.dates = mapping.dates.unwrap_or_default();
-        let value = column.read(literal, &mapping.booleans).map_err(|error| error.detail)?;
-        let value = value
-            .into_json(column.kind, mapping.zone.as_ref())
-            .ok_or_else(|| format!("{field} has no value"))?;
-        Ok(PlannedColumn { constant: Some(value), ..column })
+    /// The mapping's constants, each parsed once as the type of its field. They use YAML's number format, regardless of the file's.
+    fn constants(mapping: &Mapping, subject: &TableSchema) -> Result<Vec<Self>, String> {
+        let parse = |field: &str, literal: &str| -> Result<Self, String> {
+            let mut column = PlannedColumn::new(0, field, ValueColumn::new(field), subject)?;
+            column.dates = mapping.dates.unwrap_or_default();
+            let value = column.read(literal, &mapping.booleans).map_err(|error| error.detail)?;
+            let value = value
+                .into_json(column.kind, mapping.zone.as_ref())
+                .ok_or_else(|| format!("{field} has no value"))?;
+            Ok(PlannedColumn { constant: Some(value), ..column })
+        };
+        let constants = mapping.constants.iter().map(|(field, literal)| parse(field, literal));
+        constants.collect::<Result<_, _>>().map_err(|error| format!("constants: {error}"))
     }
 
     /// Whether its values are read from its cells, and not looked up or constant.

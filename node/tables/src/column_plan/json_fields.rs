@@ -54,16 +54,12 @@ impl FieldPlan {
             schema.declared_fields.names().chain(schema.kind.built_in_fields().iter().map(|field| field.0));
         let formatted = names.filter_map(|name| plan(name, ValueColumn::new(name)).ok()).filter(has_format);
 
-        let constants = mapping.constants.iter().map(|(field, literal)| {
-            PlannedColumn::constant(field, literal, mapping, schema)
-                .map_err(|error| format!("constants: {error}"))
-        });
         Ok(FieldPlan {
             kind: schema.kind,
             mapping: mapping.clone(),
             listed: listed.collect(),
             formatted: formatted.map(|column| (column.name.clone(), column)).collect(),
-            constants: constants.collect::<Result<_, _>>()?,
+            constants: PlannedColumn::constants(mapping, schema)?,
         })
     }
 
