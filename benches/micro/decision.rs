@@ -207,10 +207,9 @@ fn run_workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, qu
     );
     let cold = interleaved(&[methods[1].1, methods[2].1], customers.len(), 1, if quick { 1 } else { 2 })[1];
     println!(
-        "{name}: {:.1} % of {} offers pass; compiled index {} bytes an offer",
+        "{name}: {:.1} % of {} offers pass",
         passing / catalogue.playbook.offers.len() as f64 * 100.0,
         catalogue.playbook.offers.len(),
-        catalogue.playbook.index.bytes() / catalogue.playbook.offers.len()
     );
     for ((method, _), median) in methods.iter().zip(&medians) {
         let micros = median.as_secs_f64() * 1e6;

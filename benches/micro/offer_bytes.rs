@@ -9,6 +9,7 @@ mod files;
 use compiler::compile::{CompiledPlaybook, compile, from_canonical};
 use peak_alloc::PeakAlloc;
 use playbook::Dictionary;
+use playbook::index::OfferIndex;
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
@@ -16,9 +17,12 @@ static ALLOCATOR: PeakAlloc = PeakAlloc;
 /// Returns the heap bytes of a copy of the playbook, and those of its index.
 fn heap_bytes(compiled: &CompiledPlaybook) -> (usize, usize) {
     let before = ALLOCATOR.current_usage();
-    let copy =
+    let mut copy =
         from_canonical(&compiled.canonical, &compiled.playbook.dictionary).expect("the playbook is valid");
-    (ALLOCATOR.current_usage() - before, copy.index.bytes())
+    let with_index = ALLOCATOR.current_usage();
+
+    copy.index = OfferIndex::default();
+    (with_index - before, with_index - ALLOCATOR.current_usage())
 }
 
 fn main() {

@@ -121,26 +121,6 @@ impl OfferIndex {
             orders: ByName::new(offers, order_key),
         }
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.validity_classes.bytes()
-            + self.contact_classes.bytes()
-            + self.scopes.bytes()
-            + self.slots.bytes()
-            + self.rules.bytes()
-            + self.affinity.bytes()
-            + size_of_val(self.templates.words())
-            + self.shared_templates.bytes()
-            + self.plain_texts.bytes()
-            + self.values.bytes()
-            + size_of_val(&*self.tie_keys)
-            + self.ids.bytes()
-            + [&self.families, &self.groups, &self.owners, &self.orders]
-                .map(ByName::bytes)
-                .iter()
-                .sum::<usize>()
-    }
 }
 
 /// The id of the offer's order, or else its own.

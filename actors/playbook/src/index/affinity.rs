@@ -88,10 +88,6 @@ impl PostingLists {
     fn quantised_weight(&self, ix: u32, position: usize) -> f64 {
         f64::from(self.split.steps(self.words[position])) * f64::from(self.steps[ix as usize])
     }
-
-    fn bytes(&self) -> usize {
-        (self.starts.len() + self.steps.len() + self.words.len()) * 4
-    }
 }
 
 /// A transformed tag value, or a purchase, that offers assign a weight to.
@@ -300,17 +296,6 @@ impl AffinityIndex {
                 FeatureTransform::Bought(product) => Affinity::Bought { product, weight },
             }
         })
-    }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        (self.features.len() + self.distinct.len()) * size_of::<Feature>()
-            + self.distinct_of.len() * 4
-            + self.products.len() * size_of::<(Name, u32)>()
-            + (self.row_starts.len() + self.row_features.len()) * 4
-            + self.row_weights.len() * size_of::<f64>()
-            + self.postings.bytes()
-            + self.slack.len() * 4
     }
 }
 

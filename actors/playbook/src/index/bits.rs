@@ -116,18 +116,9 @@ impl Bits {
         set_bits(self.0.iter().zip(&other.0).map(|(word, other)| word & other))
     }
 
-    /// The words, 64 offers each.
-    pub fn words(&self) -> &[u64] {
-        &self.0
-    }
-
     /// The allocated capacity, in words.
     pub fn capacity(&self) -> usize {
         self.0.capacity()
-    }
-
-    fn bytes(&self) -> usize {
-        self.0.len() * 8
     }
 }
 
@@ -207,15 +198,6 @@ impl OfferSet {
                     inside
                 })
                 .count(),
-        }
-    }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        match self {
-            OfferSet::All => 0,
-            OfferSet::Dense(bits) => bits.bytes(),
-            OfferSet::Sparse(list) => list.len() * 4,
         }
     }
 }

@@ -62,11 +62,6 @@ impl Classes {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.0.iter().map(|class| class.members.bytes() + size_of::<Class>()).sum()
-    }
 }
 
 /// How a set of rules uses one offer field, such as `c.family` or `c.offer`.
@@ -202,11 +197,6 @@ impl Scopes {
     pub fn representatives(&self) -> &[u32] {
         &self.representatives
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        (self.class_of.len() + self.representatives.len()) * 4
-    }
 }
 
 /// A hash table from offer id to index. Binary search would miss the cache at every step.
@@ -228,11 +218,6 @@ impl ById {
     pub fn find(&self, offers: &[Offer], id: &str) -> Option<usize> {
         self.0.find(xxh3_64(id.as_bytes()), |ix| *offers[*ix as usize].id == *id).map(|ix| *ix as usize)
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.0.allocation_size()
-    }
 }
 
 /// Offer indices sorted by a name field, for finding all offers with the same value.
@@ -253,11 +238,6 @@ impl ByName {
         let from = self.0.partition_point(|ix| text(ix) < key);
         let length = self.0[from..].partition_point(|ix| text(ix) == key);
         &self.0[from..from + length]
-    }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.0.len() * 4
     }
 }
 

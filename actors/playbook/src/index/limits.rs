@@ -114,13 +114,6 @@ impl RangeIndex {
             side.insert(side.offers.len(), set);
         }
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        let set = self.intervals.first().map_or(0, |interval| interval.fail.words().len() * 8);
-        (self.upper.limits.len() + self.lower.limits.len()) * 12
-            + self.intervals.len() * (set + size_of::<Interval>() + 8)
-    }
 }
 
 #[cfg(test)]

@@ -111,22 +111,6 @@ impl RuleIndex {
     pub fn failed_by_owning(&self, product: &str) -> Option<&[OfferSet; 3]> {
         self.owned.get(product)
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        let group = |group: &PredicateGroup| {
-            let others =
-                group.others.iter().map(|(_, members)| members.bytes() + size_of::<(Test, OfferSet)>());
-            size_of::<PredicateGroup>()
-                + group.unknown_if_missing.bytes()
-                + group.fail_if_missing.bytes()
-                + group.limits.bytes()
-                + others.sum::<usize>()
-        };
-        let owned = self.owned.values().flatten().map(|members| members.bytes() + size_of::<OfferSet>());
-        let shared = self.shared.iter().map(|shared| shared.offers.bytes() + size_of::<SharedExpr>());
-        self.groups.iter().map(group).sum::<usize>() + owned.sum::<usize>() + shared.sum::<usize>()
-    }
 }
 
 /// Whether any of these `c.*` fields depends on the offer.

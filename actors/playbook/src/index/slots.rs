@@ -67,11 +67,6 @@ impl TagSlots {
         }
     }
 
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.slots.len() * size_of::<TagSlot>() + self.ages_max_ms.len() * size_of::<Option<i64>>()
-    }
-
     fn slot_mut(&mut self, tag: TagNumber) -> &mut TagSlot {
         let ix = tag.0 as usize;
         if ix >= self.slots.len() {

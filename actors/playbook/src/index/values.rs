@@ -132,9 +132,4 @@ impl ValueIndex {
             formula_of,
         }
     }
-
-    /// Bytes on the heap.
-    pub fn bytes(&self) -> usize {
-        self.rows.bytes() + size_of_val(&*self.plain_ceilings) + self.formula_of.len() * 16
-    }
 }
