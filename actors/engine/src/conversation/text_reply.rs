@@ -13,6 +13,7 @@ use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Response, TextReply, Turn, idempotency};
 use crate::journeys::question::GivenAnswer;
 use crate::offers::response_window::REPEATED;
+use crate::rendering::localiser::text_of;
 use crate::state::{Contact, ContactEntry, Customer, FingerprintMatch, IdHash};
 use owner::{Owner, OwnerKind};
 use playbook::base::case_folding::is_same_name;
@@ -24,7 +25,7 @@ use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::word::InternedStr;
 use playbook::lawful::is_service;
 use playbook::replies::{REPLY_EVENT, ReplyIntent};
-use playbook::{Name, Playbook, TagValue, Value};
+use playbook::{Name, Playbook, Value};
 
 /// The event source of replies, which is part of their deduplication key.
 const EVENT_SOURCE: &str = "reply";
@@ -325,13 +326,7 @@ impl Customer {
     /// The customer's language, from the playbook's language tag.
     fn language(&self, playbook: &Playbook) -> Option<Name> {
         let tag = playbook.languages.tag?;
-        match self.tags.get(tag).map(|entry| &entry.value)? {
-            TagValue::Text(text) => Some(Name::from(&**text)),
-            TagValue::Enum(value) => {
-                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
-            }
-            _ => None,
-        }
+        text_of(playbook, tag, &self.tags.get(tag)?.value).map(Name::from)
     }
 }
 

@@ -1,19 +1,15 @@
 //! The order in which a customer's outbound channels are tried.
 
+use crate::rendering::localiser::text_of;
 use crate::state::Customer;
-use playbook::{Name, Playbook, TagValue};
+use playbook::{Name, Playbook};
 
 impl Customer {
     /// The customer's own choice, then the playbook's order, without duplicates and inbound-only channels.
     pub(crate) fn preferred_channels(&self, playbook: &Playbook) -> Vec<Name> {
         let preferred = &playbook.preferred_channel;
-        let chosen = preferred.tag.and_then(|tag| match self.tags.get(tag).map(|entry| &entry.value)? {
-            TagValue::Text(text) => Some(Name::from(&**text)),
-            TagValue::Enum(value) => {
-                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
-            }
-            _ => None,
-        });
+        let chosen =
+            preferred.tag.and_then(|tag| text_of(playbook, tag, &self.tags.get(tag)?.value)).map(Name::from);
         let mut order: Vec<Name> = Vec::new();
         let chosen = chosen.map(|name| playbook.vocabulary.channels.canonical(&name));
         for name in chosen.into_iter().chain(preferred.order.iter().cloned()) {

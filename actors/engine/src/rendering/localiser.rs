@@ -333,7 +333,7 @@ fn is_language(customer_language: Option<&str>, language: &str) -> bool {
     customer_language.is_some_and(|customer_language| matches_language(customer_language, language))
 }
 
-fn text_of<'a>(playbook: &'a Playbook, tag: TagNumber, value: &'a TagValue) -> Option<&'a str> {
+pub(crate) fn text_of<'a>(playbook: &'a Playbook, tag: TagNumber, value: &'a TagValue) -> Option<&'a str> {
     match value {
         TagValue::Text(text) => Some(text),
         TagValue::Enum(value) => playbook.dictionary.enum_text(tag, *value).map(|text| &**text),
