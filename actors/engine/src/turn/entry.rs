@@ -222,6 +222,10 @@ impl Alias {
             _ => return (self.redirect(id), EntryUpdate::Unchanged),
         };
         let is_own_link = |link_number: &u64| *link_number == self.link_number;
+        let save = |restored: Result<Snapshot, Unreadable>| match restored {
+            Ok(snapshot) => (done().with_change(true), EntryUpdate::Save(snapshot)),
+            Err(_) => (Outcome::refused("corrupt", "the stored state can't be read"), EntryUpdate::Unchanged),
+        };
         match (&**step, &mut self.merged) {
             (IdentityStep::BecomeAlias(pointer), None) => self.renew(pointer),
             (IdentityStep::BecomeAlias(_), Some(_)) => {
@@ -246,13 +250,7 @@ impl Alias {
             (IdentityStep::Thaw { link_number }, Some(merged))
                 if is_own_link(link_number) && !merged.joined =>
             {
-                match Snapshot::check(merged.frozen_state.as_slice().into()) {
-                    Ok(snapshot) => (done().with_change(true), EntryUpdate::Save(snapshot)),
-                    Err(_) => (
-                        Outcome::refused("corrupt", "the stored state can't be read"),
-                        EntryUpdate::Unchanged,
-                    ),
-                }
+                save(Snapshot::check(merged.frozen_state.as_slice().into()))
             }
             (IdentityStep::Restore { link_number, released }, Some(merged))
                 if is_own_link(link_number) && merged.joined =>
@@ -262,13 +260,7 @@ impl Alias {
                     customer.end_log_chain();
                     Ok(customer.snapshot())
                 });
-                match restored {
-                    Ok(snapshot) => (done().with_change(true), EntryUpdate::Save(snapshot)),
-                    Err(_) => (
-                        Outcome::refused("corrupt", "the stored state can't be read"),
-                        EntryUpdate::Unchanged,
-                    ),
-                }
+                save(restored)
             }
             // Stale steps from an earlier attempt.
             (IdentityStep::Join { .. } | IdentityStep::Thaw { .. } | IdentityStep::Restore { .. }, _) => {

@@ -110,10 +110,7 @@ impl Customer {
             return Outcome::refused("alias_is_the_customer", "an id can't be an alias of itself");
         }
         if self.identity.erasing {
-            return Outcome::refused(
-                "erasure_begun",
-                "this customer is being erased; finish that first (DELETE)",
-            );
+            return erasure_begun();
         }
         if self.is_merged_id(alias) {
             return Outcome::refused(
@@ -190,4 +187,8 @@ impl Customer {
 
 pub(crate) fn identity_outcome(reply: IdentityReply) -> Outcome {
     Outcome::unchanged(Reply::Identity(reply))
+}
+
+fn erasure_begun() -> Outcome {
+    Outcome::refused("erasure_begun", "this customer is being erased; finish that first (DELETE)")
 }

@@ -9,7 +9,7 @@ use crate::inputs::Turn;
 use crate::state::profile::identity::AliasLink;
 use crate::state::profile::merges::{MERGES_MAX, Merge, MergeUndo};
 use crate::state::{Customer, MergeStage};
-use crate::turn::identity::identity_outcome;
+use crate::turn::identity::{erasure_begun, identity_outcome};
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use playbook::Name;
@@ -58,10 +58,7 @@ impl Customer {
             return Outcome::refused("unknown_customer", "the customer to merge into is unknown");
         }
         if self.identity.erasing {
-            return Outcome::refused(
-                "erasure_begun",
-                "this customer is being erased; finish that first (DELETE)",
-            );
+            return erasure_begun();
         }
         let anonymous = kind == IdKind::Anonymous;
         if !anonymous && self.identity.merges.iter().filter(|merge| !merge.anonymous).count() >= MERGES_MAX {
@@ -268,10 +265,7 @@ impl Customer {
             return Some(Outcome::unchanged(Reply::Redirect(unfinished)));
         }
         if self.identity.erasing {
-            return Some(Outcome::refused(
-                "erasure_begun",
-                "this customer is being erased; finish that first (DELETE)",
-            ));
+            return Some(erasure_begun());
         }
         (merge.into == self.id)
             .then(|| Outcome::refused("same_customer", "both ids are the same customer already"))
