@@ -79,14 +79,14 @@ impl JourneysMut<'_> {
         self.journeys_mut().absorb(&other.journeys, &|instance| repeats.contains(&instance))
     }
 
-    pub(crate) fn cancel_merged_messages(
+    pub(crate) fn cancel_exited_messages(
         &mut self,
         instance: &JourneyInstance,
+        detail: &str,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, instance);
-        let detail = "a merge of two customers ended its journey";
         self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, effects);
     }
 
@@ -150,14 +150,7 @@ impl JourneysMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-        self.cancel_journey_messages(
-            &is_own,
-            JOURNEY_EXITED,
-            "an exit condition of its journey was met",
-            turn,
-            effects,
-        );
+        self.cancel_exited_messages(&instance, "an exit condition of its journey was met", turn, effects);
         if let Some(goal) = &exit.goal {
             self.record_goal(&mut instance, goal, turn, effects);
         }
@@ -216,8 +209,7 @@ impl JourneysMut<'_> {
 
     fn end_as_restarted(&mut self, ix: usize, turn: Turn<'_>, effects: &mut Effects) {
         let instance = self.remove_instance(ix, effects);
-        let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-        self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, effects);
+        self.cancel_exited_messages(&instance, "its journey was restarted", turn, effects);
         self.end_journey(instance, "restarted".into(), turn, effects);
     }
 }

@@ -113,7 +113,8 @@ impl Customer {
         // Before the outboxes are joined, because the survivor's instance may look the same.
         let queue = other.queue_state();
         for ended in self.as_journeys().adopt_instances(&other, turn) {
-            other.as_journeys().cancel_merged_messages(&ended, turn, &mut effects);
+            let detail = "a merge of two customers ended its journey";
+            other.as_journeys().cancel_exited_messages(&ended, detail, turn, &mut effects);
         }
         other.count_waiting(&queue, turn.now, &mut effects);
 
