@@ -2,9 +2,9 @@
 //!
 //! The time zone database is bundled, so that a decision replays identically on every machine.
 
+use jiff::ToSpan;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::{AmbiguousOffset, AmbiguousTimestamp, TimeZone};
-use jiff::{Span, ToSpan};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::contact_rules::{CalendarUnit, QuietHours};
 
@@ -23,7 +23,7 @@ pub fn calendar_window(unit: CalendarUnit, at: Timestamp, zone: &TimeZone) -> (T
             (Date::new(today.year(), month, 1).unwrap_or(today), 3.months())
         }
     };
-    (midnight(first, zone), midnight(add_span(first, length), zone))
+    (midnight(first, zone), midnight(first.saturating_add(length), zone))
 }
 
 /// The first moments of the calendar units after the one around `at`.
@@ -43,22 +43,21 @@ const CONSECUTIVE_PERIODS_MAX: usize = 14;
 ///
 /// Adjacent or overlapping quiet periods are merged. When clocks go back, a repeated quiet hour is quiet both times.
 pub fn quiet_until(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-    let mut end = quiet_end_around(hours, at, zone)?;
-    for _ in 0..CONSECUTIVE_PERIODS_MAX {
-        match quiet_end_around(hours, end, zone) {
-            Some(next) if next > end => end = next,
-            _ => break,
-        }
-    }
-    Some(end)
+    end_of_consecutive_periods(at, |at| quiet_end_around(hours, at, zone))
 }
 
 /// Like [`quiet_until`] for several rules combined, so that a weekend and the following night form one period.
 pub fn quiet_until_all(hours: &[&QuietHours], at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-    let latest_end = |at| hours.iter().filter_map(|rule| quiet_until(rule, at, zone)).max();
-    let mut end = latest_end(at)?;
+    end_of_consecutive_periods(at, |at| hours.iter().filter_map(|rule| quiet_until(rule, at, zone)).max())
+}
+
+fn end_of_consecutive_periods(
+    at: Timestamp,
+    period_end: impl Fn(Timestamp) -> Option<Timestamp>,
+) -> Option<Timestamp> {
+    let mut end = period_end(at)?;
     for _ in 0..CONSECUTIVE_PERIODS_MAX {
-        match latest_end(end) {
+        match period_end(end) {
             Some(next) if next > end => end = next,
             _ => break,
         }
@@ -100,11 +99,7 @@ fn quiet_end_around(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Optio
 }
 
 pub(crate) fn add_days(date: Date, days: i64) -> Date {
-    add_span(date, days.days())
-}
-
-fn add_span(date: Date, span: Span) -> Date {
-    date.saturating_add(span)
+    date.saturating_add(days.days())
 }
 
 fn midnight(date: Date, zone: &TimeZone) -> Timestamp {
