@@ -29,6 +29,7 @@ use crate::policy::PolicyMut;
 use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
 use crate::profile::ProfileMut;
+use crate::profile::event::to_value;
 use crate::profile::journey_inputs::JourneyInputs;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::sending::{SendingMut, at_most_once};
@@ -483,15 +484,5 @@ impl RuleInputs for OrderInputs<'_> {
 
     fn now(&self) -> Timestamp {
         self.customer_inputs.now()
-    }
-}
-
-fn to_value(scalar: Scalar<'_>) -> Value {
-    match scalar {
-        Scalar::Bool(value) => Value::Bool(value),
-        Scalar::Int(value) => Value::Int(value),
-        Scalar::Number(value) => Value::Number(value),
-        Scalar::Text(text) | Scalar::Name(text) => Value::Text(text.to_owned()),
-        Scalar::Time(at) => Value::Text(at.to_string()),
     }
 }

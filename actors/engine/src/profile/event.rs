@@ -266,13 +266,19 @@ impl Customer {
         let value = match (formula.scalar(&inputs)?, tag.kind) {
             (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
             (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
-            (Scalar::Bool(bool), _) => Value::Bool(bool),
-            (Scalar::Int(int), _) => Value::Int(int),
-            (Scalar::Number(number), _) => Value::Number(number),
-            (Scalar::Text(text) | Scalar::Name(text), _) => Value::Text(text.to_owned()),
-            (Scalar::Time(at), _) => Value::Text(at.to_string()),
+            (scalar, _) => to_value(scalar),
         };
         tag_value(&event.playbook.dictionary, tag, &value).ok()
+    }
+}
+
+pub(crate) fn to_value(scalar: Scalar<'_>) -> Value {
+    match scalar {
+        Scalar::Bool(value) => Value::Bool(value),
+        Scalar::Int(value) => Value::Int(value),
+        Scalar::Number(value) => Value::Number(value),
+        Scalar::Text(text) | Scalar::Name(text) => Value::Text(text.to_owned()),
+        Scalar::Time(at) => Value::Text(at.to_string()),
     }
 }
 

@@ -148,11 +148,7 @@ impl ProfileMut<'_> {
             }
             return write;
         };
-        let amount = match value {
-            TagValue::Int(int) => int as f64,
-            TagValue::Number(number) => number,
-            _ => return TagWrite::Ignored,
-        };
+        let Some(amount) = tag_as_f64(&value) else { return TagWrite::Ignored };
         if *derived == Derived::Ledger {
             let before = self.derivations.newest(tag.number);
             return if self.update_derived_tag(
