@@ -75,7 +75,6 @@ use crate::decision::ranking::arbitration::{self, Lead, RankedList, ScoredOffer}
 use crate::decision::ranking::exploration::{CandidatePool, ExplorationSampler, is_new};
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::ranking::presented;
-use crate::decision::reasons::reason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::reserve::reserve;
 use crate::decision::stages::trigger;
@@ -550,10 +549,8 @@ impl<'a> LeadingOffer<'a> {
         ranker: &mut impl Ranker,
     ) -> Self {
         let offers = &cx.inputs.playbook.offers;
-        let has_value = |offer| arbitration::value(cx, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
-            let offer = cx.inputs.playbook.offer(id);
-            offer.is_some_and(|offer| cx.screen(offer).is_ok() && has_value(offer))
+            cx.inputs.playbook.offer_ix(id).is_some_and(|ix| arbitration::check_one(cx, ix).is_ok())
         };
         let pinned = cx.pins.iter().copied().find(|pin| may_be_shown(&pin.offer));
         let displaced = presented::find_displaced(cx);
@@ -604,13 +601,8 @@ impl<'a> LeadingOffer<'a> {
 
     /// Removes a presented offer from the withheld counts, in case screening excluded it.
     fn record_presented(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut WithheldCounts) {
-        let offer = &cx.inputs.playbook.offers[scored.ix];
-        let check_value = |()| match arbitration::value(cx, offer)? {
-            value if value > 0.0 => Ok(()),
-            _ => Err(reason::ExclusionReason::NoValue),
-        };
-        if let Err(reason) = cx.screen(offer).and_then(check_value) {
-            withheld.retract(cx, offer, reason);
+        if let Err(reason) = arbitration::check_one(cx, scored.ix) {
+            withheld.retract(cx, &cx.inputs.playbook.offers[scored.ix], reason);
         }
     }
 }

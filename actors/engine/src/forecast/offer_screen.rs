@@ -4,7 +4,7 @@
 
 use crate::decision::DecisionEnv;
 use crate::decision::context::DecisionContext;
-use crate::decision::ranking::arbitration::value;
+use crate::decision::ranking::arbitration::check_one;
 use crate::decision::ranking::kernel::{Excluded, Kernel};
 use crate::decision::ranking::presented;
 use crate::decision::reasons::explanation::DecisionStage;
@@ -89,12 +89,6 @@ impl OfferScreen {
 
 /// Debug builds compare so many offers with the stages of the full scan.
 const CROSS_CHECKED_MAX: usize = 16;
-
-fn check_one(cx: &DecisionContext<'_>, ix: usize) -> Result<(), ExclusionReason> {
-    let offer = &cx.inputs.playbook.offers[ix];
-    cx.screen(offer)?;
-    if value(cx, offer)? > 0.0 { Ok(()) } else { Err(ExclusionReason::NoValue) }
-}
 
 pub(super) fn cause(reason: ExclusionReason) -> Cause {
     let (stage, code) = reason.code();

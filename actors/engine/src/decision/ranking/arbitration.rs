@@ -285,6 +285,13 @@ pub fn value(cx: &DecisionContext<'_>, offer: &Offer) -> Result<f64, ExclusionRe
     value_from_inputs(&cx.inputs.with_offer(offer), offer)
 }
 
+/// Whether one offer passes the screening and has a positive value.
+pub(crate) fn check_one(cx: &DecisionContext<'_>, ix: usize) -> Result<(), ExclusionReason> {
+    let offer = &cx.inputs.playbook.offers[ix];
+    cx.screen(offer)?;
+    if value(cx, offer)? > 0.0 { Ok(()) } else { Err(ExclusionReason::NoValue) }
+}
+
 /// Like [`value`], for `inputs` that already refer to the offer.
 pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
