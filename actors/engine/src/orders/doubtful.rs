@@ -24,16 +24,12 @@ impl OrdersMut<'_> {
     /// Lists an order that may have been fulfilled as unsent, until its result is reported.
     pub(super) fn list_order_in_doubt(&mut self, order: &Order, turn: Turn<'_>, effects: &mut Effects) {
         let origin = Origin::Order { order: Name::clone(&order.order), text: None };
+        let detail = order.reason.as_deref().unwrap_or_default();
         let unsent = UnsentMessage {
             contact_id: Some(order.key.to_string()),
-            channel: Name::clone(&order.channel),
-            code: DOUBTFUL.into(),
-            detail: order.reason.as_deref().unwrap_or_default().to_owned(),
-            at: turn.now,
             attempts: order.attempts,
             doubtful: true,
-            payload: None,
-            origin: Some(origin),
+            ..UnsentMessage::withheld(origin, &order.channel, DOUBTFUL, detail, turn.now)
         };
         self.as_sending().list_doubtful(unsent, effects);
     }

@@ -39,16 +39,10 @@ impl ConversationMut<'_> {
         let is_also_withdrawn =
             |other: &&Name| contact_purpose.is_none() && **other != purpose && is_permitted(other);
         let reply_suffix = contact.map_or_else(String::new, |contact| in_reply_to(&contact.id));
+        let source = format!("{REPLY_SOURCE}{}", text.reply_id);
         let record = |purpose: &Name| ConsentRecord {
-            purpose: Name::clone(purpose),
-            channel: Name::clone(channel),
-            state: ConsentState::Withdrawn,
             basis: Some(format!("wrote {:?} by {}{reply_suffix}", text.text, text.channel)),
-            source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
-            text_version: None,
-            at,
-            expires_at: None,
-            zone_shift_ms: 0,
+            ..ConsentRecord::withdrawal(purpose, channel, &source, at)
         };
         let purposes =
             playbook.vocabulary.messaging_purposes.iter().filter(is_also_withdrawn).chain([&purpose]);
