@@ -4,7 +4,7 @@
 //! membership, see [`CampaignSegment`](crate::profile::segment::CampaignSegment).
 
 use crate::decision::reasons::main_reason::{PROFILING, deferral_reason, main_reason};
-use crate::effects::{Basis, LoggedDecision};
+use crate::effects::LoggedDecision;
 use crate::forecast::preflight::passes_offer_rules;
 use crate::forecast::reach::requested_offers;
 use crate::inputs::Turn;
@@ -205,8 +205,7 @@ fn passes_rules(customer: &Customer, request: &DecisionRequest, turn: Turn<'_>) 
     let playbook = &*turn.active.playbook;
     for channel in customer.channels_for(request, playbook) {
         let request = &DecisionRequest { channel, ..request.clone() };
-        let inputs =
-            DecisionInputs { customer, playbook, request, basis: Basis::Full, now: turn.now, offer: None };
+        let inputs = customer.decision_rule_inputs(request, turn);
         if requested_offers(request, playbook)
             .any(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
         {

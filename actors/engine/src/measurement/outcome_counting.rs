@@ -60,8 +60,7 @@ impl MeasurementMut<'_> {
         }
         let request = DecisionRequest::new("", Direction::Inbound);
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let inputs =
-            DecisionInputs { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
+        let inputs = DecisionInputs { basis, ..self.decision_rule_inputs(&request, turn) };
         let units_left: Vec<_> =
             turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
         let Some(assignment) = assign(&inputs, &units_left) else { return };

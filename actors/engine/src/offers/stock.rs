@@ -66,12 +66,9 @@ impl Customer {
             let may_profile = self.consents.permits_profiling(&request.channel, rules, now);
             let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
             let inputs = DecisionInputs {
-                customer: self,
-                playbook,
-                request,
                 basis,
-                now,
                 offer: turn.active.offer_or_removed(offer),
+                ..self.decision_rule_inputs(request, turn)
             };
             // As for every cap, a rule counts as matching if it needs tags that may not be read.
             let lacks_tag_access = !may_profile && cap.matches.is_profiling();

@@ -34,8 +34,7 @@ impl OffersMut<'_> {
             if !is_sent && self.targets.running(&offer.id, now).is_some() {
                 continue;
             }
-            let inputs =
-                DecisionInputs { customer: self, playbook, request, basis: decision.basis, now, offer: None };
+            let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
             let Some(at_least) = target_of(&inputs, offer) else { continue };
             let is_shown = !is_sent
                 && item.rank == 1
