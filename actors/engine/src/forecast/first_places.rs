@@ -28,7 +28,7 @@ pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp)
     let mut eligible = Bits::empty(playbook.offers.len());
     for (offer, ix) in playbook.offers.iter().zip(0..) {
         if offer.valid.to().is_none_or(|end| now < end)
-            && rules(offer).all(|rule| rule.holds(&inputs.with_offer(offer)) == Some(true))
+            && offer.rules().all(|rule| rule.holds(&inputs.with_offer(offer)) == Some(true))
         {
             eligible.insert(ix);
         }
@@ -63,7 +63,7 @@ pub fn largest_shifts(
 
     counts.retain(|id, [before, after]| {
         before.abs_diff(*after) >= CUSTOMERS_MIN
-            && !playbook.offer(id).into_iter().flat_map(rules).any(Rule::reads_private_tag)
+            && !playbook.offer(id).into_iter().flat_map(Offer::rules).any(Rule::reads_private_tag)
     });
     let share = |count: usize| (100.0 * count as f64 / customers.len() as f64).round() / 100.0;
     let mut shifts = Vec::from_iter(counts.into_iter().map(|(offer, counts)| (offer, counts.map(share))));
@@ -72,8 +72,4 @@ pub fn largest_shifts(
         shifts.drain(SHIFTS_MAX..shifts.len() - SHIFTS_MAX);
     }
     shifts
-}
-
-fn rules(offer: &Offer) -> impl Iterator<Item = &Rule> {
-    offer.rules()
 }

@@ -28,7 +28,6 @@ use std::collections::{BTreeSet, HashMap};
 
 /// The fewest customers for which it is significant that a rule matches all or none of them.
 const SIGNIFICANT_CUSTOMERS_MIN: u64 = 100;
-const LAYERS: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable];
 
 /// Accumulates the results of simulating a playbook.
 pub struct Preflight {
@@ -142,7 +141,8 @@ impl Preflight {
         let calendar_overlaps = CalendarOverlaps::new(&active.playbook);
         let mut empty_tags = BTreeSet::new();
         for offer in &active.playbook.offers {
-            empty_tags.extend(LAYERS.iter().filter_map(|layer| layer.rule(offer)).flat_map(Rule::reads_tags));
+            empty_tags
+                .extend(Layer::ALL.iter().filter_map(|layer| layer.rule(offer)).flat_map(Rule::reads_tags));
             empty_tags.extend(sizing_tags(offer));
         }
         Preflight {
@@ -193,7 +193,7 @@ impl Preflight {
         for ix in index.rules.unindexed.iter() {
             let offer = &playbook.offers[ix as usize];
             let inputs = inputs.with_offer(offer);
-            for (layer, unmet) in LAYERS.iter().zip(&mut unmet) {
+            for (layer, unmet) in Layer::ALL.iter().zip(&mut unmet) {
                 if layer.rule(offer).is_some_and(|rule| rule.holds(&inputs) != Some(true)) {
                     unmet.insert(ix);
                 }
@@ -231,11 +231,7 @@ impl Preflight {
         };
         let gets_other_marketing = self.eligible_offers.iter().any(is_business_as_usual);
         // Without consent to profiling, tags can't place a customer in a segment.
-        let basis = if customer.consents.permits_profiling(&request.channel, &**playbook, now) {
-            Basis::Full
-        } else {
-            Basis::ContextOnly
-        };
+        let basis = customer.basis_at(&request.channel, playbook, now);
         self.calendar_overlaps.count(&DecisionInputs { basis, ..inputs }, gets_other_marketing);
     }
 
@@ -405,7 +401,7 @@ impl Preflight {
             );
             add_finding(FindingSeverity::Warn, "not_finite", Some(offer), text);
         }
-        for (layer, matched) in LAYERS.iter().zip(count.rule_matches) {
+        for (layer, matched) in Layer::ALL.iter().zip(count.rule_matches) {
             let Some(rule) = layer.rule(offer) else { continue };
             if matched == self.customers && self.customers >= SIGNIFICANT_CUSTOMERS_MIN {
                 let text = format!(
@@ -433,7 +429,7 @@ impl Preflight {
     /// An empty tag that explains why nobody is eligible. A new tag is always empty, because it must be published before it is imported.
     fn awaited_tag(&self, offer: &Offer, count: &OfferCount) -> Option<&Name> {
         let is_empty = |tag: &TagNumber| self.empty_tags.contains(tag);
-        let unmatched = LAYERS.iter().zip(count.rule_matches).filter(|(_, matched)| *matched == 0);
+        let unmatched = Layer::ALL.iter().zip(count.rule_matches).filter(|(_, matched)| *matched == 0);
         let awaited_by_rules: Vec<TagNumber> = unmatched
             .map(|(layer, _)| layer.rule(offer)?.reads_tags().find(is_empty))
             .collect::<Option<_>>()?;
@@ -443,7 +439,7 @@ impl Preflight {
 
     /// Names the first rule that no customer passes, or reports that the rules exclude everyone in combination.
     fn unreachable_reason(&self, offer: &Offer, count: &OfferCount) -> String {
-        let unmatched = LAYERS.iter().zip(count.rule_matches).find(|(_, matched)| *matched == 0);
+        let unmatched = Layer::ALL.iter().zip(count.rule_matches).find(|(_, matched)| *matched == 0);
         match unmatched.and_then(|(layer, _)| Some((layer, layer.rule(offer)?))) {
             Some((layer, rule)) => {
                 format!("nobody can get it: {} `{}` is true for no customer", layer_name(*layer), rule.text())
@@ -455,7 +451,7 @@ impl Preflight {
 
 /// Whether the customer passes the offer's rules, relations and usage fit, regardless of consent.
 pub(crate) fn passes_offer_rules(offer: &Offer, inputs: &DecisionInputs<'_>) -> bool {
-    LAYERS.iter().all(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(inputs) == Some(true)))
+    Layer::ALL.iter().all(|layer| layer.rule(offer).is_none_or(|rule| rule.holds(inputs) == Some(true)))
         && check_extras(offer, inputs).is_ok()
 }
 
@@ -492,10 +488,7 @@ fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
         Some("only journeys offer it, to customers at one of their steps")
     } else if offer.is_campaign_only() {
         Some("only campaigns that name it send it")
-    } else if extras
-        .and_then(|extras| extras.use_case.as_ref())
-        .is_some_and(|use_case| use_case.stage != RolloutStage::Scale)
-    {
+    } else if offer.use_case().is_some_and(|use_case| use_case.stage != RolloutStage::Scale) {
         Some("its use case is a draft or a pilot and includes few customers so far")
     } else if rules_need_context(offer)
         || offer.campaign().is_some()
@@ -514,7 +507,7 @@ fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
 /// Whether the offer's rules read request context, which a preflight does not supply.
 fn rules_need_context(offer: &Offer) -> bool {
     let reads_context = |rule: &Rule| !rule.reads_context().is_empty();
-    LAYERS.iter().any(|layer| layer.rule(offer).is_some_and(reads_context))
+    Layer::ALL.iter().any(|layer| layer.rule(offer).is_some_and(reads_context))
 }
 
 fn inbound_request(channel: Name) -> DecisionRequest {
