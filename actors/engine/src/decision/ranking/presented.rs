@@ -72,29 +72,18 @@ pub(crate) fn present_again(
     }
 }
 
-/// Whether a journey wants to send the offer now.
-fn journey_requests(customer: &Customer, offer: &str) -> bool {
-    customer
-        .journeys
-        .running()
-        .any(|instance| instance.next_attempt_at.is_some() && instance.offer.as_deref() == Some(offer))
-}
-
 /// Whether journeys want to send some offer now, but not this one.
 fn journeys_request_others(customer: &Customer, offer: &str) -> bool {
-    let mut requesting = customer
-        .journeys
-        .running()
-        .filter(|instance| instance.next_attempt_at.is_some() && instance.offer.is_some());
-    requesting.next().is_some() && !journey_requests(customer, offer)
+    let requesting = customer.journeys.running().filter(|instance| instance.next_attempt_at.is_some());
+    let mut requested = requesting.filter_map(|instance| instance.offer.as_deref()).peekable();
+    requested.peek().is_some() && requested.all(|other| other != offer)
 }
 
 /// Whether the offer matches the request and the customer is still eligible for it.
 fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     let inputs = cx.inputs.with_offer(offer);
     let extras = offer.extras.as_ref();
-    let use_case = extras.and_then(|extras| extras.use_case.as_ref());
-    let is_draft = use_case.is_some_and(|use_case| use_case.stage == RolloutStage::Draft);
+    let is_draft = offer.use_case().is_some_and(|use_case| use_case.stage == RolloutStage::Draft);
     let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true));
     !is_draft
         && cx.passes_request_and_dates(offer).is_ok()
