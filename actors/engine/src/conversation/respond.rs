@@ -3,6 +3,7 @@
 use crate::conversation::ConversationMut;
 use crate::effects::{Effects, TakenUnit, facts};
 use crate::inputs::event::check_timestamp;
+use crate::inputs::response::is_verdict;
 use crate::inputs::{Response, ResponseTarget, Trigger, Turn, idempotency};
 use crate::measurement::results::REACHED;
 use crate::offers::acceptance::{PLAN_NOT_ISSUED, refusal_detail};
@@ -11,7 +12,7 @@ use crate::offers::stock::OUT_OF_STOCK;
 use crate::offers::targets::NEEDS_EVENT;
 use crate::orders::OrderReceipt;
 use crate::orders::purchase::Purchase;
-use crate::sending::receipts::{RecordedResponse, is_verdict};
+use crate::sending::receipts::RecordedResponse;
 use crate::state::dedupe::CallFingerprint;
 use crate::state::offers::plans::Acceptance;
 use crate::state::{

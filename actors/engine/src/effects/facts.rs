@@ -3,6 +3,7 @@
 //! Names and fields are part of the public API ([reference](../../../../docs/reference/facts.md)).
 
 use crate::effects::decision::Decision;
+use crate::inputs::response::is_verdict;
 use crate::inputs::{Event, Response};
 use crate::state::encoding::compact::round_to_short;
 use crate::state::{
@@ -11,7 +12,7 @@ use crate::state::{
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
-use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::response::ResponseBy;
 use playbook::base::word::InternedStr;
 use playbook::outcomes::OutcomeDefinition;
 use playbook::{Name, Timestamp};
@@ -88,9 +89,7 @@ pub(crate) fn from_response(
     at: Timestamp,
     code: Option<InternedStr>,
 ) -> Fact {
-    let is_offer_response =
-        matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
-    if let Some(contact) = contact.filter(|_| !is_offer_response) {
+    if let Some(contact) = contact.filter(|_| !is_verdict(response.kind)) {
         return from_contact(contact, response.kind.as_str(), at);
     }
     let body = FactFields::new()

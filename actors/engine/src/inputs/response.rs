@@ -86,3 +86,9 @@ pub struct TextReply {
     /// The sending line, or `None` for any line.
     pub line: Option<Name>,
 }
+
+/// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
+/// and a customer who clicks expects the same offer behind the link.
+pub(crate) fn is_verdict(kind: ResponseKind) -> bool {
+    matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
+}

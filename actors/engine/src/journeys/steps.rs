@@ -10,6 +10,7 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::effects::Effects;
 use crate::effects::facts::{self, JourneyEvent};
 use crate::inputs::Turn;
+use crate::inputs::response::is_verdict;
 use crate::journeys::JourneysMut;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
@@ -69,9 +70,7 @@ impl JourneysMut<'_> {
         effects: &mut Effects,
     ) {
         // A receipt must not advance journeys: a step that cancels a message causes one.
-        let is_response =
-            matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
-        if !is_response || !self.journeys.offers(offer) {
+        if !is_verdict(kind) || !self.journeys.offers(offer) {
             return;
         }
         self.advance_each_instance(turn, effects, |_, instance, _, action| match action {

@@ -6,6 +6,7 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
+use crate::inputs::response::is_verdict;
 use crate::policy::PolicyMut;
 use crate::state::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::command_error::CommandError;
@@ -52,16 +53,11 @@ impl PolicyMut<'_> {
             self.invalidate_recommendations();
         }
 
-        if is_training_example(response) {
+        if is_verdict(response.kind) {
             let accepted = response.kind == ResponseKind::Accepted;
             applied |= self.past_responses_mut().record(&offer.id, response.at.utc_day(), accepted);
         }
         effects.changed |= applied;
         Ok(applied)
     }
-}
-
-/// A click is no verdict.
-fn is_training_example(response: &ImportedResponse) -> bool {
-    matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
 }

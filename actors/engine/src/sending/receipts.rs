@@ -4,6 +4,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::event::check_timestamp;
+use crate::inputs::response::is_verdict;
 use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::sending::SendingMut;
 use crate::state::sending::feedback::AgentFeedback;
@@ -163,10 +164,4 @@ impl SendingMut<'_> {
             change.is_repeat = pending.prediction.is_none();
         }
     }
-}
-
-/// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
-/// and a customer who clicks expects the same offer behind the link.
-pub(crate) fn is_verdict(kind: ResponseKind) -> bool {
-    matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
 }
