@@ -249,8 +249,7 @@ impl CqlClient {
         let mut statement = self.prepare_read(text).await?;
         statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
         let response = self.read(&statement, ()).await?;
-        let rows = response.rows::<R>().map_err(|error| outcome::decode_error(&error))?;
-        rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))
+        response.decode_all::<R>()
     }
 
     /// Reads one response of a paged result.

@@ -172,7 +172,7 @@ impl Scylla {
         statement: &scylla::statement::prepared::PreparedStatement,
     ) -> Result<Option<String>, StoreError> {
         let response = self.client.read(statement, ()).await?;
-        let row = response.maybe_first_row::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(String,)>()?;
         Ok(row.map(|(name,)| name))
     }
 }

@@ -4,7 +4,7 @@ use super::customer_store::RowKind;
 use super::dead_spans::DeadSpans;
 use super::statements::RowStatements;
 use super::write_timestamp::WriteTimestamp;
-use super::{Scylla, cell, outcome};
+use super::{Scylla, cell};
 use crate::decision_chain::ChainLink;
 use crate::{
     ContactRow, CustomerKey, DecisionLog, DecisionRow, Page, PlanRow, PurgeProgress, RawPage,
@@ -151,18 +151,12 @@ impl Scylla {
             i32::try_from(rows_max).unwrap_or(i32::MAX),
         );
         let response = self.client.read(&table.rows, values).await?;
-        let rows =
-            response.rows::<(i64, String, Vec<u8>, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let stored_rows = rows.map(|row| {
-            let (at_ms, key, body, write_time) = row.map_err(|error| outcome::decode_error(&error))?;
-            Ok(StoredRow {
-                at_ms,
-                key,
-                body: body.into(),
-                timestamp: WriteTimestamp::from_micros(write_time),
-            })
-        });
-        stored_rows.collect()
+        response.decode_with(|(at_ms, key, body, write_time): (i64, String, Vec<u8>, i64)| StoredRow {
+            at_ms,
+            key,
+            body: body.into(),
+            timestamp: WriteTimestamp::from_micros(write_time),
+        })
     }
 
     pub(super) async fn row(
@@ -175,15 +169,14 @@ impl Scylla {
     ) -> Result<Option<(Vec<u8>, WriteTimestamp)>, StoreError> {
         let values = (&*customer.id, kind.code(), at_ms, key);
         let response = self.client.read(&table.row, values).await?;
-        let row =
-            response.maybe_first_row::<(Vec<u8>, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(Vec<u8>, i64)>()?;
         Ok(row.map(|(body, write_time)| (body, WriteTimestamp::from_micros(write_time))))
     }
 
     pub(super) async fn dead_spans(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
         let response = self.client.read(&self.statements.dead_spans, (&*customer.id,)).await?;
-        let row = response.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>();
-        let spans = row.map_err(|error| outcome::decode_error(&error))?.and_then(|(_, spans)| spans);
+        let row = response.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>()?;
+        let spans = row.and_then(|(_, spans)| spans);
         Ok(DeadSpans::resolve(spans.unwrap_or_default()))
     }
 
@@ -191,7 +184,7 @@ impl Scylla {
     /// turn is saved.
     async fn uncommitted_spans(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
         let response = self.client.read(&self.statements.load_with_dead_spans, (&*customer.id,)).await?;
-        let row = response.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<Row>()?;
         let columns = row.map(|row| row.columns).unwrap_or_default();
         let blobs = Vec::from_iter(columns.iter().map(|column| Some(&column.as_ref()?.as_blob()?[..])));
         let saved = match &blobs[..] {

@@ -4,7 +4,7 @@
 //! serialises them; a local lock suffices because a shard has one owner. Rows have fenced timestamps like customers, so a former
 //! owner's deletes lose.
 
-use super::{Scylla, outcome};
+use super::Scylla;
 use crate::{Fence, StoreError, TimerIndex, TimerRow};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
@@ -171,8 +171,7 @@ impl Scylla {
     ) -> Result<Vec<(i64, i64)>, StoreError> {
         let values = (shard as i32, hours.start(), hours.end(), BUCKETS_PER_PAGE);
         let response = self.client.read(&self.statements.due_buckets, values).await?;
-        let hours = response.rows::<(i64, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        hours.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))
+        response.decode_all()
     }
 
     async fn timers_in_hour(
@@ -184,12 +183,12 @@ impl Scylla {
     ) -> Result<Vec<TimerRow>, StoreError> {
         let limit = i32::try_from(rows_max).unwrap_or(i32::MAX);
         let response = self.client.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
-        let rows = response.rows::<(i64, String, String)>().map_err(|error| outcome::decode_error(&error))?;
-        let row = |row: Result<(i64, String, String), _>| {
-            let (at_ms, customer, key) = row.map_err(|error| outcome::decode_error(&error))?;
-            Ok(TimerRow { shard, at_ms, customer: customer.into(), key })
-        };
-        rows.map(row).collect()
+        response.decode_with(|(at_ms, customer, key): (i64, String, String)| TimerRow {
+            shard,
+            at_ms,
+            customer: customer.into(),
+            key,
+        })
     }
 
     /// Unlists an hour if it is still empty. The delete uses the listing's timestamp, so a later listing survives.
@@ -256,9 +255,6 @@ impl TimerIndex for Scylla {
             None => self.client.read(&self.statements.first_due_shards, (limit,)).await?,
             Some(shard) => self.client.read(&self.statements.next_due_shards, (shard as i32, limit)).await?,
         };
-        let shards = response.rows::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
-        shards
-            .map(|row| row.map(|(shard,)| shard as u32).map_err(|error| outcome::decode_error(&error)))
-            .collect()
+        response.decode_with(|(shard,): (i32,)| shard as u32)
     }
 }

@@ -304,14 +304,11 @@ pub(super) async fn migrate_logs(client: &CqlClient, statements: &Statements) ->
         "SELECT place FROM ks.facts WHERE log = ? AND hour = ? AND place <= ? ORDER BY place DESC LIMIT 1";
     let response = client.read(&logs, ()).await?;
     let last = client.prepare_read(last).await?;
-    let rows = response.rows::<(i32, i64, i32)>().map_err(|error| outcome::decode_error(&error))?;
-    for (log, watermark_us, state) in
-        rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?
-    {
+    for (log, watermark_us, state) in response.decode_all::<(i32, i64, i32)>()? {
         let hours = parse_segments(&client.read(&statements.fact_segments, (log, 0_i64, i32::MAX)).await?)?;
         let segment = hours.last().copied().unwrap_or_default();
         let last_row = client.read(&last, (log, segment.0, watermark_us)).await?;
-        let last_row = last_row.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
+        let last_row = last_row.maybe_first_row::<(i64,)>()?;
         let head = Head {
             log: log as u32,
             stage: if state == ENDED { LogStage::Free } else { LogStage::Recovering },
@@ -341,9 +338,7 @@ async fn put_head(client: &CqlClient, statements: &Statements, head: &Head) -> R
 }
 
 fn parse_segments(response: &Rows) -> Result<Vec<Segment>, StoreError> {
-    let rows = response.rows::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
-    rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::decode_error(&error)))
-        .collect()
+    response.decode_with(|(number,): (i64,)| Segment(number))
 }
 
 /// Decodes a marker's segment. Markers of the first releases are empty and imply an hourly segment.

@@ -3,8 +3,8 @@
 //! The records of a collection are spread over [`BUCKETS`] partitions, each sorted by key. A prefix scan merges one slice of each,
 //! and reads nothing of other collections. Every other record is a partition of its own.
 
+use super::Scylla;
 use super::rows::Rows;
-use super::{Scylla, outcome};
 use crate::key_value::{collection, scan_start};
 use crate::{KeyValueStore, Record, RecordWrite, StoreError};
 use async_trait::async_trait;
@@ -24,8 +24,7 @@ fn bucket(collection: &str, number: u64) -> String {
 }
 
 pub(super) fn parse_keys(response: &Rows) -> Result<Vec<String>, StoreError> {
-    let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
-    rows.map(|row| row.map(|(key,)| key).map_err(|error| outcome::decode_error(&error))).collect()
+    response.decode_with(|(key,): (String,)| key)
 }
 
 impl Scylla {
@@ -35,9 +34,7 @@ impl Scylla {
         key: &str,
     ) -> Result<Option<Record>, StoreError> {
         let response = self.client.read(statement, (partition(key), key)).await?;
-        let row = response
-            .maybe_first_row::<(String, Option<i64>)>()
-            .map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(String, Option<i64>)>()?;
         Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
     }
 

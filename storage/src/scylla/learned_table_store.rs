@@ -1,6 +1,6 @@
 //! Immutable learned tables, and the outcome counts that earlier releases stored for each shard.
 
-use super::{Scylla, outcome};
+use super::Scylla;
 use crate::learned_table_store::LEGACY_PARTS;
 use crate::{LearnedTableStore, StoreError};
 use async_trait::async_trait;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 impl Scylla {
     async fn table_chunk_count(&self, id: &str) -> Result<Option<i32>, StoreError> {
         let response = self.client.read(&self.statements.learned_table, (id,)).await?;
-        let row = response.maybe_first_row::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(i32,)>()?;
         Ok(row.map(|(chunk_count,)| chunk_count))
     }
 
@@ -34,8 +34,7 @@ impl Scylla {
     /// Scans a whole CQL table, which is small. Only transfers call this.
     async fn table_ids(&self) -> Result<Vec<String>, StoreError> {
         let response = self.client.read(&self.statements.learned_table_ids, ()).await?;
-        let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
-        rows.map(|row| row.map(|(id,)| id).map_err(|error| outcome::decode_error(&error))).collect()
+        response.decode_with(|(id,): (String,)| id)
     }
 
     async fn table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
@@ -54,8 +53,7 @@ pub(super) fn body_id(table: &str) -> String {
 impl LearnedTableStore for Scylla {
     async fn legacy_shard_counts(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
         let response = self.client.read(&self.statements.evidence, (part as i32,)).await?;
-        let rows = response.rows::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
-        rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::decode_error(&error))).collect()
+        response.decode_with(|(body,): (Vec<u8>,)| body)
     }
 
     async fn delete_legacy_shard_counts(&self) -> Result<(), StoreError> {

@@ -272,8 +272,7 @@ async fn version_record(client: &CqlClient) -> Result<Option<String>, StoreError
     let query = client.prepare_read("SELECT value FROM ks.records WHERE part = ? AND key = ?").await;
     let query = query.map_err(|error| explain_schema_mismatch(client, &error))?;
     let response = client.read(&query, (VERSION_KEY, VERSION_KEY)).await?;
-    let row =
-        response.maybe_first_row::<(Option<String>,)>().map_err(|error| outcome::decode_error(&error))?;
+    let row = response.maybe_first_row::<(Option<String>,)>()?;
     Ok(row.and_then(|(value,)| value))
 }
 

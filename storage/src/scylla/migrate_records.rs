@@ -5,7 +5,6 @@
 
 use super::client::CqlClient;
 use super::key_value::{parse_keys, partition};
-use super::outcome;
 use super::recovery::HEARTBEAT_TIMEOUT_S;
 use crate::StoreError;
 use crate::key_value::HOLDS_KEY;
@@ -28,8 +27,7 @@ pub(super) enum Phase {
 pub(super) async fn require_stopped(client: &CqlClient) -> Result<(), StoreError> {
     let read = async |text: &str| {
         let response = client.read(&client.prepare_read(text).await?, ()).await?;
-        let rows = response.rows::<Row>().map_err(|error| outcome::decode_error(&error))?;
-        rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))
+        response.decode_all::<Row>()
     };
     // A standalone node increments `beat` in its claim; cluster members write heartbeats to `signs`.
     let claim = "SELECT holder, epoch, beat FROM ks.ownership";
@@ -58,8 +56,7 @@ pub(super) async fn move_notes(client: &CqlClient, phase: Phase) -> Result<(), S
     let remove = client.prepare("DELETE FROM ks.notes USING TIMESTAMP ? WHERE name = ?").await?;
     let move_one = async |key: &String| {
         let response = client.read(&get, (key,)).await?;
-        let row =
-            response.maybe_first_row::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(String, i64)>()?;
         match (row, phase) {
             (Some((_, write_time)), Phase::Remove) => client.write(&remove, (write_time, key)).await,
             // An empty text marked a deleted record. Recent events only mirror a running node's memory.
@@ -84,8 +81,7 @@ pub(super) async fn move_notes(client: &CqlClient, phase: Phase) -> Result<(), S
 pub(super) async fn copy_holds(client: &CqlClient) -> Result<(), StoreError> {
     let head = "SELECT body_id, pieces, writetime(body_id) FROM ks.dictionary WHERE one = 'holds'";
     let response = client.read(&client.prepare_read(head).await?, ()).await?;
-    let head =
-        response.maybe_first_row::<(String, i32, i64)>().map_err(|error| outcome::decode_error(&error))?;
+    let head = response.maybe_first_row::<(String, i32, i64)>()?;
     let Some((id, chunk_count, write_time)) = head else { return Ok(()) };
     let get = client.prepare_read("SELECT body FROM ks.bodies WHERE id = ? AND piece = ?").await?;
     let mut text = String::new();

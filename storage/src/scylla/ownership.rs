@@ -167,12 +167,7 @@ impl Scylla {
     /// Returns the last 100 claims as `(epoch, node, claimed_at_ms)`, newest first.
     pub async fn ownership_history(&self) -> Result<Vec<(u64, String, i64)>, StoreError> {
         let response = self.client.read(&self.statements.history, ()).await?;
-        let rows = response.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let row = |row: Result<(i64, String, i64), _>| {
-            row.map(|(epoch, node, at_ms)| (epoch as u64, node, at_ms))
-                .map_err(|error| outcome::decode_error(&error))
-        };
-        rows.map(row).collect()
+        response.decode_with(|(epoch, node, at_ms): (i64, String, i64)| (epoch as u64, node, at_ms))
     }
 
     /// The holder of every claim so far, including the current one.
@@ -201,7 +196,7 @@ impl Scylla {
     pub(super) async fn read_ownership(&self) -> Result<Option<OwnershipRow>, StoreError> {
         type Columns = (i64, i64, Option<String>, Option<String>, i32);
         let response = self.client.read(&self.statements.ownership, ()).await?;
-        let row = response.maybe_first_row::<Columns>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<Columns>()?;
         Ok(row.map(|(epoch, heartbeat, holder, node, shard_count)| OwnershipRow {
             epoch,
             heartbeat,

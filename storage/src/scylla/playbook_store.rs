@@ -3,7 +3,7 @@
 //! A body is written as content-addressed chunks, then committed by an LWT row. A crash in between leaves unreferenced chunks,
 //! which a retry overwrites.
 
-use super::{Scylla, outcome};
+use super::Scylla;
 use crate::compare_and_set::{validate_activation, validate_next_version};
 use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoredDictionary};
 use async_trait::async_trait;
@@ -31,8 +31,7 @@ impl Scylla {
         let mut body = Vec::new();
         for chunk in 0..chunk_count {
             let response = self.client.read(&self.statements.chunk, (id, chunk)).await?;
-            let row =
-                response.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
+            let row = response.maybe_first_row::<(Vec<u8>,)>()?;
             let missing =
                 || StoreError::Corrupt(format!("piece {chunk} of {chunk_count} of {id} is missing"));
             body.extend(row.ok_or_else(missing)?.0);
@@ -42,7 +41,7 @@ impl Scylla {
 
     async fn playbook_head(&self, id: &str) -> Result<Option<(i64, i32)>, StoreError> {
         let response = self.client.read(&self.statements.playbook, (id,)).await?;
-        response.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::decode_error(&error))
+        response.maybe_first_row::<(i64, i32)>()
     }
 
     async fn put_new_playbook(&self, row: &PlaybookRow) -> Result<(), StoreError> {
@@ -62,9 +61,7 @@ impl Scylla {
 
     async fn all_playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
         let response = self.client.read(&self.statements.playbooks, ()).await?;
-        let rows = response.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let mut playbooks =
-            rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?;
+        let mut playbooks = response.decode_all::<(String, i64)>()?;
         playbooks.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
         Ok(playbooks)
     }
@@ -90,17 +87,12 @@ impl Scylla {
 
     async fn all_activations(&self) -> Result<Vec<Activation>, StoreError> {
         let response = self.client.read(&self.statements.activations, ()).await?;
-        let rows = response.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let activation = |row: Result<(i64, String, i64), _>| {
-            row.map(|(_, playbook_id, at_ms)| Activation { playbook_id, at_ms })
-                .map_err(|error| outcome::decode_error(&error))
-        };
-        rows.map(activation).collect()
+        response.decode_with(|(_, playbook_id, at_ms): (i64, String, i64)| Activation { playbook_id, at_ms })
     }
 
     pub(super) async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
         let response = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
-        response.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::decode_error(&error))
+        response.maybe_first_row::<(i64, String, i32)>()
     }
 
     async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {

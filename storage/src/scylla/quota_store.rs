@@ -16,7 +16,7 @@ impl Scylla {
     /// Returns `None` if the quota does not exist.
     async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
         let response = self.client.read(read, (name,)).await?;
-        let row = response.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(i64,)>()?;
         Ok(row.map(|(granted,)| granted as u64))
     }
 

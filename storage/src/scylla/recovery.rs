@@ -4,9 +4,9 @@
 //! the keyspace above any epoch that can have been used, so the new owners' timestamps beat all stored and in-flight writes. For
 //! bootstrapping, see `ownership`.
 
+use super::Scylla;
 use super::ownership::{OwnershipRow, RECOVERY_HOLDER};
 use super::write_timestamp::EPOCH_END;
-use super::{Scylla, outcome};
 use crate::StoreError;
 use scylla::value::CqlValue;
 use std::collections::BTreeMap;
@@ -70,9 +70,7 @@ impl Scylla {
 
     pub async fn heartbeats(&self) -> Result<Heartbeats, StoreError> {
         let response = self.client.read(&self.statements.heartbeats, ()).await?;
-        let rows = response.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let heartbeats = rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))?;
-        Ok(Heartbeats(heartbeats))
+        Ok(Heartbeats(response.decode_all::<(String, i64)>()?.into_iter().collect()))
     }
 
     /// Records the highest epoch of any shard. The maximum wins, whatever the order of writes.
@@ -207,7 +205,7 @@ impl Scylla {
 
     async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
         let response = self.client.read(&self.statements.chunk, (name, 0)).await?;
-        let row = response.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
+        let row = response.maybe_first_row::<(Vec<u8>,)>()?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))
     }
 }

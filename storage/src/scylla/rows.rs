@@ -1,8 +1,10 @@
 //! The rows of a read, over all of its pages.
 
+use super::outcome;
+use crate::StoreError;
 use scylla::deserialize::result::TypedRowIterator;
 use scylla::deserialize::row::DeserializeRow;
-use scylla::errors::{FirstRowError, MaybeFirstRowError, RowsError};
+use scylla::errors::{FirstRowError, RowsError};
 use scylla::response::query_result::QueryRowsResult;
 use std::iter::Flatten;
 use std::vec::IntoIter;
@@ -31,8 +33,21 @@ impl Rows {
         Ok(pages.into_iter().flatten())
     }
 
-    pub fn maybe_first_row<'a, R: DeserializeRow<'a, 'a>>(&'a self) -> Result<Option<R>, MaybeFirstRowError> {
-        self.0[0].maybe_first_row()
+    pub fn decode_all<'a, R: DeserializeRow<'a, 'a>>(&'a self) -> Result<Vec<R>, StoreError> {
+        self.decode_with(|row: R| row)
+    }
+
+    /// Decodes the columns of every row, and builds a value from them.
+    pub fn decode_with<'a, R: DeserializeRow<'a, 'a>, T>(
+        &'a self,
+        build: impl Fn(R) -> T,
+    ) -> Result<Vec<T>, StoreError> {
+        let rows = self.rows::<R>().map_err(|error| outcome::decode_error(&error))?;
+        rows.map(|row| row.map(&build).map_err(|error| outcome::decode_error(&error))).collect()
+    }
+
+    pub fn maybe_first_row<'a, R: DeserializeRow<'a, 'a>>(&'a self) -> Result<Option<R>, StoreError> {
+        self.0[0].maybe_first_row().map_err(|error| outcome::decode_error(&error))
     }
 
     pub fn first_row<'a, R: DeserializeRow<'a, 'a>>(&'a self) -> Result<R, FirstRowError> {
