@@ -197,37 +197,6 @@ impl Scylla {
         let span = |(from, to): &(CqlValue, CqlValue)| from.as_bigint().zip(to.as_bigint());
         Ok(DeadSpans::resolve(recorded.into_iter().flatten().filter_map(span)).and_after(last.0))
     }
-
-    async fn decision_by_id(
-        &self,
-        customer: &CustomerKey,
-        decision_id: &str,
-    ) -> Result<Option<DecisionRow>, StoreError> {
-        for table in [&self.statements.decisions, &self.statements.customers] {
-            let Some((time_bytes, _)) =
-                self.row(table, customer, RowKind::DecisionIndex, 0, decision_id).await?
-            else {
-                continue;
-            };
-            let at_ms = time_bytes.try_into().map(i64::from_le_bytes);
-            let at_ms =
-                at_ms.map_err(|_| StoreError::Corrupt("a decision's position is not a valid time".into()))?;
-            let row = self.row(table, customer, RowKind::Decision, at_ms, decision_id);
-            let (Some((body, timestamp)), dead_spans) =
-                try_join(row, self.uncommitted_spans(customer)).await?
-            else {
-                continue;
-            };
-            if at_ms >= self.retention.cutoffs().decisions_ms && !dead_spans.covers(timestamp.0) {
-                let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
-                let rows = self.with_inputs(customer, vec![row]).await?;
-                return Ok(decision_chain::resolve_chains(self, customer, rows, self.retention.cutoffs())
-                    .await?
-                    .pop());
-            }
-        }
-        Ok(None)
-    }
 }
 
 #[async_trait]
@@ -266,7 +235,30 @@ impl DecisionLog for Scylla {
         customer: &CustomerKey,
         decision_id: &str,
     ) -> Result<Option<DecisionRow>, StoreError> {
-        self.decision_by_id(customer, decision_id).await
+        for table in [&self.statements.decisions, &self.statements.customers] {
+            let Some((time_bytes, _)) =
+                self.row(table, customer, RowKind::DecisionIndex, 0, decision_id).await?
+            else {
+                continue;
+            };
+            let at_ms = time_bytes.try_into().map(i64::from_le_bytes);
+            let at_ms =
+                at_ms.map_err(|_| StoreError::Corrupt("a decision's position is not a valid time".into()))?;
+            let row = self.row(table, customer, RowKind::Decision, at_ms, decision_id);
+            let (Some((body, timestamp)), dead_spans) =
+                try_join(row, self.uncommitted_spans(customer)).await?
+            else {
+                continue;
+            };
+            if at_ms >= self.retention.cutoffs().decisions_ms && !dead_spans.covers(timestamp.0) {
+                let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
+                let rows = self.with_inputs(customer, vec![row]).await?;
+                return Ok(decision_chain::resolve_chains(self, customer, rows, self.retention.cutoffs())
+                    .await?
+                    .pop());
+            }
+        }
+        Ok(None)
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {

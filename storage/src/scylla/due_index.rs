@@ -60,28 +60,6 @@ impl Scylla {
         Ok(response.rows_num() > 0 && !self.listed_hours(row.shard, hour..=hour).await?.is_empty())
     }
 
-    /// Sends one request per row, which also lists the row's hour and carries the shard's deferred removals.
-    async fn insert_timers(&self, fence: Fence, rows: &[TimerRow]) -> Result<(), StoreError> {
-        let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };
-        let _shared_guard = self.hour_locks.for_shard(shard).read().await;
-        for row in rows {
-            let timestamp = CqlValue::BigInt(self.write_clock.next(clock_key(shard), fence)?.micros());
-            let put = key_values(row).chain([timestamp.clone()]).collect();
-            let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
-            let writes = vec![(&self.statements.put_timers, put), (&self.statements.put_due_bucket, listing)];
-            self.write_with_deferred(shard, writes).await?;
-        }
-        Ok(())
-    }
-
-    async fn remove_timers(&self, fence: Fence, rows: &[TimerRow]) -> Result<(), StoreError> {
-        for row in rows {
-            let timestamp = self.write_clock.next(clock_key(row.shard), fence)?;
-            self.write_with_deferred(row.shard, vec![self.removal(row, timestamp.micros())]).await?;
-        }
-        Ok(())
-    }
-
     /// Flushes a customer's deferred removals before an erasure, since timer rows contain the customer id.
     pub(super) async fn flush_deferred_for(&self, customer: &str) -> Result<(), StoreError> {
         let belongs_to_customer = |(row, _): &&(TimerRow, i64)| *row.customer == *customer;
@@ -221,12 +199,26 @@ fn clock_key(shard: u32) -> u64 {
 
 #[async_trait]
 impl TimerIndex for Scylla {
+    /// Sends one request per row, which also lists the row's hour and carries the shard's deferred removals.
     async fn put_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
-        self.insert_timers(fence, &rows).await
+        let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };
+        let _shared_guard = self.hour_locks.for_shard(shard).read().await;
+        for row in &rows {
+            let timestamp = CqlValue::BigInt(self.write_clock.next(clock_key(shard), fence)?.micros());
+            let put = key_values(row).chain([timestamp.clone()]).collect();
+            let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
+            let writes = vec![(&self.statements.put_timers, put), (&self.statements.put_due_bucket, listing)];
+            self.write_with_deferred(shard, writes).await?;
+        }
+        Ok(())
     }
 
     async fn remove_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
-        self.remove_timers(fence, &rows).await
+        for row in &rows {
+            let timestamp = self.write_clock.next(clock_key(row.shard), fence)?;
+            self.write_with_deferred(row.shard, vec![self.removal(row, timestamp.micros())]).await?;
+        }
+        Ok(())
     }
 
     fn defer_timer_removal(&self, fence: Fence, mut rows: Vec<TimerRow>) -> Vec<TimerRow> {

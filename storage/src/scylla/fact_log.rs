@@ -67,34 +67,6 @@ impl Scylla {
         }
     }
 
-    /// Reads a customer's facts through its markers.
-    async fn read_customer_facts(
-        &self,
-        customer: &CustomerKey,
-        before: Option<FactOffset>,
-        turns_max: usize,
-    ) -> Result<Vec<StoredFacts>, StoreError> {
-        let cutoff_us = self.expired_before_us();
-        let markers_max = turns_max.min(CONCURRENT_REQUESTS);
-        let mut below = (before.map_or(i64::MAX, |offset| offset.at_us), String::new());
-        loop {
-            let markers = self.rows_below(customer, RowKind::Facts, cutoff_us, &below, markers_max).await?;
-            let Some(last) = markers.last() else { return Ok(Vec::new()) };
-            below = (last.at_ms, last.key.clone());
-            let reads = markers.iter().filter_map(|marker| {
-                let at_us = marker.at_ms;
-                let log = marker.key.parse().ok()?;
-                Some(self.turns(log, segment_of(at_us, &marker.body), (at_us - 1, at_us), 1))
-            });
-            let turns = try_join_all(reads).await?.into_iter().flatten();
-            let customer_turns: Vec<StoredFacts> =
-                turns.filter(|turn| turn.customer.as_ref() == Some(&customer.id)).collect();
-            if !customer_turns.is_empty() {
-                return Ok(customer_turns);
-            }
-        }
-    }
-
     async fn restore_turns(&self, turns: &[StoredFacts]) -> Result<(), StoreError> {
         let segments = self.log().restore(turns).await?;
         for turns in turns.chunks(CONCURRENT_REQUESTS) {
@@ -129,13 +101,32 @@ impl FactLog for Scylla {
         self.log().logs().await
     }
 
+    /// Reads a customer's facts through its markers.
     async fn customer_facts(
         &self,
         customer: &CustomerKey,
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        self.read_customer_facts(customer, before, turns_max).await
+        let cutoff_us = self.expired_before_us();
+        let markers_max = turns_max.min(CONCURRENT_REQUESTS);
+        let mut below = (before.map_or(i64::MAX, |offset| offset.at_us), String::new());
+        loop {
+            let markers = self.rows_below(customer, RowKind::Facts, cutoff_us, &below, markers_max).await?;
+            let Some(last) = markers.last() else { return Ok(Vec::new()) };
+            below = (last.at_ms, last.key.clone());
+            let reads = markers.iter().filter_map(|marker| {
+                let at_us = marker.at_ms;
+                let log = marker.key.parse().ok()?;
+                Some(self.turns(log, segment_of(at_us, &marker.body), (at_us - 1, at_us), 1))
+            });
+            let turns = try_join_all(reads).await?.into_iter().flatten();
+            let customer_turns: Vec<StoredFacts> =
+                turns.filter(|turn| turn.customer.as_ref() == Some(&customer.id)).collect();
+            if !customer_turns.is_empty() {
+                return Ok(customer_turns);
+            }
+        }
     }
 
     async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {

@@ -12,37 +12,6 @@ impl Scylla {
         let row = response.maybe_first_row::<(i32,)>()?;
         Ok(row.map(|(chunk_count,)| chunk_count))
     }
-
-    async fn put_table(&self, id: &str, body: &[u8]) -> Result<(), StoreError> {
-        if self.table_chunk_count(id).await?.is_some() {
-            return Ok(());
-        }
-        let chunk_count = self.put_body(&body_id(id), body).await?;
-        self.client.compare_and_set(&self.statements.put_learned_table, (id, chunk_count)).await.map(drop)
-    }
-
-    /// Deletes the index row first, so that chunks left by a failure are never read.
-    async fn delete_table(&self, id: &str) -> Result<(), StoreError> {
-        let Some(chunk_count) = self.table_chunk_count(id).await? else { return Ok(()) };
-        self.client.compare_and_set(&self.statements.delete_learned_table, (id,)).await?;
-        for chunk in 0..chunk_count {
-            self.client.write(&self.statements.delete_chunk, (body_id(id), chunk)).await?;
-        }
-        Ok(())
-    }
-
-    /// Scans a whole CQL table, which is small. Only transfers call this.
-    async fn table_ids(&self) -> Result<Vec<String>, StoreError> {
-        let response = self.client.read(&self.statements.learned_table_ids, ()).await?;
-        response.decode_with(|(id,): (String,)| id)
-    }
-
-    async fn table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
-        match self.table_chunk_count(id).await? {
-            Some(chunk_count) => Ok(Some(self.read_body(&body_id(id), chunk_count).await?.into())),
-            None => Ok(None),
-        }
-    }
 }
 
 pub(super) fn body_id(table: &str) -> String {
@@ -64,18 +33,33 @@ impl LearnedTableStore for Scylla {
     }
 
     async fn put_learned_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
-        self.put_table(id, &body).await
+        if self.table_chunk_count(id).await?.is_some() {
+            return Ok(());
+        }
+        let chunk_count = self.put_body(&body_id(id), &body).await?;
+        self.client.compare_and_set(&self.statements.put_learned_table, (id, chunk_count)).await.map(drop)
     }
 
+    /// Deletes the index row first, so that chunks left by a failure are never read.
     async fn delete_learned_table(&self, id: &str) -> Result<(), StoreError> {
-        self.delete_table(id).await
+        let Some(chunk_count) = self.table_chunk_count(id).await? else { return Ok(()) };
+        self.client.compare_and_set(&self.statements.delete_learned_table, (id,)).await?;
+        for chunk in 0..chunk_count {
+            self.client.write(&self.statements.delete_chunk, (body_id(id), chunk)).await?;
+        }
+        Ok(())
     }
 
+    /// Scans a whole CQL table, which is small. Only transfers call this.
     async fn learned_table_ids(&self) -> Result<Vec<String>, StoreError> {
-        self.table_ids().await
+        let response = self.client.read(&self.statements.learned_table_ids, ()).await?;
+        response.decode_with(|(id,): (String,)| id)
     }
 
     async fn learned_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.table(id).await
+        match self.table_chunk_count(id).await? {
+            Some(chunk_count) => Ok(Some(self.read_body(&body_id(id), chunk_count).await?.into())),
+            None => Ok(None),
+        }
     }
 }

@@ -44,28 +44,6 @@ impl Scylla {
         response.maybe_first_row::<(i64, i32)>()
     }
 
-    async fn put_new_playbook(&self, row: &PlaybookRow) -> Result<(), StoreError> {
-        if self.playbook_head(&row.id).await?.is_some() {
-            return Ok(());
-        }
-        let chunk_count = self.put_body(&row.id, &row.body).await?;
-        let values = (&*row.id, row.stored_at_ms, chunk_count);
-        self.client.compare_and_set(&self.statements.put_playbook, values).await.map(drop)
-    }
-
-    async fn playbook_row(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
-        let Some((stored_at_ms, chunk_count)) = self.playbook_head(id).await? else { return Ok(None) };
-        let body = self.read_body(id, chunk_count).await?.into();
-        Ok(Some(PlaybookRow { id: id.to_owned(), stored_at_ms, body }))
-    }
-
-    async fn all_playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
-        let response = self.client.read(&self.statements.playbooks, ()).await?;
-        let mut playbooks = response.decode_all::<(String, i64)>()?;
-        playbooks.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
-        Ok(playbooks)
-    }
-
     async fn append_activation(
         &self,
         activation: &Activation,
@@ -94,12 +72,46 @@ impl Scylla {
         let response = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
         response.maybe_first_row::<(i64, String, i32)>()
     }
+}
 
-    async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {
+#[async_trait]
+impl PlaybookStore for Scylla {
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
+        if self.playbook_head(&row.id).await?.is_some() {
+            return Ok(());
+        }
+        let chunk_count = self.put_body(&row.id, &row.body).await?;
+        let values = (&*row.id, row.stored_at_ms, chunk_count);
+        self.client.compare_and_set(&self.statements.put_playbook, values).await.map(drop)
+    }
+
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
+        let Some((stored_at_ms, chunk_count)) = self.playbook_head(id).await? else { return Ok(None) };
+        let body = self.read_body(id, chunk_count).await?.into();
+        Ok(Some(PlaybookRow { id: id.to_owned(), stored_at_ms, body }))
+    }
+
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
+        let response = self.client.read(&self.statements.playbooks, ()).await?;
+        let mut playbooks = response.decode_all::<(String, i64)>()?;
+        playbooks.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
+        Ok(playbooks)
+    }
+
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
+        self.append_activation(&activation, expected_count).await
+    }
+
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
+        self.all_activations().await
+    }
+
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
+        let StoredDictionary { version, body } = dictionary;
         let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
         validate_next_version(stored, version)?;
-        let body_id = dictionary_id(version, body);
-        let chunk_count = self.put_body(&body_id, body).await?;
+        let body_id = dictionary_id(version, &body);
+        let chunk_count = self.put_body(&body_id, &body).await?;
         let next = version as i64;
         let applied = match stored {
             0 => {
@@ -117,33 +129,6 @@ impl Scylla {
             let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
             Err(StoreError::Conflict { stored, expected: version - 1 })
         }
-    }
-}
-
-#[async_trait]
-impl PlaybookStore for Scylla {
-    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
-        self.put_new_playbook(&row).await
-    }
-
-    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
-        self.playbook_row(id).await
-    }
-
-    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
-        self.all_playbooks().await
-    }
-
-    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
-        self.append_activation(&activation, expected_count).await
-    }
-
-    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
-        self.all_activations().await
-    }
-
-    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
-        self.put_next_dictionary(dictionary.version, &dictionary.body).await
     }
 
     async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {

@@ -36,11 +36,14 @@ impl Scylla {
             }
         }
     }
+}
 
-    async fn lease_units(&self, lease: &QuotaLease) -> Result<u64, StoreError> {
+#[async_trait]
+impl QuotaStore for Scylla {
+    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
         for _ in 0..TRIES_MAX {
             let before = self.granted(&self.statements.committed_total, &lease.name).await?;
-            let units = grantable(before.unwrap_or(0), lease);
+            let units = grantable(before.unwrap_or(0), &lease);
             if units == 0 || self.set_granted(&lease.name, before, before.unwrap_or(0) + units).await? {
                 return Ok(units);
             }
@@ -48,7 +51,7 @@ impl Scylla {
         Err(StoreError::Busy { waiting_max: TRIES_MAX })
     }
 
-    async fn release_units(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
         for _ in 0..TRIES_MAX {
             let Some(before) = self.granted(&self.statements.committed_total, name).await? else {
                 return Ok(());
@@ -59,11 +62,13 @@ impl Scylla {
         }
         Err(StoreError::Busy { waiting_max: TRIES_MAX })
     }
-}
 
-impl Scylla {
+    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
+        Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0))
+    }
+
     /// Scans the small table, for transfers only. Each quota is then read serially, to settle any LWT in progress.
-    async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let response = self.client.read(&self.statements.totals, ()).await?;
         let names = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
         let mut totals = Vec::new();
@@ -75,24 +80,5 @@ impl Scylla {
         }
         totals.sort_unstable();
         Ok(totals)
-    }
-}
-
-#[async_trait]
-impl QuotaStore for Scylla {
-    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
-        self.lease_units(&lease).await
-    }
-
-    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        self.release_units(name, units).await
-    }
-
-    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
-        Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0))
-    }
-
-    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        self.all_granted().await
     }
 }
