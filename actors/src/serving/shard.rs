@@ -103,10 +103,6 @@ pub(crate) struct Shard {
     erasures: Mutex<Erasures>,
 }
 
-fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock()
-}
-
 impl Shard {
     pub fn new(id: cluster::ShardId, epoch: cluster::Epoch, shared: Arc<SharedState>) -> Arc<Self> {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
@@ -128,15 +124,15 @@ impl Shard {
     }
 
     pub(super) fn activations(&self) -> MutexGuard<'_, Activations> {
-        lock(&self.activations)
+        self.activations.lock()
     }
 
     pub(super) fn cache(&self) -> MutexGuard<'_, CustomerCache> {
-        lock(&self.cache)
+        self.cache.lock()
     }
 
     fn in_doubt(&self) -> MutexGuard<'_, InDoubt> {
-        lock(&self.in_doubt)
+        self.in_doubt.lock()
     }
 
     /// The customer's last saved state, if it is cached here. Does not wait for a turn in progress.

@@ -424,38 +424,6 @@ impl Scylla {
         self.client.write_all(&writes.statements, &writes.values).await
     }
 
-    async fn erase_all(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        revision: u64,
-    ) -> Result<Erasure, StoreError> {
-        self.flush_deferred_for(&customer.id).await?;
-        let stored = self.load_customer(customer).await?;
-        if let Some((stored, timestamp)) = &stored {
-            if timestamp.fence() > fence {
-                return Err(StoreError::Fenced { stored: timestamp.fence(), ours: fence });
-            }
-            if stored.revision != revision {
-                return Err(StoreError::Conflict { stored: stored.revision, expected: revision });
-            }
-        }
-
-        let customers = &self.statements.customers;
-        let decisions = &self.statements.decisions;
-        let erasure = Erasure {
-            snapshots: u64::from(stored.is_some()),
-            contacts: self.count(customers, customer, RowKind::Contact).await?,
-            decisions: self.count(customers, customer, RowKind::Decision).await?
-                + self.count(decisions, customer, RowKind::Decision).await?,
-            plans: self.count(customers, customer, RowKind::Plan).await?,
-        };
-
-        self.anonymize_facts(customer).await?;
-        self.delete_partitions(customer, self.next_timestamp(customer, fence)?).await?;
-        Ok(erasure)
-    }
-
     /// Supersedes the first writes of an absent customer that are still in flight.
     ///
     /// The state is deleted first, and alone. If that times out, a later turn may build on such a write, whose rows must then survive.
@@ -565,7 +533,30 @@ impl CustomerStore for Scylla {
         fence: Fence,
         revision: u64,
     ) -> Result<Erasure, StoreError> {
-        self.erase_all(customer, fence, revision).await
+        self.flush_deferred_for(&customer.id).await?;
+        let stored = self.load_customer(customer).await?;
+        if let Some((stored, timestamp)) = &stored {
+            if timestamp.fence() > fence {
+                return Err(StoreError::Fenced { stored: timestamp.fence(), ours: fence });
+            }
+            if stored.revision != revision {
+                return Err(StoreError::Conflict { stored: stored.revision, expected: revision });
+            }
+        }
+
+        let customers = &self.statements.customers;
+        let decisions = &self.statements.decisions;
+        let erasure = Erasure {
+            snapshots: u64::from(stored.is_some()),
+            contacts: self.count(customers, customer, RowKind::Contact).await?,
+            decisions: self.count(customers, customer, RowKind::Decision).await?
+                + self.count(decisions, customer, RowKind::Decision).await?,
+            plans: self.count(customers, customer, RowKind::Plan).await?,
+        };
+
+        self.anonymize_facts(customer).await?;
+        self.delete_partitions(customer, self.next_timestamp(customer, fence)?).await?;
+        Ok(erasure)
     }
 }
 

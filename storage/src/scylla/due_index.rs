@@ -8,7 +8,7 @@ use super::Scylla;
 use crate::{Fence, StoreError, TimerIndex, TimerRow};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
 use std::collections::{BTreeSet, HashMap};
@@ -40,14 +40,7 @@ impl HourLocks {
 }
 
 /// Pending removals by shard, each with its write timestamp. A row that is reinserted meanwhile gets a later timestamp and survives.
-#[derive(Default)]
-pub(super) struct DeferredRemovals(Mutex<HashMap<u32, Vec<(TimerRow, i64)>>>);
-
-impl DeferredRemovals {
-    fn lock(&self) -> MutexGuard<'_, HashMap<u32, Vec<(TimerRow, i64)>>> {
-        self.0.lock()
-    }
-}
+pub(super) type DeferredRemovals = Mutex<HashMap<u32, Vec<(TimerRow, i64)>>>;
 
 /// A statement with its values.
 type Write<'a> = (&'a PreparedStatement, Vec<CqlValue>);
