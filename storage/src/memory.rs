@@ -550,11 +550,7 @@ impl QuotaStore for Memory {
     }
 
     async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        let tables = self.tables();
-        let mut totals: Vec<_> =
-            tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
-        totals.sort_unstable();
-        Ok(totals)
+        Ok(self.tables().totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect())
     }
 }
 
