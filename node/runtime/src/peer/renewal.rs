@@ -2,10 +2,8 @@
 //!
 //! The files are polled rather than watched, which works on every file system and for mounted secrets.
 
-use super::tls::{PemFiles, Tls};
 use crate::blocking::spawn_blocking;
 use crate::jobs::{Job, Jobs, StopPhase};
-use crate::metrics;
 use actors::serving::options::Clock;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
@@ -47,38 +45,6 @@ pub trait Renewable: Clone + Send + 'static {
 
     /// The warning for a certificate that has expired or expires soon, otherwise `None`.
     fn expiry_warning(&self, days_left: f64) -> Option<&'static str>;
-}
-
-impl Renewable for Tls {
-    type Pem = PemFiles;
-
-    fn read(&self) -> Result<PemFiles, String> {
-        Tls::read(self)
-    }
-
-    fn uses(&self, files: &PemFiles) -> bool {
-        Tls::uses(self, files)
-    }
-
-    fn renew(&self, files: PemFiles, now: Timestamp) -> Result<(), String> {
-        Tls::renew(self, files, now)
-    }
-
-    fn expires_at(&self) -> Option<Timestamp> {
-        Tls::expires_at(self)
-    }
-
-    fn certificate_path(&self) -> &Path {
-        Tls::certificate_path(self)
-    }
-
-    fn record_days_left(&self, days_left: f64) {
-        metrics::set_certificate_days_left(days_left);
-    }
-
-    fn expiry_warning(&self, days_left: f64) -> Option<&'static str> {
-        expiry_warning(days_left)
-    }
 }
 
 /// Starts a job that reloads certificates when their files change.

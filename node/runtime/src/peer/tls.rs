@@ -4,6 +4,8 @@
 //! connection keeps those that it was opened with. For node names, see [`super::handshake`].
 
 use super::certificate::expires_at;
+use super::renewal::{Renewable, expiry_warning};
+use crate::metrics;
 use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
@@ -123,36 +125,11 @@ impl Tls {
         self.credentials().expires_at
     }
 
-    /// The file of this node's certificate.
-    pub fn certificate_path(&self) -> &Path {
-        &self.paths[1]
-    }
-
     /// The reason that peers with the same authorities would reject this node's certificate, if any.
     pub fn verification_error(&self, now: Timestamp) -> Option<String> {
         self.credentials()
             .verification_error(now)
             .map(|reason| error_with_path(self.certificate_path(), &reason))
-    }
-
-    /// Reads the PEM files.
-    pub(super) fn read(&self) -> Result<PemFiles, String> {
-        read_files(&self.paths)
-    }
-
-    /// Whether `files` equals the contents currently in use.
-    pub(super) fn uses(&self, files: &PemFiles) -> bool {
-        self.credentials().files == *files
-    }
-
-    /// Uses `files` for new connections. If they are invalid, the current certificates stay in use.
-    pub(super) fn renew(&self, files: PemFiles, now: Timestamp) -> Result<(), String> {
-        let next = Credentials::from_pem(&self.paths, files)?;
-        if let Some(reason) = next.verification_error(now) {
-            return Err(error_with_path(self.certificate_path(), &reason));
-        }
-        *self.credentials.write() = Arc::new(next);
-        Ok(())
     }
 
     /// Performs the server handshake, which requires a client certificate.
@@ -174,6 +151,43 @@ impl Tls {
 
     fn credentials(&self) -> Arc<Credentials> {
         Arc::clone(&self.credentials.read())
+    }
+}
+
+impl Renewable for Tls {
+    type Pem = PemFiles;
+
+    fn read(&self) -> Result<PemFiles, String> {
+        read_files(&self.paths)
+    }
+
+    fn uses(&self, files: &PemFiles) -> bool {
+        self.credentials().files == *files
+    }
+
+    fn renew(&self, files: PemFiles, now: Timestamp) -> Result<(), String> {
+        let next = Credentials::from_pem(&self.paths, files)?;
+        if let Some(reason) = next.verification_error(now) {
+            return Err(error_with_path(self.certificate_path(), &reason));
+        }
+        *self.credentials.write() = Arc::new(next);
+        Ok(())
+    }
+
+    fn expires_at(&self) -> Option<Timestamp> {
+        Tls::expires_at(self)
+    }
+
+    fn certificate_path(&self) -> &Path {
+        &self.paths[1]
+    }
+
+    fn record_days_left(&self, days_left: f64) {
+        metrics::set_certificate_days_left(days_left);
+    }
+
+    fn expiry_warning(&self, days_left: f64) -> Option<&'static str> {
+        expiry_warning(days_left)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Certificate trust, expiry and rotation between two nodes on loopback.
 
-use super::renewal::CertificateReloader;
+use super::renewal::{CertificateReloader, Renewable};
 use super::tests::{Echo, assert_not_sent, call, call_peer, call_peer_at, peers_with};
 use super::tls::{TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, Tls, TlsFiles};
 use super::{PeerError, Peers};
