@@ -93,11 +93,6 @@ impl HandoverTimeouts {
         };
         in_progress.iter().filter_map(overdue).collect()
     }
-
-    /// Clears all timers at the start of a new term.
-    pub fn reset(&mut self) {
-        self.seen_at_ms.clear();
-    }
 }
 
 #[cfg(test)]

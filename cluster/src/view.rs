@@ -2,7 +2,7 @@
 
 use crate::command::{Command, OperatorRequest};
 use crate::health::{Eviction, Sickness};
-use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
+use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
 use crate::placement::planner::{Plan, PlannerInput, plan};
@@ -262,9 +262,5 @@ pub struct Handover {
 impl Status {
     pub fn member(&self, node: &NodeId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.node == *node)
-    }
-
-    pub fn by_peer(&self, peer: PeerId) -> Option<&MemberStatus> {
-        self.members.iter().find(|member| member.member.peer == peer)
     }
 }

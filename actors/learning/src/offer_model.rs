@@ -79,11 +79,6 @@ impl OfferModel {
         }
     }
 
-    /// The table that the model was built from.
-    pub fn table(&self) -> &Arc<InteractionTable> {
-        &self.table
-    }
-
     /// The model's tier.
     pub fn scorer(&self) -> Scorer {
         self.scorer

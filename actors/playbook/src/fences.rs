@@ -81,14 +81,6 @@ impl Fences {
         self.all.iter()
     }
 
-    pub fn len(&self) -> usize {
-        self.all.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-
     /// The geofences whose exit radius contains the point, nearest first, optionally restricted to a group.
     pub fn find_nearby(&self, lat: f64, lon: f64, group: Option<&str>) -> Vec<NearbyFence<'_>> {
         let near = |ix: u32| {

@@ -94,10 +94,6 @@ pub fn parse_report_id(id: &str) -> (&str, u32) {
 }
 
 impl Phases {
-    pub fn is_empty(&self) -> bool {
-        self.experiments.0.is_empty() && self.holdouts.all().is_empty()
-    }
-
     pub fn for_experiment(&self, experiment: &str) -> &[Phase] {
         self.experiments.0.get(experiment).map_or(&[], Vec::as_slice)
     }

@@ -36,12 +36,7 @@ struct NodeThread {
 }
 
 impl BackgroundNode {
-    /// Starts the thread and waits until the node answers HTTP.
-    pub fn start(options: NodeOptions) -> Result<BackgroundNode, NodeError> {
-        BackgroundNode::start_in(options, Environment::system())
-    }
-
-    /// Like `start`, with a custom clock, store or peer network.
+    /// Starts the thread and waits until the node answers HTTP. The environment has its clock, store and peer network.
     pub fn start_in(options: NodeOptions, environment: Environment) -> Result<BackgroundNode, NodeError> {
         let (started_tx, started_rx) = mpsc::sync_channel(1);
         let (exit, exit_requested) = oneshot::channel();

@@ -51,10 +51,6 @@ impl TimerChanges {
         let stored = before.keys().chain(called.filter(|place| !before.contains_key(*place)));
         self.unparked = stored.filter(|place| !after.contains_key(*place)).cloned().collect();
     }
-
-    pub fn is_empty(&self) -> bool {
-        self.to_insert.is_none() && self.to_remove.is_empty()
-    }
 }
 
 impl Customer {
