@@ -27,7 +27,7 @@ use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
 /// The last release's version. The golden file has its samples, and those of earlier versions.
-const RELEASED: ClusterVersion = ClusterVersion::V4;
+const RELEASED: ClusterVersion = ClusterVersion::V5;
 
 #[test]
 fn bytes_change_only_behind_a_cluster_version() {
