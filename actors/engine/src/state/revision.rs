@@ -42,6 +42,8 @@ impl Revision {
     /// They lower unsold offers, and leave out the tags that follow the age of a purchase. A replay reads its decision's own table.
     /// Offerings take only live prices that charge. A replay reads its decision's own version of the catalogue.
     pub const R5: Revision = Revision(5);
+    /// Release 0.7. It decides like `R5`.
+    pub const R6: Revision = Revision(6);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
     pub fn arithmetic(self) -> Arithmetic {
@@ -51,7 +53,9 @@ impl Revision {
     /// The newest revision that all nodes of a cluster at this version implement.
     #[inline]
     pub fn for_version(version: ClusterVersion) -> Revision {
-        if version >= ClusterVersion::V5 {
+        if version >= ClusterVersion::V6 {
+            Revision::R6
+        } else if version >= ClusterVersion::V5 {
             Revision::R5
         } else if version >= ClusterVersion::V4 {
             Revision::R4
