@@ -10,13 +10,13 @@ use node_api::page::Page;
 use node_api::problem::ProblemAnswer;
 use node_api::url::with_query;
 use node_outbound::authorities::CertificateAuthorities;
+use node_outbound::authorities::crypto_provider;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use std::fmt::Display;
 use std::ops::Deref;
 use std::time::Duration;
-use tokio_rustls::rustls::crypto::ring;
 use ureq::http::request::Builder as RequestBuilder;
 use ureq::http::{Method, Request, Response};
 use ureq::tls::{Certificate, TlsConfig};
@@ -213,7 +213,7 @@ impl RawResponse {
 
 fn tls_config(authorities: &CertificateAuthorities) -> TlsConfig {
     let roots = authorities.certificates().iter().map(|der| Certificate::from_der(der).to_owned());
-    let provider = ring::default_provider().into();
+    let provider = crypto_provider().into();
     TlsConfig::builder().root_certs(roots.into()).unversioned_rustls_crypto_provider(provider).build()
 }
 

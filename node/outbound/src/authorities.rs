@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -21,6 +21,15 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 /// The system's CA bundle on Debian, Fedora and openSUSE, and on their derivatives.
 const SYSTEM_BUNDLES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
+
+/// The cryptography of all TLS connections.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but the alternative adds a large C library to every build"
+)]
+pub fn crypto_provider() -> CryptoProvider {
+    ring::default_provider()
+}
 
 /// The trusted certificate authorities. If there are none, no message can be sent over `https`.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +76,7 @@ impl CertificateAuthorities {
         let text = std::fs::read(key).map_err(|error| format!("{}: {error}", key.display()))?;
         let der =
             PrivateKeyDer::from_pem_slice(&text).map_err(|_| key_error(&"it holds no unencrypted key"))?;
-        let client = CertifiedKey::from_der(read_certificates(chain)?, der, &ring::default_provider())
+        let client = CertifiedKey::from_der(read_certificates(chain)?, der, &crypto_provider())
             .map_err(|error| key_error(&error))?;
         Ok(CertificateAuthorities { client: Some(Arc::new(client.into())), ..self })
     }
@@ -80,7 +89,7 @@ impl CertificateAuthorities {
     pub(super) fn tls_connector(&self) -> TlsConnector {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(self.trusted.iter().cloned());
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions");
@@ -161,7 +170,7 @@ mod tests {
         let key = KeyPair::generate().expect("a key");
         let leaf = CertificateParams::new(vec!["localhost".to_owned()]).expect("a name");
         let certificate = leaf.signed_by(&key, &authority).expect("signed");
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(crypto_provider()))
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_no_client_auth()

@@ -5,6 +5,7 @@
 
 use crate::metrics;
 use actix_web::rt::net::TcpStream;
+use node_outbound::authorities::crypto_provider;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_runtime::peer::certificate::expires_at;
@@ -18,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -90,7 +90,7 @@ impl ApiTlsPaths {
         let chain = parse_certificates(&self.certificate, &files[0])?;
         let key =
             PrivateKeyDer::from_pem_slice(&files[1]).map_err(|error| error_with_path(&self.key, &error))?;
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| certificate_error(&error))?;

@@ -1,4 +1,5 @@
 use super::*;
+use crate::authorities::crypto_provider;
 use futures_util::future::join_all;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedKey, IsCa, KeyPair, date_time_ymd,
@@ -7,7 +8,6 @@ use rcgen::{
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Barrier, mpsc};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
@@ -215,7 +215,7 @@ async fn https_is_tunnelled_through_an_https_proxy_with_a_password_and_reused() 
         generate_simple_self_signed(["localhost".to_owned(), "sms.invalid".to_owned()]).unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, cert.pem()).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(crypto_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
@@ -274,7 +274,7 @@ impl SelfSigned {
         authorities: &CertificateAuthorities,
         required: Option<&SelfSigned>,
     ) -> Result<HttpResponse, HttpError> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let verifier = required.map_or_else(WebPkiClientVerifier::no_client_auth, |client| {
             let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(client.listed().certificates().iter().cloned());

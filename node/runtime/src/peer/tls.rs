@@ -6,6 +6,7 @@
 use super::certificate::expires_at;
 use super::renewal::{Renewable, expiry_warning};
 use crate::metrics;
+use node_outbound::authorities::crypto_provider;
 use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
@@ -15,7 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream};
 use tokio::net::TcpStream;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -203,7 +203,7 @@ impl Credentials {
             roots.add(root.clone()).map_err(|error| error_with_path(authority, &error))?;
         }
         let roots = Arc::new(roots);
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
         let verifier = verifier.map_err(|error| error_with_path(authority, &error))?;

@@ -4,6 +4,7 @@
 //! thread sends them from a bounded queue, and drops what does not fit.
 
 use actors::serving::span::{SpanKind, TRACER};
+use node_outbound::authorities::crypto_provider;
 use opentelemetry::propagation::TextMapPropagator;
 use opentelemetry::trace::TracerProvider;
 use opentelemetry::{Key, KeyValue};
@@ -17,7 +18,6 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tracing::field::Empty;
 use tracing::{Dispatch, Level, Span, dispatcher, info, info_span, warn};
@@ -109,7 +109,7 @@ impl Collector {
         let roots = authorities.iter().map(|der| Certificate::from_der(der).to_owned());
         let tls = TlsConfig::builder()
             .root_certs(roots.into())
-            .unversioned_rustls_crypto_provider(ring::default_provider().into());
+            .unversioned_rustls_crypto_provider(crypto_provider().into());
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
