@@ -10,16 +10,6 @@ use serde_json::{Value as Json, json};
 /// their changes accumulate.
 const FEATURES: &[Feature] = &[
     Feature {
-        since: ClusterVersion::V5,
-        keyword: "explain",
-        request: |client| publish_file(client, "pay.yaml", "tags: [{id: pay, type: number, explain: false}]"),
-    },
-    Feature {
-        since: ClusterVersion::V5,
-        keyword: "from",
-        request: |client| publish_item(client, "outcomes", "imported", &json!({"from": "purchases"})),
-    },
-    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

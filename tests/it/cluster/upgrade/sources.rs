@@ -1,4 +1,4 @@
-//! A folder's rows in a cluster of two releases, where they can't be relayed to their owners yet.
+//! A folder's rows in a cluster of two releases, which relay them to each other.
 
 use super::backlogs::publish;
 use super::mixed_cluster::{NEW, OLD, start_mixed_cluster};
