@@ -89,6 +89,8 @@ mod chosen_offers;
 mod holds;
 mod waiting;
 mod merged_reminders;
+mod pair;
+mod unmerged_journeys;
 mod sending_order;
 mod best_hour;
 mod text_replies;

@@ -122,6 +122,7 @@ pub fn not_sent(code: &str) -> String {
         "already_ordered" => "the customer has already ordered it",
         "order_in_doubt" => "an earlier order has no result yet",
         "journey_gone" => "the journey was removed",
+        "merged" => "a merged customer has the same message",
         "journey_exited" => "the customer left the journey first",
         "reply_loop" => "replies kept repeating the step",
         "too_late" => "the date that it was to precede has passed",

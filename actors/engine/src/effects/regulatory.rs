@@ -8,7 +8,8 @@ use playbook::journeys::Action;
 use playbook::{Name, Playbook};
 
 /// The codes of messages that were replaced, or that are no longer wanted.
-pub const CANCELLATION_CODES: [&str; 4] = ["decided_again", "erased", "id_retired", "journey_exited"];
+pub const CANCELLATION_CODES: [&str; 5] =
+    ["decided_again", "erased", "id_retired", "journey_exited", "merged"];
 /// The codes with which a message's own rules say that it is not for this customer.
 const RULE_CODES: [&str; 3] = ["not_eligible", "not_applicable", "not_suitable"];
 

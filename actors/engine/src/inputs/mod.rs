@@ -37,6 +37,8 @@ pub struct Turn<'a> {
     pub version: ClusterVersion,
     /// The event or response that journeys are reacting to. The engine sets it.
     pub trigger: Option<Trigger>,
+    /// The number of the link through which the call came, if it named another id of the customer. The engine sets it.
+    pub link_number: Option<u64>,
 }
 
 impl<'a> Turn<'a> {
@@ -51,6 +53,7 @@ impl<'a> Turn<'a> {
             channels: None,
             version,
             trigger: None,
+            link_number: None,
         }
     }
 

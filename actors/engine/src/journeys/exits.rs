@@ -65,20 +65,6 @@ impl JourneysMut<'_> {
         Ok((removed, cancelled))
     }
 
-    /// Adopts the instances of a customer who is being merged. Returns those that end instead.
-    pub(crate) fn adopt_instances(&mut self, other: &Customer, turn: Turn<'_>) -> Vec<JourneyInstance> {
-        let is_repeat = |instance: &&JourneyInstance| {
-            let at_entry = Turn { now: instance.entered_at, ..turn };
-            let journey = turn.active.playbook.journeys.get(&instance.journey);
-            self.journeys.last_entry(&instance.journey, instance.key.as_ref()).is_some_and(|last| {
-                last >= at_entry.now
-                    || journey.is_none_or(|journey| !self.may_reenter(journey, last, at_entry))
-            })
-        };
-        let repeats = Vec::from_iter(other.journeys.running().filter(is_repeat));
-        self.journeys_mut().absorb(&other.journeys, &|instance| repeats.contains(&instance))
-    }
-
     pub(crate) fn cancel_exited_messages(
         &mut self,
         instance: &JourneyInstance,

@@ -16,6 +16,7 @@ pub(crate) mod order;
 pub(crate) mod offer;
 pub(crate) mod queued;
 pub(crate) mod exits;
+pub(crate) mod merging;
 pub mod change_version;
 
 use crate::measurement::MeasurementMut;

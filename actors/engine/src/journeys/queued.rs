@@ -24,7 +24,7 @@ const STEPS_BACK_MAX: usize = 64;
 pub(super) struct Sender<'a> {
     pub journey: &'a Name,
     /// Set for a message step, from release 0.3.
-    instance: Option<&'a JourneyRef>,
+    pub instance: Option<&'a JourneyRef>,
     /// Set for an offer step, from release 0.3.
     offer_key: Option<u64>,
     contact_id: Option<&'a str>,
@@ -192,7 +192,7 @@ impl Customer {
         }
     }
 
-    fn waiting_sender<'a>(&'a self, message: &'a WaitingMessage) -> Option<Sender<'a>> {
+    pub(super) fn waiting_sender<'a>(&'a self, message: &'a WaitingMessage) -> Option<Sender<'a>> {
         let contact = self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
         let step = self.outbox.draft(&message.contact_id).and_then(|draft| draft.step.as_ref());
         let offer_key = message.request.as_ref().and_then(|request| request.contact_key);
@@ -218,7 +218,7 @@ pub(super) fn offer_key(customer_id: &str, instance: &JourneyInstance, step_coun
     xxhash_rust::xxh3::xxh3_64(format!("{customer_id}\n{}", message_key(instance, step_count)).as_bytes())
 }
 
-fn deferred_sender(deferred: &DeferredRequest) -> Option<Sender<'_>> {
+pub(super) fn deferred_sender(deferred: &DeferredRequest) -> Option<Sender<'_>> {
     let step = deferred.message.as_ref().and_then(|message| message.step.as_ref());
     Sender::new(deferred.request.explicit_origin.as_deref()?, step, deferred.request.contact_key)
 }

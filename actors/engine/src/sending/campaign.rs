@@ -27,6 +27,8 @@ pub const OVER_BUDGET: InternedStr = "budget";
 pub const CHANNEL_BUSY: InternedStr = "channel_busy";
 /// A message was cancelled because its run has ended.
 pub const RUN_ENDED: InternedStr = "run_ended";
+/// A message was cancelled because a merged customer has one of the same round.
+pub(crate) const MERGED_DUPLICATE: InternedStr = "merged";
 /// The human-readable detail for [`RUN_ENDED`].
 pub(crate) const RUN_ENDED_DETAIL: &str = "cancelled: its campaign run ends before it can be sent";
 

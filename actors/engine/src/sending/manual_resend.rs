@@ -5,7 +5,7 @@ use crate::inputs::Turn;
 use crate::policy::clearance::check_audience;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
-use crate::sending::campaign::{RUN_ENDED, RUN_ENDED_DETAIL};
+use crate::sending::campaign::{MERGED_DUPLICATE, RUN_ENDED, RUN_ENDED_DETAIL};
 use crate::sending::send_and_retry::PendingRequest;
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::{Customer, Deferral, DeferredRequest, OutboundContent, UnsentMessage};
@@ -91,6 +91,9 @@ impl Customer {
         if !self.outbox.unsent().contains(unsent) {
             return Err("unknown_message");
         }
+        if *unsent.code == *MERGED_DUPLICATE {
+            return Err(MERGED_DUPLICATE);
+        }
         let run = unsent.origin.as_ref().and_then(Origin::run).map(|round| &round.run);
         check_resend(unsent, run, turn).map_err(|error| error.code)?;
         if self.outbox.is_full() {
@@ -100,7 +103,7 @@ impl Customer {
     }
 
     /// `None` if the message's content is not known.
-    fn request_again(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Option<DeferredRequest> {
+    pub(crate) fn request_again(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Option<DeferredRequest> {
         let deferral =
             Deferral { since: turn.now, next_at: turn.now, give_up_at: turn.now.plus_ms(CONTACT_TTL_MS) };
         match (unsent.payload.as_deref(), &unsent.contact_id) {

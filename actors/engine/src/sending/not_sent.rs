@@ -186,7 +186,7 @@ impl UnsentMessage {
         }
     }
 
-    pub(super) fn retraction(&self, at: Timestamp) -> Fact {
+    pub(crate) fn retraction(&self, at: Timestamp) -> Fact {
         let Fact { kind, body, personal, .. } = self.fact();
         Fact { kind, at, body: body.with("retracted", true), personal }
     }

@@ -3,6 +3,7 @@
 //! A step's effects and the new position are saved in one turn, so no step is repeated or skipped. For transitions, see
 //! [`crate::journeys`].
 
+use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::Deferral;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -24,6 +25,10 @@ const RECENT_EXITS_MAX: usize = 32;
 const TRAIL_MAX: usize = 16;
 /// Longer event texts are not kept: they would not fit in a message.
 const EVENT_TEXT_BYTES_MAX: usize = 1_024;
+
+/// The reasons with which an instance ends for a customer without having finished: it goes on elsewhere, or another in its place.
+pub(crate) const MERGED: &str = "merged";
+pub(crate) const UNMERGED: &str = "unmerged";
 
 /// All of a customer's journeys.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -210,6 +215,13 @@ pub struct PastJourney {
     pub goals: Vec<Name>,
 }
 
+impl PastJourney {
+    /// False if a merge or an unmerge has ended it.
+    pub(crate) fn has_finished(&self) -> bool {
+        ![MERGED, UNMERGED].contains(&&*self.reason)
+    }
+}
+
 /// A turn's changes that may trigger journeys.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ChangedTags {
@@ -375,6 +387,33 @@ impl Journeys {
         self.running.len() < INSTANCES_MAX && siblings.count() < INSTANCES_PER_JOURNEY_MAX
     }
 
+    /// Whether an instance of a merge or an unmerge can run beside the others.
+    pub(crate) fn admits(&self, instance: &JourneyInstance) -> bool {
+        let excludes = |other: &JourneyInstance| {
+            other.is_same_instance(instance) || instance.group.is_some() && other.group == instance.group
+        };
+        self.has_room_for(&instance.journey) && !self.running.iter().any(excludes)
+    }
+
+    pub(crate) fn find(&self, instance: &JourneyRef) -> Option<&JourneyInstance> {
+        self.running.iter().find(|running| JourneyRef::from(*running) == *instance)
+    }
+
+    /// The running and the past instances.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = JourneyRef> {
+        let past = self.past.iter().map(|past| JourneyRef {
+            journey: Name::clone(&past.journey),
+            key: past.key.clone(),
+            entered_at: past.entered_at,
+        });
+        self.running.iter().map(JourneyRef::from).chain(past)
+    }
+
+    /// The last past instance with this one's journey and key.
+    pub(crate) fn last_like(&self, instance: &JourneyInstance) -> Option<&PastJourney> {
+        self.past.iter().find(|past| past.journey == instance.journey && past.key == instance.key)
+    }
+
     /// The last entry into a journey, with this key.
     pub(crate) fn last_entry(&self, journey: &str, key: Option<&Name>) -> Option<Timestamp> {
         let past = self.past.iter().filter(|past| *past.journey == *journey && past.key.as_ref() == key);
@@ -386,11 +425,19 @@ impl Journeys {
         self.record_past(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
     }
 
-    /// Keeps only the latest instance per journey and key.
-    fn record_past(&mut self, past: PastJourney) {
-        if self.last_entry(&past.journey, past.key.as_ref()) > Some(past.entered_at) {
-            return;
+    /// Keeps only the latest entry per journey and key. The end of an instance that has finished is preferred to that by a merge.
+    fn record_past(&mut self, mut past: PastJourney) {
+        if let Some(existing) =
+            self.past.iter().find(|other| other.journey == past.journey && other.key == past.key)
+        {
+            if past.has_finished() && !existing.has_finished() {
+                past.entered_at = past.entered_at.max(existing.entered_at);
+            } else if (existing.entered_at, existing.has_finished()) > (past.entered_at, past.has_finished())
+            {
+                return;
+            }
         }
+
         self.past.retain(|existing| existing.journey != past.journey || existing.key != past.key);
         self.past.push(past);
         if self.past.len() > PAST_MAX {
@@ -431,48 +478,34 @@ impl Journeys {
         self.recent_exits.retain(|exit| exit.expires_at >= now);
     }
 
-    /// Adopts a merged customer's instances, and returns those that it ends instead. `is_repeat` says whether a past entry here
-    /// excludes one.
-    pub fn absorb(
-        &mut self,
-        other: &Journeys,
-        is_repeat: &dyn Fn(&JourneyInstance) -> bool,
-    ) -> Vec<JourneyInstance> {
-        let mut ended = Vec::new();
-        for exit in &other.recent_exits {
-            self.record_exit(exit.clone());
-        }
-
-        for instance in &other.running {
-            let is_duplicate = self.running.iter().any(|existing| existing.is_same_instance(instance))
-                || is_repeat(instance);
-            let is_full = !self.has_room_for(&instance.journey);
-            let in_group = instance.group.is_some()
-                && self.running.iter().any(|existing| existing.group == instance.group);
-            if is_duplicate || is_full || in_group {
-                self.end(instance.clone(), "merged".into(), instance.since);
-                ended.push(instance.clone());
-            } else {
-                self.running.push(instance.clone());
-            }
-        }
-
-        for past in &other.past {
-            self.record_past(past.clone());
-        }
-        ended
+    /// Adopts a merged customer's past instances and exits.
+    pub(crate) fn absorb_history(&mut self, other: &Journeys) {
+        other.recent_exits.iter().for_each(|exit| self.record_exit(exit.clone()));
+        other.past.iter().for_each(|past| self.record_past(past.clone()));
     }
 
-    /// On unmerge, the survivor keeps the active instances. This customer records the history of both, so that no step is
-    /// repeated.
-    pub fn split_from(&mut self, survivor: &Journeys) {
-        for instance in std::mem::take(&mut self.running) {
-            let since = instance.since;
-            self.end(instance, "unmerged".into(), since);
-        }
+    /// On unmerge, records what the survivor has been through, so that no step is repeated for this customer.
+    ///
+    /// A running instance counts if it has taken a step since `merged_at`. Otherwise it has only ever concerned the survivor, and must
+    /// not keep this customer from entering.
+    pub(crate) fn copy_history(&mut self, survivor: &Journeys, merged_at: Timestamp) {
         survivor.past.iter().for_each(|past| self.record_past(past.clone()));
-        for instance in &survivor.running {
-            self.end(instance.clone(), "unmerged".into(), instance.since);
+        for instance in survivor.running.iter().filter(|instance| instance.since >= merged_at) {
+            self.end_unfinished(instance.clone(), UNMERGED);
         }
+    }
+
+    /// Continues an instance that a merge or an unmerge has ended.
+    pub(crate) fn resume(&mut self, instance: JourneyInstance) {
+        self.past.retain(|past| {
+            past.has_finished() || past.journey != instance.journey || past.key != instance.key
+        });
+        self.running.push(instance);
+    }
+
+    /// `reason` is [`MERGED`] or [`UNMERGED`].
+    pub(crate) fn end_unfinished(&mut self, instance: JourneyInstance, reason: &str) {
+        let since = instance.since;
+        self.end(instance, reason.into(), since);
     }
 }

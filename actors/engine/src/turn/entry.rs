@@ -154,10 +154,7 @@ fn apply_to_customer(
             )),
             _ => Some(customer.apply(command, turn)),
         },
-        _ => Some(match via {
-            Some(via) => customer.apply_via_alias(via, command, turn),
-            None => customer.apply(command, turn),
-        }),
+        _ => Some(customer.apply(command, Turn { link_number: via.map(|via| via.link_number), ..turn })),
     };
     match outcome {
         None => (Outcome::unchanged(Reply::Identity(IdentityReply::Done)), EntryUpdate::Delete),

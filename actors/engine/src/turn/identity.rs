@@ -3,6 +3,9 @@
 //! Each step is one idempotent turn of one entry. For their order, see `actors::serving::identity`.
 
 mod merge;
+mod adoption;
+mod handback;
+pub(crate) mod ownership;
 mod retire;
 mod visitor;
 pub(crate) mod union;
@@ -62,7 +65,7 @@ impl Customer {
             IdentityStep::SealMerge { link_number } => self.seal_merge(*link_number),
             IdentityStep::AbortMerge { link_number } => self.abort_merge(*link_number),
             IdentityStep::FindMerge { merge_id } => self.find_merge(merge_id),
-            IdentityStep::Release { link_number } => self.release(*link_number, turn.now),
+            IdentityStep::Release { link_number } => self.release(*link_number, turn),
             IdentityStep::CloseMerge { link_number } => self.close_merge(*link_number),
             // These steps are for alias entries. If this entry is no longer an alias, there is nothing to do.
             IdentityStep::CheckExists

@@ -26,6 +26,7 @@ use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::sending::waiting_counts::QueueState;
 use crate::state::{Customer, Section};
+use crate::turn::identity::ownership::MergedCall;
 use crate::turn::outcome::Outcome;
 pub use command::Command;
 use playbook::base::identity::IdentityStep;
@@ -36,12 +37,17 @@ pub use reply::{Receipt, Reply};
 struct TurnStart {
     swept_on: i64,
     queue: QueueState,
+    merged_call: Option<MergedCall>,
 }
 
 impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        let start = TurnStart { swept_on: *self.swept_on, queue: self.queue_state() };
+        let start = TurnStart {
+            swept_on: *self.swept_on,
+            queue: self.queue_state(),
+            merged_call: self.begin_merged_call(turn),
+        };
         self.learned_tags.clone_from(&turn.active.priors.ranking().read_tags);
         self.refresh_for(command, turn);
 
@@ -111,7 +117,12 @@ impl Customer {
         self.add_fact_dimensions(turn, effects);
         self.as_measurement().record_experiment_outcomes(turn, effects);
 
-        // 10. The trace is for display only, so nothing depends on it.
+        // 10. Grants and journeys are final now.
+        if let Some(before) = start.merged_call.as_ref().filter(|_| effects.changed) {
+            self.end_merged_call(before);
+        }
+
+        // 11. The trace is for display only, so nothing depends on it.
         self.trace_messages(command, turn, outcome);
     }
 }

@@ -283,7 +283,12 @@ impl Orders {
         self.0.shared_sort_by_key(|order| order.created_at);
     }
 
-    /// Drops the open orders after an unmerge: the survivor keeps them, and accounts for late results.
+    /// Removes and returns the matching orders.
+    pub(crate) fn take_where(&mut self, predicate: impl Fn(&Order) -> bool) -> Vec<Order> {
+        self.0.extract_if(.., |order| predicate(order)).collect()
+    }
+
+    /// Drops the open orders after an unmerge. The survivor keeps those that it does not return, and accounts for late results.
     pub fn clear_after_unmerge(&mut self) {
         self.0.retain(|order| !order.is_open());
         self.0.iter_mut().for_each(|order| order.account = None);

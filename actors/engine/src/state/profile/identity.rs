@@ -155,6 +155,11 @@ impl Identity {
 }
 
 impl Customer {
+    /// The merge whose absorbed customer this link leads from.
+    pub(crate) fn merge_of_link(&self, link_number: Option<u64>) -> Option<u64> {
+        link_number.filter(|link_number| self.identity.merge(*link_number).is_some())
+    }
+
     pub(crate) fn is_visitor(&self) -> bool {
         Section::stored_bytes(&self.identity) <= VISITOR_IDENTITY_BYTES_MAX && self.identity.anonymous
     }

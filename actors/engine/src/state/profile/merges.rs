@@ -1,5 +1,7 @@
 //! The survivor's records of merges.
 
+use crate::state::journey::INSTANCES_MAX;
+use crate::state::{DeferredRequest, JourneyInstance, JourneyRef, Journeys, UnsentMessage};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
@@ -92,4 +94,86 @@ pub(crate) struct MergeUndo {
     /// Consents that only the merged customer gave, before the merge or under its own ids since.
     #[serde(default)]
     pub grants: Vec<ConsentRecord>,
+    /// `None` for a merge of an earlier release, whose work stays with the survivor. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub work: Option<Box<MergedWork>>,
+}
+
+/// Whose journeys, messages and orders are whose. Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct MergedWork {
+    /// The merged customer's instances, running or with unsent messages, and those that began under its ids since.
+    pub instances: Vec<JourneyRef>,
+    pub displaced: Vec<DisplacedInstance>,
+    /// The merged customer's messages and orders.
+    pub adopted: Vec<WorkId>,
+    /// The survivor's messages and orders. Two instances that began in one millisecond look alike, so these tell their work apart.
+    pub own: Vec<WorkId>,
+    /// After the release: what returns, encoded as an otherwise empty customer.
+    pub returned: ByteBuf,
+}
+
+/// A hash that identifies a queued message, a deferred request or an order. Since `ClusterVersion::V6`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WorkId(pub u64);
+
+/// An instance that a merge has ended. Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct DisplacedInstance {
+    pub instance: JourneyInstance,
+    pub owner: MergeSide,
+    /// The running instance with the same journey and key that took its place.
+    pub rival: Option<Rival>,
+    /// Its messages that were certainly not sent: their entries among the unsent ones, and the requests that send them after all.
+    pub cancelled: Vec<UnsentMessage>,
+    pub requests: Vec<DeferredRequest>,
+}
+
+/// Since `ClusterVersion::V6`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum MergeSide {
+    Survivor,
+    Merged,
+}
+
+/// Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Rival {
+    pub instance: JourneyRef,
+    /// At the time of the merge.
+    pub progress: InstanceProgress,
+    /// Whether both saved the same event data, such as a bill's number. Its steps then count for both.
+    pub has_same_data: bool,
+}
+
+/// How far an instance has come. Since `ClusterVersion::V6`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct InstanceProgress {
+    pub step_count: u32,
+    /// That of its least advanced message.
+    pub sending: SendProgress,
+}
+
+/// How far a message has come, in ascending order. Since `ClusterVersion::V6`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum SendProgress {
+    Deferred,
+    Queued,
+    Attempted,
+    MaybeSent,
+    Sent,
+}
+
+impl MergedWork {
+    /// Adds instances, and forgets the oldest ended ones, whose messages have long left.
+    pub fn add_instances(&mut self, entered: Vec<JourneyRef>, journeys: &Journeys) {
+        self.instances.extend(entered);
+
+        let mut surplus = self.instances.len().saturating_sub(2 * INSTANCES_MAX);
+        self.instances.retain(|instance| {
+            let is_forgotten = surplus > 0 && journeys.find(instance).is_none();
+            surplus -= usize::from(is_forgotten);
+            !is_forgotten
+        });
+    }
 }

@@ -410,7 +410,7 @@ impl Outbox {
         self.open_windows.drain(..self.open_windows.len().saturating_sub(OPEN_RESPONSE_WINDOWS_MAX));
     }
 
-    /// Clears all pending work. After an unmerge, the survivor sends these messages and awaits their responses.
+    /// Clears all pending work. After an unmerge it is outdated, since the survivor has carried it on.
     pub fn clear_pending(&mut self) {
         self.waiting.clear();
         self.deferred.clear();

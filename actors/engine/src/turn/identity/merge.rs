@@ -9,15 +9,16 @@ use crate::inputs::Turn;
 use crate::state::profile::identity::AliasLink;
 use crate::state::profile::merges::{MERGES_MAX, Merge, MergeUndo};
 use crate::state::{Customer, MergeStage};
+use crate::turn::Reply;
 use crate::turn::identity::{erasure_begun, identity_outcome};
 use crate::turn::outcome::Outcome;
-use crate::turn::{Command, Reply};
 use playbook::Name;
 use playbook::Timestamp;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{AliasRoute, IdKind, IdentityReply, MergeRef, ReleasedState};
+use playbook::base::identity::{IdKind, IdentityReply, MergeRef, ReleasedState};
 use playbook::base::unreadable::Unreadable;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 /// Maximum links per customer, including those inherited through merges.
@@ -110,15 +111,10 @@ impl Customer {
         }
         let mut effects = Effects { facts: Vec::from_iter(assignment_fact), ..Effects::changed() };
 
-        // Before the outboxes are joined, because the survivor's instance may look the same.
-        let queue = other.queue_state();
-        for ended in self.as_journeys().adopt_instances(&other, turn) {
-            let detail = "a merge of two customers ended its journey";
-            other.as_journeys().cancel_exited_messages(&ended, detail, turn, &mut effects);
-        }
-        other.count_waiting(&queue, turn.now, &mut effects);
+        let work = self.adopt_work(&mut other, turn, &mut effects);
+        let mut undo = self.merge_from(&other, &turn.active.playbook, turn.now);
+        undo.work = (turn.version >= ClusterVersion::V6).then(|| Box::new(work));
 
-        let undo = self.merge_from(&other, &turn.active.playbook, turn.now);
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();
         self.identity.aliases.extend(inherited);
@@ -162,28 +158,31 @@ impl Customer {
     }
 
     /// Splits off the absorbed state. A retry releases the same data, with up-to-date opt-outs, refusals and contacts.
-    pub(super) fn release(&mut self, link_number: u64, now: Timestamp) -> Outcome {
-        let Some(merge) = self.identity.merge(link_number).cloned() else {
+    pub(super) fn release(&mut self, link_number: u64, turn: Turn<'_>) -> Outcome {
+        let Some(mut merge) = self.identity.merge(link_number).cloned() else {
             return identity_outcome(IdentityReply::NotFound);
         };
-        let changed = match merge.stage {
+        let mut effects = Effects::default();
+        match merge.stage {
             MergeStage::Open | MergeStage::Absorbed => return identity_outcome(IdentityReply::NotFound),
-            MergeStage::Released => false,
+            MergeStage::Released => {}
             MergeStage::Joined => {
-                let mut merges = std::mem::take(&mut self.identity.merges);
-                let mut other_undos: Vec<&mut MergeUndo> = merges
-                    .iter_mut()
-                    .filter(|other| other.link_number != link_number)
-                    .map(|other| &mut other.undo)
-                    .collect();
-                let removed_products = self.revert_merge(&merge.undo, &mut other_undos, now);
-                self.identity.merges = merges;
-                if let Some(merge) = self.identity.merge_mut(link_number) {
-                    (merge.stage, merge.removed_products) = (MergeStage::Released, removed_products);
+                effects.changed = true;
+                let mut others = self.identity.merges.clone();
+                others.retain(|other| other.link_number != link_number);
+                if let Some(work) = &mut merge.undo.work {
+                    let returned = self.release_work(work, merge.since, &mut others, turn, &mut effects);
+                    work.returned = returned.encode().into();
                 }
-                true
+
+                let mut other_undos = Vec::from_iter(others.iter_mut().map(|other| &mut other.undo));
+                merge.removed_products = self.revert_merge(&merge.undo, &mut other_undos, turn.now);
+                merge.stage = MergeStage::Released;
+                others.insert(others.partition_point(|other| other.link_number < link_number), merge);
+                self.identity.merges = others;
             }
-        };
+        }
+
         let inherited =
             self.identity.aliases.iter().filter(|alias_link| alias_link.inherited_from == Some(link_number));
         let released = ReleasedState {
@@ -195,7 +194,7 @@ impl Customer {
                 .map(|merge| merge.removed_products.clone())
                 .unwrap_or_default(),
         };
-        identity_outcome(IdentityReply::Released(released)).with_change(changed)
+        Outcome::new(Reply::Identity(IdentityReply::Released(released)), effects)
     }
 
     pub(super) fn close_merge(&mut self, link_number: u64) -> Outcome {
@@ -212,28 +211,6 @@ impl Customer {
         identity_outcome(IdentityReply::Done).with_change(true)
     }
 
-    /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
-    pub(crate) fn apply_via_alias(&mut self, via: &AliasRoute, command: &Command, turn: Turn<'_>) -> Outcome {
-        let before = match command {
-            Command::PutConsents(_) | Command::ReceiveText(_) => Some(self.consents.history().to_vec()),
-            _ => None,
-        };
-        let outcome = self.apply(command, turn);
-        let is_new_grant = |record: &&ConsentRecord| {
-            record.state == ConsentState::Granted
-                && before.as_ref().is_some_and(|before| !before.contains(record))
-        };
-        let grants: Vec<ConsentRecord> =
-            self.consents.history().iter().filter(is_new_grant).cloned().collect();
-        if outcome.effects.changed
-            && !grants.is_empty()
-            && let Some(merge) = self.identity.merge_mut(via.link_number)
-        {
-            merge.undo.record_grants(grants);
-        }
-        outcome
-    }
-
     /// Restores a merged customer after a split.
     pub(crate) fn restore_after_split(
         &mut self,
@@ -242,8 +219,8 @@ impl Customer {
         now: Timestamp,
     ) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
-        let grants =
-            survivor.identity.merge(link_number).map(|merge| merge.undo.grants()).unwrap_or_default();
+        let merge = survivor.identity.merge(link_number);
+        let grants = merge.map(|merge| merge.undo.grants()).unwrap_or_default();
         if self.identity.merges.is_empty() {
             self.split_from(&survivor, grants, &released.removed_products, now);
         } else {
@@ -253,6 +230,16 @@ impl Customer {
                 grants.iter().filter(|grant| self.consents.is_new(grant)).cloned().collect();
             self.consents.deactivate(&later_grants);
         }
+
+        match merge.and_then(|merge| Some((merge.undo.work.as_ref()?, merge.since))) {
+            Some((work, merged_at)) => {
+                self.journeys.copy_history(&survivor.journeys, merged_at);
+                self.restore_work(&Customer::decode(&self.id, &work.returned)?);
+            }
+            // The survivor keeps all instances.
+            None => self.journeys.copy_history(&survivor.journeys, Timestamp::MIN),
+        }
+
         if !self.experiments.results.is_empty() {
             self.experiments.results.clear_after_unmerge();
         }

@@ -5,6 +5,7 @@
 //! up; for other attributes the newest value wins. The survivor's values before and after are recorded, so that an unmerge can
 //! revert those unchanged since.
 
+use crate::state::journey::UNMERGED;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::feedback::Feedback;
@@ -85,6 +86,7 @@ impl Customer {
             products,
             owned: other.owned_products(now).cloned().collect(),
             grants,
+            work: None,
         }
     }
 
@@ -139,7 +141,6 @@ impl Customer {
         self.consents.absorb(denials.chain(grants));
         self.restore_plans(survivor);
         if !self.outbox.is_empty() {
-            // The survivor sends these messages.
             self.outbox.clear_pending();
         }
         if !self.billing.is_empty() {
@@ -153,7 +154,9 @@ impl Customer {
             // The survivor may already have been rewarded for these targets.
             self.targets.0.clear();
         }
-        self.journeys.split_from(&survivor.journeys);
+        for instance in std::mem::take(&mut self.journeys.running) {
+            self.journeys.end_unfinished(instance, UNMERGED);
+        }
         self.as_offers().invalidate_recommendations();
         if !survivor.holdings.is_empty() {
             self.as_profile().convert_to_holdings();
@@ -303,11 +306,6 @@ impl MergeUndo {
     /// Consents that only the merged customer gave.
     pub(crate) fn grants(&self) -> &[ConsentRecord] {
         &self.grants
-    }
-
-    /// Records consents given under the merged customer's ids.
-    pub(crate) fn record_grants(&mut self, grants: Vec<ConsentRecord>) {
-        self.grants.extend(grants);
     }
 
     pub(super) fn merged(&self, id: &CustomerId) -> Option<Customer> {

@@ -70,6 +70,16 @@ impl OutboxWithDrafts {
         self.predictions.remove_expired(now);
     }
 
+    /// Moves a queued message with its draft and its prediction.
+    pub(crate) fn move_message(&mut self, contact_id: &str, target: &mut OutboxWithDrafts) {
+        let Some(message) = self.outbox.take(contact_id) else { return };
+        target.outbox.enqueue(message);
+        target.drafts.extend(self.draft(contact_id).cloned());
+        if let Some(pending) = self.predictions.take(contact_id) {
+            target.predictions.insert(pending);
+        }
+    }
+
     /// Like [`Outbox::absorb`], including the drafts and predictions.
     pub fn absorb(&mut self, other: &OutboxWithDrafts) {
         self.outbox.absorb(&other.outbox);
