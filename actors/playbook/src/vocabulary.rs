@@ -186,8 +186,9 @@ impl Vocabulary {
         self.messaging_purposes.iter().filter(|purpose| !is_named(purpose)).cloned().collect()
     }
 
+    /// Whether the playbook declares its channels, and not this one.
     #[inline]
-    fn lacks_channel(&self, channel: &str) -> bool {
+    pub fn lacks_channel(&self, channel: &str) -> bool {
         !is_same_name(channel, ANY_CHANNEL) && self.channels.is_unknown(channel)
     }
 

@@ -75,6 +75,7 @@ mod calendar;
 mod clocks;
 mod telesales;
 mod consents;
+mod consent_repeats;
 mod lawful;
 mod personalising;
 mod decisions;

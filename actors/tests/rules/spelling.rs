@@ -288,7 +288,7 @@ fn undated_grant_does_not_undo_a_withdrawal() {
         }
         assert!(!permits(&ann, "marketing", "sms") && permits(&ann, "marketing", "push"), "night {night}");
     }
-    assert_eq!(ann.customer().consents.history().len(), 4, "what is repeated is noted once");
+    assert_eq!(ann.customer().consents.history().len(), 3, "what is repeated is noted once");
     let dated = consent("marketing", "sms", ConsentState::Granted, &ann);
     assert_eq!(outweighed(&mut ann, dated), 0);
     assert!(permits(&ann, "marketing", "sms"), "with its time it counts");

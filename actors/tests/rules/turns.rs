@@ -420,7 +420,7 @@ async fn a_customer_that_would_grow_too_large_is_refused_and_stays_as_it_was() {
                 purpose: "marketing".into(),
                 channel: "sms".into(),
                 state: ConsentState::Granted,
-                basis: Some("x".repeat(4_000)),
+                basis: Some(format!("{n:4000}")),
                 source: None,
                 text_version: None,
                 at: Timestamp::from_ms(n),

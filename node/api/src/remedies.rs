@@ -69,7 +69,7 @@ pub const DATA: Remedies = &[
     ("no_lawful_basis", "Record the consent that the tag requires. Then send the tag again."),
     (
         "too_many_consents",
-        "Send no more grants for this customer. Denials and withdrawals are always recorded.",
+        "Declare the channels in the playbook, and grant only those. Denials and withdrawals are always recorded.",
     ),
     ("too_many_contacts", "Skip the contact: this customer's contact history is full."),
     ("customer_too_large", "Unset tags of this customer, or send shorter texts."),

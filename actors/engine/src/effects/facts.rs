@@ -137,6 +137,12 @@ pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
     Fact { kind: FactKind::Consent, at: record.at, body, personal }
 }
 
+/// The latest record of a series. It is marked, so that reports and feeds do not take it for a new choice.
+pub(crate) fn from_consent_repeat(record: &ConsentRecord) -> Fact {
+    let fact = from_consent(record);
+    Fact { body: fact.body.with("repeat", true), ..fact }
+}
+
 /// A transition of a journey instance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum JourneyEvent<'a> {

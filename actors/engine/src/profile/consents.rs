@@ -6,12 +6,15 @@
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::profile::{ProfileMut, undated};
-use crate::state::profile::consent::RECORDS_MAX;
+use crate::state::profile::consent::series::{Novelty, SeriesRules};
+use crate::state::profile::consent::{RECORDS_MAX, interact};
 use crate::state::{Customer, Fact};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp, Vocabulary};
+use std::collections::BTreeSet;
 
 /// The fields of the reply to a call with consents.
 pub(crate) struct ConsentOutcome {
@@ -20,6 +23,17 @@ pub(crate) struct ConsentOutcome {
     pub matched: bool,
     pub is_superseded: bool,
     pub undoes_opt_out: bool,
+}
+
+/// What a call has recorded so far.
+#[derive(Default)]
+struct Recording {
+    /// The facts of earlier repeats, which precede those of the changes.
+    repeat_facts: Vec<Fact>,
+    change_facts: Vec<Fact>,
+    has_stored: bool,
+    /// As they were dated, including those that were known.
+    opt_outs: Vec<ConsentRecord>,
 }
 
 impl ProfileMut<'_> {
@@ -34,7 +48,7 @@ impl ProfileMut<'_> {
         let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
         let candidates = self.unsubscribe_candidates(records, turn);
         let mut recorded = 0;
-        let mut new_facts = Vec::new();
+        let mut recording = Recording::default();
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
             if let Some(id) = undated::retry_id(record) {
                 if self.recent.contains_response(id) {
@@ -43,13 +57,14 @@ impl ProfileMut<'_> {
                 self.recent_mut().record_response(id, turn.now);
             }
 
-            recorded +=
-                usize::from(self.record_opt_out(vocabulary.normalize_consent(record), turn, &mut new_facts));
+            let mut is_change =
+                self.record_opt_out(vocabulary.normalize_consent(record), turn, &mut recording);
             for interpretation in vocabulary.expand_opt_out(record, records) {
-                self.record_opt_out(interpretation, turn, &mut new_facts);
+                is_change |= self.record_opt_out(interpretation, turn, &mut recording);
             }
+            recorded += usize::from(is_change);
         }
-        if let Some(fact) = new_facts.first_mut() {
+        if let Some(fact) = recording.change_facts.first_mut() {
             self.attribute_unsubscribe(fact, &candidates, turn);
         }
 
@@ -59,11 +74,13 @@ impl ProfileMut<'_> {
             Some(refusal) => Err(refusal),
             None => {
                 for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
-                    recorded += usize::from(
-                        self.record_consent(vocabulary.normalize_consent(record), &mut new_facts),
-                    );
+                    recorded += usize::from(self.record_consent(
+                        vocabulary.normalize_consent(record),
+                        turn,
+                        &mut recording,
+                    ));
                 }
-                self.record_grants(records, turn, &mut new_facts)
+                self.record_grants(records, turn, &mut recording)
             }
         };
         let result = result.map(|(grant_count, prevailing_opt_outs)| ConsentOutcome {
@@ -75,23 +92,23 @@ impl ProfileMut<'_> {
             is_superseded: self.is_any_superseded(records, &turn.active.playbook),
         });
 
-        if !new_facts.is_empty() {
+        effects.changed |= recording.has_stored;
+        if !recording.change_facts.is_empty() {
             self.purge_location_data(&turn.active.playbook, turn.now);
             self.purge_tags_without_basis(&turn.active.playbook, turn.now);
             self.invalidate_recommendations();
-            effects.changed = true;
-            effects.facts.append(&mut new_facts);
+            effects.facts.extend(recording.repeat_facts.into_iter().chain(recording.change_facts));
         }
         result
     }
 
-    /// Returns whether the record is new. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
+    /// Returns whether the record is a change. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
     /// Any opt-out ends future-dated grants, which would otherwise undo it when their time comes.
     fn record_opt_out(
         &mut self,
         mut record: ConsentRecord,
         turn: Turn<'_>,
-        new_facts: &mut Vec<Fact>,
+        recording: &mut Recording,
     ) -> bool {
         let now = turn.now;
         let is_dated = is_plausible(record.at, now);
@@ -105,15 +122,16 @@ impl ProfileMut<'_> {
         };
         record.at =
             self.consents.latest_grant_after(&record, since, &turn.active.playbook).unwrap_or(record.at);
-        self.record_consent(record, new_facts)
+        recording.opt_outs.push(record.clone());
+        self.record_consent(record, turn, recording)
     }
 
-    /// Records all grants or none. Returns how many were new, and the opt-outs that override a grant without a timestamp.
+    /// Records all grants or none. Returns how many were changes, and the opt-outs that override a grant without a timestamp.
     fn record_grants(
         &mut self,
         records: &[ConsentRecord],
         turn: Turn<'_>,
-        new_facts: &mut Vec<Fact>,
+        recording: &mut Recording,
     ) -> Result<(usize, Vec<ConsentRecord>), CommandError> {
         let vocabulary = &turn.active.playbook.vocabulary;
         if let Some(refusal) =
@@ -121,44 +139,94 @@ impl ProfileMut<'_> {
         {
             return Err(refusal);
         }
-        let (mut new_grants, mut prevailing_opt_outs): (Vec<ConsentRecord>, Vec<ConsentRecord>) =
-            Default::default();
+
+        let mut new_grants = Vec::new();
+        let mut prevailing_opt_outs = Vec::new();
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
             let mut grant = vocabulary.normalize_consent(record);
             if grant.at == ConsentRecord::undated() {
-                let opt_out = self.consents.prevailing_opt_out(&grant, &turn.active.playbook).cloned();
-                grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);
-                prevailing_opt_outs.extend(opt_out);
+                let opt_out = self.consents.prevailing_opt_out(&grant, &turn.active.playbook);
+                grant.at =
+                    opt_out.map_or_else(|| self.grant_time(&grant, recording, turn), |opt_out| opt_out.at);
+                prevailing_opt_outs.extend(opt_out.cloned());
+
+                // With a new time, it would beat the withdrawals that are still on their way.
+                let owner = self.merge_of_link(turn.link_number);
+                if turn.version >= ClusterVersion::V6
+                    && self.consents.restates(&grant, owner, self.series_rules(turn))
+                {
+                    continue;
+                }
             }
             if self.consents.is_new(&grant) && !new_grants.contains(&grant) {
                 new_grants.push(grant);
             }
         }
-        if !new_grants.is_empty() && self.consents.history().len() + new_grants.len() > RECORDS_MAX {
-            let detail = format!(
-                "at most {RECORDS_MAX} consent records are kept for one customer; a denial or withdrawal is \
-                 always recorded"
-            );
-            return Err(CommandError { code: "too_many_consents", detail });
-        }
-        let count = new_grants.len();
-        new_facts.extend(new_grants.iter().map(facts::from_consent));
-        new_grants.into_iter().for_each(|grant| self.consents_mut().add(grant));
-        Ok((count, prevailing_opt_outs))
+
+        self.check_room(&new_grants, turn)?;
+        let changes =
+            new_grants.into_iter().map(|grant| usize::from(self.record_consent(grant, turn, recording)));
+        Ok((changes.sum(), prevailing_opt_outs))
     }
 
-    /// Returns whether the record is new.
-    fn record_consent(&mut self, record: ConsentRecord, new_facts: &mut Vec<Fact>) -> bool {
-        let is_new = self.consents.is_new(&record);
-        if is_new {
-            new_facts.push(facts::from_consent(&record));
-            self.consents_mut().add(record);
+    /// Returns whether the record is a change.
+    fn record_consent(&mut self, record: ConsentRecord, turn: Turn<'_>, recording: &mut Recording) -> bool {
+        let novelty = if turn.version >= ClusterVersion::V6 {
+            let owner =
+                self.merge_of_link(turn.link_number).filter(|_| record.state == ConsentState::Granted);
+            self.consents.novelty(&record, owner, self.series_rules(turn))
+        } else if self.consents.is_new(&record) {
+            Novelty::Change
+        } else {
+            Novelty::Known
+        };
+
+        match novelty {
+            Novelty::Known => return false,
+            Novelty::Repeat => self.consents_mut().add_repeat(record),
+            Novelty::Change => {
+                // A restore replays facts. Without those of the latest repeats, a late record would prevail there.
+                let repeats = self.consents_mut().take_unreported(&record.purpose);
+                recording.repeat_facts.extend(repeats.iter().map(facts::from_consent_repeat));
+                recording.change_facts.push(facts::from_consent(&record));
+                self.consents_mut().add(record);
+            }
         }
-        is_new
+        recording.has_stored = true;
+        novelty == Novelty::Change
     }
 }
 
 impl Customer {
+    pub(crate) fn series_rules<'a>(&'a self, turn: Turn<'a>) -> SeriesRules<'a> {
+        SeriesRules { playbook: &turn.active.playbook, identity: &self.identity, now: turn.now }
+    }
+
+    /// The time of an undated grant that no opt-out blocks. A denial that comes with it is not reversed.
+    fn grant_time(&self, grant: &ConsentRecord, recording: &Recording, turn: Turn<'_>) -> Timestamp {
+        let playbook = &turn.active.playbook;
+        if recording.opt_outs.iter().any(|opt_out| interact(opt_out, grant, playbook)) {
+            return turn.now;
+        }
+        self.consents.reversal_time(grant, playbook, turn.now)
+    }
+
+    fn check_room(&self, new_grants: &[ConsentRecord], turn: Turn<'_>) -> Result<(), CommandError> {
+        let (is_full, limit) = if turn.version >= ClusterVersion::V6 {
+            (self.consents.lacks_room_for(new_grants.iter()), "pairs of purpose and channel can be granted")
+        } else {
+            (self.consents.history().len() + new_grants.len() > RECORDS_MAX, "consent records are kept")
+        };
+        if new_grants.is_empty() || !is_full {
+            return Ok(());
+        }
+
+        let detail = format!(
+            "at most {RECORDS_MAX} {limit} for one customer; a denial or withdrawal is always recorded"
+        );
+        Err(CommandError { code: "too_many_consents", detail })
+    }
+
     /// The opt-outs in effect that these records' grants would have to override.
     fn opt_outs_against(&self, records: &[ConsentRecord], playbook: &Playbook) -> Vec<ConsentRecord> {
         let opt_out = |grant: &ConsentRecord| {
@@ -172,11 +240,20 @@ impl Customer {
 
     fn is_any_superseded(&self, records: &[ConsentRecord], playbook: &Playbook) -> bool {
         let vocabulary = &playbook.vocabulary;
-        records.iter().any(|record| {
-            let mut readings = vocabulary.expand_opt_out(record, records);
-            readings.push(vocabulary.normalize_consent(record));
-            readings.iter().any(|reading| self.consents.is_superseded(reading, playbook))
-        })
+        let readings = records.iter().flat_map(|record| {
+            vocabulary
+                .expand_opt_out(record, records)
+                .into_iter()
+                .chain([vocabulary.normalize_consent(record)])
+        });
+
+        // Opt-outs for undeclared channels all have the same reading, which is the costliest to check.
+        let mut checked = BTreeSet::new();
+        readings
+            .filter(|reading| {
+                checked.insert((reading.purpose.clone(), reading.channel.clone(), reading.state.as_str()))
+            })
+            .any(|reading| self.consents.is_superseded(&reading, playbook))
     }
 
     /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant

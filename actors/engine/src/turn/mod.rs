@@ -30,8 +30,12 @@ use crate::turn::identity::ownership::MergedCall;
 use crate::turn::outcome::Outcome;
 pub use command::Command;
 use playbook::base::identity::IdentityStep;
+use playbook::base::version::ClusterVersion;
 pub use playbook::base::word::InternedStr;
 pub use reply::{Receipt, Reply};
+
+/// A larger section of consents may hold the repeats of an earlier release. Smaller ones are not decoded for that.
+const COMPACT_CONSENTS_BYTES: usize = 1_024;
 
 /// The parts of the state before a command that the later steps compare with.
 struct TurnStart {
@@ -117,9 +121,15 @@ impl Customer {
         self.add_fact_dimensions(turn, effects);
         self.as_measurement().record_experiment_outcomes(turn, effects);
 
-        // 10. Grants and journeys are final now.
+        // 10. Grants and journeys are final now. Grants are folded by owner, so the owner is recorded first.
         if let Some(before) = start.merged_call.as_ref().filter(|_| effects.changed) {
             self.end_merged_call(before);
+        }
+        let may_have_repeats = !Section::is_untouched(&self.consents)
+            || start.swept_on != *self.swept_on
+                && Section::stored_bytes(&self.consents) > COMPACT_CONSENTS_BYTES;
+        if effects.changed && may_have_repeats && turn.version >= ClusterVersion::V6 {
+            self.compact_consents(turn);
         }
 
         // 11. The trace is for display only, so nothing depends on it.

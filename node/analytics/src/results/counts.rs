@@ -64,6 +64,9 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
+    /// Whether a consent only repeats an earlier one. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    repeat: bool,
     /// Why a journey entry was missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reason: Option<Name>,
@@ -102,7 +105,7 @@ pub struct CountedBody {
 impl CountedBody {
     /// Whether a fact of this kind records that a consent was withdrawn.
     pub fn is_withdrawal(&self, kind: &str) -> bool {
-        kind == "consent" && self.state.as_deref() == Some("withdrawn")
+        kind == "consent" && self.state.as_deref() == Some("withdrawn") && !self.repeat
     }
 
     /// The journey and step, if the fact records a customer's arrival at a step.

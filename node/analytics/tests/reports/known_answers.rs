@@ -279,6 +279,10 @@ async fn the_overview_finds_a_known_effect_in_one_month_and_none_in_the_next() {
     }
     let late = ConsentRecord { at: day(10.0), ..tenant.record("marketing", ConsentState::Withdrawn) };
     tenant.apply(&mut treated[38], &Command::PutConsents(vec![late]));
+    // The repeat of a withdrawal is no opt-out either, although the grant after it emits its fact.
+    tenant.consent(&mut treated[39], &["marketing"], ConsentState::Withdrawn);
+    tenant.now = tenant.now.plus_ms(1_000);
+    tenant.consent(&mut treated[39], &["marketing"], ConsentState::Granted);
 
     let january = tenant.overview("2026-01").await.expect("a month");
     let effect = january.current.programme.as_ref().expect("two sides");

@@ -177,7 +177,7 @@ fn yes_in_a_column_of_opt_outs_grants_nothing() {
     assert_eq!(site.view("ann")["revision"], 0);
     assert_eq!(load("No adverts", "values: {yes: withdrawn}", 2)["withdrawn"], 1);
 
-    for (day, granted, undone) in [(1, None, None), (3, Some(1), Some(1)), (4, Some(1), None)] {
+    for (day, granted, undone) in [(1, None, None), (3, Some(1), Some(1)), (4, None, None)] {
         let answer = load("Newsletter", "", day);
         assert!(
             answer["found"].to_string().contains("warning: column Newsletter grants consent with yes"),

@@ -5,13 +5,18 @@
 //! An opt-out also covers the [siblings](Playbook::are_sibling_channels) of its channel. That is evaluated when it is read, so it holds
 //! for channels that are added later.
 
+pub(crate) mod series;
+mod capacity;
+
 use crate::state::Revision;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
+use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::sort::SharedSort;
 use playbook::lawful::{DefaultBases, needs_consent};
 use playbook::{Playbook, Timestamp, Vocabulary};
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -21,17 +26,38 @@ pub const PROFILING: &str = "profiling";
 /// The purpose for location tracking.
 pub const LOCATION: &str = "location";
 
-/// Maximum records per customer. Hundreds of changes indicate a loop in a client.
+/// The records of a customer, beyond which the oldest superseded ones are dropped.
 pub const RECORDS_MAX: usize = 512;
 
-/// Every consent ever recorded, in the order of `at`. Nothing is ever removed.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// A customer's consents, in the order of `at`. A record is removed only if later ones have all its effects.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Consents {
     records: Vec<ConsentRecord>,
     /// Grants that may belong to another person. They were deactivated when a wrong merge was undone, and are kept as proof for the
     /// messages sent under them.
     #[serde(rename = "given_back", default, skip_serializing_if = "Vec::is_empty")]
     deactivated: Vec<ConsentRecord>,
+    /// The hashes of the repeats that have no fact yet. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unreported: Vec<u64>,
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for Consents {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_unreported = !self.unreported.is_empty();
+        let has_deactivated = has_unreported || !self.deactivated.is_empty();
+        let count = 1 + usize::from(has_deactivated) + usize::from(has_unreported);
+        let mut fields = serializer.serialize_struct("Consents", count)?;
+        fields.serialize_field("records", &self.records)?;
+        if has_deactivated {
+            fields.serialize_field("given_back", &self.deactivated)?;
+        }
+        if has_unreported {
+            fields.serialize_field("unreported", &self.unreported)?;
+        }
+        fields.end()
+    }
 }
 
 /// How records are read. Pass the playbook, unless each channel is meant to stand alone.
@@ -144,8 +170,19 @@ impl Consents {
 
     /// Inserts a record in time order. The latest `at` wins, and on a tie the most restrictive, so arrival order is irrelevant.
     pub fn add(&mut self, record: ConsentRecord) {
-        let ix = self.records.partition_point(|other| precedence(other) <= precedence(&record));
-        self.records.insert(ix, record);
+        self.records.insert(self.position_for(&record), record);
+    }
+
+    /// The time for an undated grant that no opt-out blocks: now, or else just after its source's denial, which a fast clock has dated.
+    /// A denial that is further ahead than any grant may be stays in effect.
+    pub fn reversal_time(&self, undated: &ConsentRecord, playbook: &Playbook, now: Timestamp) -> Timestamp {
+        let is_reversed = |record: &&ConsentRecord| {
+            record.state == ConsentState::Denied
+                && record.source == undated.source
+                && interact(record, undated, playbook)
+        };
+        let times = self.records.iter().filter(is_reversed).map(|denial| denial.ordered_at().plus_ms(1));
+        times.filter(|at| at.since_ms(now) <= FUTURE_MAX_MS).fold(now, Timestamp::max)
     }
 
     /// The oldest opt-out that an undated grant would wrongly override if it were dated now: a withdrawal, or a denial from
@@ -279,10 +316,13 @@ impl Consents {
         &self.deactivated
     }
 
-    /// A denial applies immediately, even if the sender's clock runs ahead.
+    fn position_for(&self, record: &ConsentRecord) -> usize {
+        self.records.partition_point(|other| precedence(other) <= precedence(record))
+    }
+
     fn is_granted(&self, purpose: &str, channel: &str, siblings: Option<&Playbook>, now: Timestamp) -> bool {
         self.records_for(purpose, channel, siblings)
-            .filter(|record| record.at <= now || record.state != ConsentState::Granted)
+            .filter(|record| is_in_effect(record, now))
             .max_by_key(|record| precedence(record))
             .is_some_and(|record| record.state == ConsentState::Granted && !forbids(record, now))
     }
@@ -300,6 +340,11 @@ impl Consents {
     }
 }
 
+/// A denial applies immediately, even if the sender's clock runs ahead.
+fn is_in_effect(record: &ConsentRecord, now: Timestamp) -> bool {
+    record.at <= now || record.state != ConsentState::Granted
+}
+
 /// Whether a record forbids its purpose: an opt-out, or an expired grant.
 fn forbids(record: &ConsentRecord, now: Timestamp) -> bool {
     record.state.is_opt_out()
@@ -312,6 +357,13 @@ fn applies(record: &ConsentRecord, channel: &str, siblings: Option<&Playbook>) -
         || record.state.is_opt_out()
             && !is_stop(record)
             && siblings.is_some_and(|playbook| playbook.are_sibling_channels(&record.channel, channel))
+}
+
+/// Whether two records apply to the same purpose on some channel.
+pub(crate) fn interact(first: &ConsentRecord, second: &ConsentRecord, playbook: &Playbook) -> bool {
+    is_same_name(&first.purpose, &second.purpose)
+        && (applies(first, &second.channel, Some(playbook))
+            || applies(second, &first.channel, Some(playbook)))
 }
 
 /// Whether two records name a common channel.

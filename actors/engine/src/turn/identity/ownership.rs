@@ -2,6 +2,7 @@
 
 use crate::inputs::Turn;
 use crate::state::profile::consent::Consents;
+use crate::state::profile::consent::series::SeriesRules;
 use crate::state::{Customer, Journeys, Section};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 
@@ -39,6 +40,18 @@ impl Customer {
                 && let Some(work) = &mut merge.undo.work
             {
                 work.add_instances(entered, &self.journeys);
+            }
+        }
+    }
+
+    /// Folds the history of consents, and removes the dropped grants from the undo records.
+    pub(crate) fn compact_consents(&mut self, turn: Turn<'_>) {
+        let rules = SeriesRules { playbook: &turn.active.playbook, identity: &self.identity, now: turn.now };
+        let dropped = self.consents.compact(rules);
+
+        if !dropped.is_empty() && !self.identity.merges.is_empty() {
+            for merge in &mut self.identity.merges {
+                merge.undo.grants.retain(|grant| !dropped.contains(grant));
             }
         }
     }

@@ -173,6 +173,7 @@ impl Customer {
     fn absorb_protective_state(&mut self, other: &Customer) {
         self.refusals.absorb(&other.refusals);
         self.contacts.absorb(&other.contacts);
+        self.consents.absorb_unreported(&other.consents);
         if !other.first_places.is_empty() {
             self.first_places.absorb(&other.first_places);
         }
