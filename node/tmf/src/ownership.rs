@@ -41,6 +41,8 @@ struct Effect<'a> {
     event_id: String,
     /// Whether the inventory had reported the product. Otherwise its end concerns what other sources have reported.
     is_own: bool,
+    /// Whether the inventory has sent the same product before, as in a nightly synchronisation.
+    is_repeat: bool,
 }
 
 /// A customer's other products of an offering.
@@ -104,6 +106,7 @@ pub async fn apply_change(
             pricing_product: product,
             event_id,
             is_own,
+            is_repeat: before.is_some_and(|before| before.body == *product),
         });
     }
     let previous_owner;
@@ -118,6 +121,7 @@ pub async fn apply_change(
             pricing_product,
             event_id: format!("{event_id}-l"),
             is_own,
+            is_repeat: false,
         };
         match owner.filter(|owner| owner.ids.contains(&before.holder)) {
             Some(_) if offering_of(product) == Some(offering) => {}
@@ -243,7 +247,8 @@ impl Effect<'_> {
         at: Timestamp,
         siblings: &SiblingProducts,
     ) -> Result<(), Problem> {
-        let inventory = json!({"still_owned": siblings.rank() > rank(status), "as_of": siblings.changed_ms, "is_own": self.is_own});
+        let inventory = json!({"still_owned": siblings.rank() > rank(status), "as_of": siblings.changed_ms,
+                               "is_own": self.is_own, "is_repeat": self.is_repeat});
         let mut data = json!({"offer": self.offering, "status": status, (INVENTORY): inventory});
         let amount = |kind: &str| self.pricing_product["productPrice"][0]["price"][kind]["value"].as_f64();
         if let Some(price) = amount("taxIncludedAmount").or_else(|| amount("dutyFreeAmount")) {

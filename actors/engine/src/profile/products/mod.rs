@@ -10,6 +10,7 @@ use crate::profile::event::AppliedEvent;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
 pub use import::{ImportedPurchase, RowMeaning};
 use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp, Value};
 
 /// The maximum length of a product name.
@@ -17,7 +18,7 @@ pub const PRODUCT_BYTES_MAX: usize = 256;
 
 /// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of
 /// them is still owned, and `as_of`, the time in milliseconds of the latest change to any of them. `is_own` says that the product came
-/// from the inventory, rather than standing for a holding from another source.
+/// from the inventory, rather than standing for a holding from another source. `is_repeat` says that it is unchanged.
 pub const INVENTORY: &str = "_inventory";
 
 impl ProfileMut<'_> {
@@ -34,6 +35,14 @@ impl ProfileMut<'_> {
         if !is_owned && is_set("still_owned") {
             return;
         }
+
+        // Each night would otherwise count as another day of purchase.
+        let is_held =
+            self.holdings.covering(product, turn.now).any(|report| report.kind == ReportKind::Inventory);
+        if is_owned && is_set("is_repeat") && is_held && turn.version >= ClusterVersion::V6 {
+            return;
+        }
+
         let at = match inventory("as_of") {
             Some(Value::Int(ms)) => {
                 Timestamp::from_ms(*ms).min(turn.now.plus_ms(FUTURE_MAX_MS)).max(event.at)
