@@ -22,6 +22,7 @@ mod operations;
 mod protocols;
 mod purchases;
 mod holdings;
+mod nightly;
 mod audit;
 mod learner;
 mod faults;
@@ -196,6 +197,7 @@ fn simulate(parameters: &Parameters) -> Vec<String> {
         if day == parameters.days {
             learner::check(&world);
             purchases::check(&world);
+            nightly::check(&world);
             audit::summarise(&world, parameters.days);
         }
         for discrepancy in world.discrepancies.take() {
@@ -228,6 +230,7 @@ fn play_day(world: &mut World, day: u64, remaining: &mut Vec<Action>) {
         let action = remaining.swap_remove(world.rng.below(remaining.len() as u64) as usize);
         world.perform(action);
     }
+    nightly::export(world);
 }
 
 fn wind_down(world: &mut World, first_day: u64) {

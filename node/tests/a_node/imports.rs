@@ -3,6 +3,7 @@
 mod columns;
 mod folder_rows;
 mod order_windows;
+mod nights;
 
 use crate::fixture::{Setup, empty_site};
 use crate::{Json, RawClient, json};
