@@ -14,6 +14,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub struct Lease {
     until_ms: AtomicU64,
+    /// Counts the renewals that came after the lease had lapsed.
+    term: AtomicU64,
     drift_margin_ms: u64,
     /// `None` on a standalone node.
     clock: Option<Arc<MemberClock>>,
@@ -22,7 +24,7 @@ pub struct Lease {
 impl Lease {
     /// A lease that has to be renewed before `until_ms`.
     pub fn until(until_ms: u64, drift_margin_ms: u64) -> Self {
-        Lease { until_ms: AtomicU64::new(until_ms), drift_margin_ms, clock: None }
+        Lease { until_ms: AtomicU64::new(until_ms), term: AtomicU64::new(0), drift_margin_ms, clock: None }
     }
 
     /// Lets the holder act only while this wall clock is trusted.
@@ -51,6 +53,20 @@ impl Lease {
     /// Whether the node's shards are still its own.
     pub fn is_valid_at(&self, now_ms: u64) -> bool {
         now_ms.saturating_add(self.drift_margin_ms) < self.until_ms.load(Ordering::Acquire)
+    }
+
+    /// The number of the uninterrupted period for which the lease has been valid, or `None` if it is not valid.
+    pub fn term_at(&self, now_ms: u64) -> Option<u64> {
+        // In this order, since a new term is counted before its renewal.
+        self.is_valid_at(now_ms).then(|| self.term.load(Ordering::Acquire))
+    }
+
+    /// Like [`Lease::renew`], and begins a new term if the lease has lapsed.
+    pub fn renew_at(&self, now_ms: u64, until_ms: u64) {
+        if !self.is_valid_at(now_ms) {
+            self.term.fetch_add(1, Ordering::AcqRel);
+        }
+        self.renew(until_ms);
     }
 
     /// Extends the lease. Never shortens it.
@@ -187,6 +203,17 @@ mod tests {
     }
 
     const CONFIG: LeaseConfig = LeaseConfig { lease_ms: 1_000, margin_ms: 100 };
+
+    #[test]
+    fn a_lapse_ends_the_term_although_the_lease_is_renewed() {
+        let lease = Lease::until(1_000, 100);
+        let first = lease.term_at(0);
+        lease.renew_at(500, 1_500);
+        assert_eq!((lease.term_at(1_000), lease.term_at(1_400)), (first, None));
+
+        lease.renew_at(1_400, 2_400);
+        assert!(lease.term_at(1_400).is_some_and(|term| Some(term) != first));
+    }
 
     #[test]
     fn new_leader_waits_a_full_lease_and_expiry_is_final() {

@@ -267,7 +267,7 @@ impl MemberThread {
             self.shared.publish(view);
         }
         if let Some(until_ms) = effects.lease_until_ms {
-            self.lease.renew(until_ms);
+            self.lease.renew_at((self.clock)(), until_ms);
         }
         for (ticket, result) in effects.results {
             self.complete_request(ticket, result);

@@ -18,6 +18,7 @@ mod eviction;
 mod health_check;
 mod wrong_clock;
 mod stops;
+mod frozen_imports;
 mod five;
 mod operators;
 mod hot_shard;

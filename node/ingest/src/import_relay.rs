@@ -2,6 +2,8 @@
 //!
 //! The receiving node only finds the customer's id in a line. Lines for which another node returns no result are applied here, through
 //! the router. If they may have been applied there, the router's rules for retries hold, and a repeated line counts as unchanged.
+//!
+//! The owner stops once the sender no longer waits, since its rows could then land on top of later ones.
 
 use crate::imports::{RowTally, apply_relayed};
 use crate::lines::Line;
@@ -24,6 +26,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
+use tracing::warn;
 
 /// Maximum relayed batches that are applied concurrently.
 const RELAY_CONCURRENCY: usize = 16;
@@ -60,6 +64,25 @@ pub(super) enum ImportFormat {
 struct RelayedBatch<'a> {
     format: ImportFormat,
     lines: Vec<(u64, Cow<'a, str>)>,
+    /// How long the sender waits. Without it, as long as the receiver would. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    timeout_ms: Option<u64>,
+}
+
+/// The reply to a batch that has begun.
+///
+/// Unless it has a result it is empty, which every release fails to decode and takes for "possibly applied". No reply would mean
+/// "not applied", and let the sender repeat lines that are not idempotent.
+struct PendingReply {
+    sender: Option<oneshot::Sender<Vec<u8>>>,
+    result: Vec<u8>,
+}
+
+impl Drop for PendingReply {
+    fn drop(&mut self) {
+        // The other node may have timed out.
+        let _ = self.sender.take().map(|sender| sender.send(std::mem::take(&mut self.result)));
+    }
 }
 
 /// A node's result for a relayed batch.
@@ -106,12 +129,13 @@ pub(super) async fn distribute(
         by_node.entry(owner.unwrap_or_else(|| ownership.node().clone())).or_default().push(line);
     }
     let local_lines = by_node.remove(ownership.node()).unwrap_or_default();
+    let timeout_ms = ClusterVersion::V6.is_active().then(|| core.router.relay_timeout().as_millis() as u64);
     let relays = by_node.iter().map(|(node, lines)| {
         let lines = lines.iter().filter_map(|line| Some((line.index, text_of(line)?.into()))).collect();
         core.router.relay(
             node,
             WorkKind::Import,
-            msgpack::to_vec(&RelayedBatch { format: format.clone(), lines }),
+            msgpack::to_vec(&RelayedBatch { format: format.clone(), lines, timeout_ms }),
             Duration::ZERO,
         )
     });
@@ -140,13 +164,26 @@ pub(super) fn start_job(core: &Arc<Core>) {
     });
 }
 
-async fn apply_relayed_batch(core: &Core, (work, reply_to): RelayedWork) {
-    let Ok(RelayedBatch { format, lines }) = msgpack::from_slice(&work) else { return };
-    metrics::count_relayed_rows(lines.len());
+async fn apply_relayed_batch(core: &Core, work: RelayedWork) {
+    let Ok(RelayedBatch { format, lines, timeout_ms }) = msgpack::from_slice(&work.bytes) else { return };
+    let row_count = lines.len();
+    metrics::count_relayed_rows(row_count);
     let line = |(index, text): (u64, Cow<'_, str>)| Line { index, text: Ok(Bytes::from(text.into_owned())) };
-    if let Some(partial) = apply_relayed(core, format, lines.into_iter().map(line).collect()).await {
-        // The other node may have timed out.
-        let _ = reply_to.send(partial);
+    let lines = lines.into_iter().map(line).collect();
+
+    let timeout = timeout_ms.map_or_else(|| core.router.relay_timeout(), Duration::from_millis);
+    let mut reply = PendingReply { sender: Some(work.reply), result: Vec::new() };
+    let is_awaited = || {
+        work.received_at.elapsed() < timeout
+            && reply.sender.as_ref().is_some_and(|sender| !sender.is_closed())
+    };
+    match core.router.while_leased(is_awaited, Box::pin(apply_relayed(core, format, lines))).await {
+        Some(Some(partial)) => reply.result = partial,
+        // The lines could not be parsed here, so none was applied.
+        Some(None) => reply.sender = None,
+        None => {
+            warn!(row_count, "abandoned relayed rows: their sender no longer waits, or the lease has lapsed")
+        }
     }
 }
 

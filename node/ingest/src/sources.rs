@@ -55,6 +55,8 @@ use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// How often the node checks the declared sources and its own readiness.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+/// The reason why a source's rows were interrupted. Another node may be reading the source by now.
+const LEASE_LAPSED: &str = "this node's lease has lapsed";
 /// A node that is not ready for this long releases its partitions.
 const UNREADY_MAX: Duration = Duration::from_secs(5);
 /// How often shutdown checks for running readers.
@@ -119,7 +121,14 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             let kind = source.reading.rows;
             let policy = source.unknown_subjects;
             let core = Arc::clone(&shared_core);
-            Box::pin(async move { subjects::apply(&core, &id, kind, policy, None, rows).await.0 })
+            Box::pin(async move {
+                let row_count = rows.len();
+                let applying = Box::pin(subjects::apply(&core, &id, kind, policy, None, rows));
+                match core.router.while_leased(|| true, applying).await {
+                    Some((statuses, _)) => statuses,
+                    None => vec![EventStatus::Retry(LEASE_LAPSED.to_owned()); row_count],
+                }
+            })
         }),
         playbook: Arc::new(move || Some(node.playbook()?.playbook)),
         store: Arc::clone(&core.store),

@@ -12,6 +12,7 @@ pub mod id_normalisation;
 mod attempts;
 pub mod activation_fence;
 mod batch;
+mod bulk_fence;
 pub mod relay;
 pub mod survey;
 mod local;

@@ -3,6 +3,7 @@
 mod columns;
 mod folder_rows;
 mod order_windows;
+mod relays;
 mod nights;
 
 use crate::fixture::{Setup, empty_site};

@@ -108,9 +108,14 @@ pub(super) fn start_job(core: &Arc<Core>) {
     });
 }
 
-async fn send_relayed(core: &Core, (work, response): RelayedWork) {
-    let Ok((message, epoch, rendered_for, max_wait)) = msgpack::from_slice(&work) else { return };
+async fn send_relayed(core: &Core, RelayedWork { bytes, received_at, reply }: RelayedWork) {
+    let Ok((message, epoch, rendered_for, max_wait)) = msgpack::from_slice(&bytes) else { return };
+    // The requester may have sent it again. Once it is queued, it is not cancelled.
+    if reply.is_closed() || received_at.elapsed() >= max_wait {
+        return;
+    }
+
     let result = core.state::<Gateway>().test_sender.send(message, epoch, rendered_for, max_wait).await;
     // The other node may have given up.
-    let _ = response.send(msgpack::to_vec_named(&result));
+    let _ = reply.send(msgpack::to_vec_named(&result));
 }

@@ -6,6 +6,7 @@
 mod file;
 mod history;
 
+use super::LEASE_LAPSED;
 use super::health::SourceHealth;
 use crate::metrics;
 use file::{Failure, FileOutcome};
@@ -137,7 +138,9 @@ async fn read_files(
     for (name, tracked) in due {
         let path: PathBuf = folder.join(name);
         let needs_line_end = source.trailer.is_none() && source.marker.is_none() && !tracked.has_waited;
-        match file::apply(core, source, &path, tracked.stamp, needs_line_end).await {
+        let applying = Box::pin(file::apply(core, source, &path, tracked.stamp, needs_line_end));
+        let result = core.router.while_leased(|| true, applying).await;
+        match result.unwrap_or_else(|| Err(file::transient(LEASE_LAPSED))) {
             Ok(outcome) => {
                 if outcome == FileOutcome::Applied {
                     let at = (core.clock)();

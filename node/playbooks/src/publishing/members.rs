@@ -12,7 +12,7 @@ use futures_util::stream::FuturesUnordered;
 use node_api::limits::elide_middle;
 use node_runtime::jobs::Job;
 use node_runtime::routing::Router;
-use node_runtime::routing::relay::WorkKind;
+use node_runtime::routing::relay::{RelayedWork, WorkKind};
 use node_web::Core;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,10 +36,14 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     core.serve_reports(WorkKind::Activation, |core| core.node.fence.agreed());
     core.on_every_node(Job::continuous("playbook_compile"), async |core, _| {
         let mut inbox = core.router.subscribe_relayed(WorkKind::Compile);
-        while let Some((id, response)) = inbox.recv().await {
+        while let Some(RelayedWork { bytes: id, reply, .. }) = inbox.recv().await {
+            // It would delay those that are still awaited. One that has begun is finished, so that a retry finds it in the cache.
+            if reply.is_closed() {
+                continue;
+            }
             match compile_error(core.state(), &String::from_utf8_lossy(&id)).await {
                 // The publisher may have stopped waiting.
-                Ok(error) => drop(response.send(error.unwrap_or_default().into_bytes())),
+                Ok(error) => drop(reply.send(error.unwrap_or_default().into_bytes())),
                 // Any response would count as a success or as a compile error.
                 Err(error) => warn!(%error, "could not read a playbook that is about to be activated"),
             }

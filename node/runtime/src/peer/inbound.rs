@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 use tracing::{debug, warn};
@@ -225,6 +225,8 @@ async fn read_frames(
     responses: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
     let in_flight = Arc::new(Semaphore::new(context.limits.in_flight_max.max(1)));
+    // Dropped when the connection ends, which is how the sender of relayed work gives up on a silent node.
+    let (connection, _) = watch::channel(());
     let mut next = Some(first);
     while let Some(frame) = next {
         match frame {
@@ -255,8 +257,12 @@ async fn read_frames(
                 let result = context.handler.get().map(|handler| handler.serve_relayed(work));
                 let responses = responses.clone();
                 let bytes_max = context.limits.frame_bytes_max;
+                let mut connection = connection.subscribe();
                 tokio::spawn(async move {
-                    let result = OptionFuture::from(result).await.flatten();
+                    let result = tokio::select! {
+                        result = OptionFuture::from(result) => result.flatten(),
+                        _ = connection.changed() => return,
+                    };
                     let outcome = result.map_or_else(overloaded, CallOutcome::Relayed);
                     let _ = responses.send(response_frame(id, vec![outcome], bytes_max)).await;
                 });

@@ -17,8 +17,13 @@ const QUEUE_CAPACITY: usize = 32;
 /// The timeout of relayed work, as a multiple of the call timeout.
 const TIMEOUT_FACTOR: u32 = 3;
 
-/// Work from another node, with the channel for its result.
-pub type RelayedWork = (Vec<u8>, oneshot::Sender<Vec<u8>>);
+/// Work from another node.
+pub struct RelayedWork {
+    pub bytes: Vec<u8>,
+    pub received_at: Instant,
+    /// Closes with the sender's connection. Dropping it tells the sender that nothing was done.
+    pub reply: oneshot::Sender<Vec<u8>>,
+}
 
 /// The kinds of work. Each has its own receiver, and is the last byte of the work on the wire.
 #[derive(Clone, Copy, Debug)]
@@ -47,13 +52,18 @@ impl Router {
         work.push(kind as u8);
         let (peers, address) = self.peers().zip(self.node.ownership().address(to)).ok_or(Applied::No)?;
         effects::record();
-        let deadline = Instant::now() + self.deadline * TIMEOUT_FACTOR + extra;
+        let deadline = Instant::now() + self.relay_timeout() + extra;
+        self.check_lease_term().map_err(|_| Applied::No)?;
         match peers.relay(&address, to, work, deadline).await {
-            // A node finishes the work that it has accepted.
             Ok(result) => result.ok_or(Applied::No),
             Err(PeerError::NotSent(_) | PeerError::Full) => Err(Applied::No),
             Err(PeerError::OutcomeUnknown(_)) => Err(Applied::Maybe),
         }
+    }
+
+    /// How long this node waits for the result of relayed work.
+    pub fn relay_timeout(&self) -> Duration {
+        self.deadline * TIMEOUT_FACTOR
     }
 
     /// Subscribes to relayed work of one kind. Work is rejected while there is no receiver.
@@ -78,8 +88,9 @@ impl Router {
         if kind == WorkKind::Import as u8 && self.node.fence.is_behind() {
             return None;
         }
-        let (sender, result) = oneshot::channel();
-        self.relay_queues.lock().get(&kind)?.try_send((work, sender)).ok()?;
+        let (reply, result) = oneshot::channel();
+        let work = RelayedWork { bytes: work, received_at: Instant::now(), reply };
+        self.relay_queues.lock().get(&kind)?.try_send(work).ok()?;
         Some(Box::pin(async move { result.await.ok() }))
     }
 }

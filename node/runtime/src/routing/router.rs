@@ -217,6 +217,7 @@ impl Router {
 
     fn begin_call(&self, permit: AdmissionPermit, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
         let deadline = Instant::now() + self.deadline;
+        self.check_lease_term()?;
         let region = self.node.require_region()?;
         Ok(AdmittedCall {
             router: self,

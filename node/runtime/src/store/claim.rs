@@ -224,7 +224,7 @@ impl ClaimRenewal {
             let requested_at_ms = self.uptime.ms();
             match self.store.renew(&mut self.claim).await {
                 Ok(true) => {
-                    node.ownership().lease().renew(requested_at_ms + LEASE_MS);
+                    node.ownership().lease().renew_at(self.uptime.ms(), requested_at_ms + LEASE_MS);
                     node.set_store_reachable(true);
                     has_failed = false;
                 }
