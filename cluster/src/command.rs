@@ -137,6 +137,8 @@ pub enum OperatorRequest {
     ReadBarrier,
     /// Raises the cluster version to that of the members, which must all have the same.
     Finalize,
+    /// Like `SetPlaybook`, and counts as a change also for the active playbook. Since `ClusterVersion::V6`.
+    RollBack { id: String },
 }
 
 /// An error from decoding a message or stored record.

@@ -43,6 +43,9 @@ pub struct State {
     /// Counts the changes of `playbook`, and fences turns as an epoch does. Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activation: Option<u64>,
+    /// Counts the rollbacks, each of which cancels the publications that began before it. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_count: Option<u64>,
 }
 
 impl State {
@@ -62,6 +65,7 @@ impl State {
             frozen: false,
             playbook: None,
             activation: None,
+            rollback_count: None,
         }
     }
 
@@ -79,6 +83,7 @@ impl State {
             frozen: false,
             playbook: None,
             activation: None,
+            rollback_count: None,
         }
     }
 

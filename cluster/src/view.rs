@@ -93,6 +93,7 @@ impl View {
             frozen: false,
             playbook: None,
             activation: None,
+            rollback_count: None,
             finalized: Release::first(),
         };
         View {

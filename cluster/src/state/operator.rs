@@ -36,6 +36,11 @@ impl State {
             OperatorRequest::SetPlaybook { id } => self.set_playbook(id),
             OperatorRequest::ReadBarrier => Ok(false),
             OperatorRequest::Finalize => self.finalize(),
+            OperatorRequest::RollBack { id } => {
+                self.set_playbook(id)?;
+                *self.rollback_count.get_or_insert(0) += 1;
+                Ok(true)
+            }
         }
     }
 

@@ -161,6 +161,7 @@ pub const OPERATION: Remedies = &[
         "members_late",
         "Check the log and the store of the members that `detail` names. Then publish it again.",
     ),
+    ("rolled_back", "A rollback has cancelled the publication. Publish it again if it is still wanted."),
     ("stage_skipped", "Move the use case one stage at a time."),
     (
         "newer_playbook",

@@ -49,6 +49,7 @@ use node_runtime::options::NodeOptions;
 use node_web::feature::Feature;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
@@ -152,6 +153,11 @@ pub enum PlaybookError {
         .0.join(", ")
     )]
     MembersLate(Vec<String>),
+    /// A rollback came while the publication waited; nothing was activated.
+    #[error(
+        "not activated, because a rollback cancelled it while it waited; publish it again if it is still wanted"
+    )]
+    RolledBack,
     /// The cluster definitely rejected the activation. Follow the advice in the message, then retry.
     #[error("not activated, and the active playbook is unchanged: {0}")]
     Refused(Refusal),
@@ -198,6 +204,8 @@ pub struct Playbooks {
     upload_lock: tokio::sync::Mutex<()>,
     /// Serialises changes of the active playbook.
     change_lock: tokio::sync::Mutex<()>,
+    /// The rollbacks through this node that the cluster does not count.
+    own_rollback_count: AtomicU64,
     /// Stored playbooks, for explaining decisions.
     cache: Recent<Arc<Playbook>>,
     editing: EditingCache,
@@ -216,6 +224,7 @@ impl Playbooks {
             clock,
             upload_lock: tokio::sync::Mutex::default(),
             change_lock: tokio::sync::Mutex::default(),
+            own_rollback_count: AtomicU64::new(0),
             cache: Recent::default(),
             editing: EditingCache::default(),
         }

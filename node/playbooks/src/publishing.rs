@@ -7,6 +7,7 @@ pub mod approvals;
 pub(crate) mod schedule;
 pub(crate) mod succession;
 pub(crate) mod activation;
+pub(crate) mod rollback;
 pub(crate) mod members;
 pub(crate) mod phases;
 pub(crate) mod normalized_aliases;

@@ -12,15 +12,11 @@ const CUSTOMERS: usize = 24;
 fn a_publication_waits_for_a_majority_and_names_the_member_that_is_still_late() {
     let setup = start(3);
     let first = active(setup.client());
-    for number in [1, 2] {
-        fail(&setup, number, Operation::Playbook);
-    }
+    let reads = stall_compilations(&setup);
 
-    let reads = || setup.store_of(1).calls(Operation::Playbook);
-    let reads_before = reads();
     let published = std::thread::scope(|scope| {
         let publication = scope.spawn(|| publish(setup.client()));
-        wait_until("a late member is asked again", || reads() >= reads_before + 3);
+        wait_until("a late member is asked again", || reads() >= 3);
         assert_eq!(active(setup.client()), first);
 
         setup.store_of(1).heal();
@@ -67,20 +63,77 @@ fn a_member_that_stays_behind_rejects_no_event_of_a_published_type_for_good() {
     setup.cluster.stop().unwrap();
 }
 
+#[test]
+fn a_rollback_cancels_the_publication_that_still_waits() {
+    let setup = start(3);
+    let first = active(setup.client());
+    let reads = stall_compilations(&setup);
+
+    let refusal = std::thread::scope(|scope| {
+        let publication = scope.spawn(|| upload(setup.client(), &Json::Null));
+        wait_until("a late member is asked again", || reads() >= 3);
+        roll_back_and_heal(&setup, &first);
+        publication.join().unwrap()
+    });
+    assert_eq!((refusal.status, &refusal.json()["code"]), (409, &json!("rolled_back")));
+    assert_eq!(active(setup.client()), first);
+
+    assert_eq!(publish(setup.client())["active"], true, "it can be published again");
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn no_schedule_retries_a_publication_that_a_rollback_has_cancelled() {
+    let setup = start(3);
+    let first = active(setup.client());
+    upload(setup.client(), &json!("2031-03-10T12:01:00Z")).ok();
+    let reads = stall_compilations(&setup);
+    setup.site.clock.advance(std::time::Duration::from_secs(120));
+    wait_until("a late member is asked again", || reads() >= 5);
+
+    roll_back_and_heal(&setup, &first);
+    let schedule = setup.client().get("/v1/playbooks/scheduled").ok();
+    assert!(
+        schedule["scheduled"][0]["error"].as_str().is_some_and(|error| error.contains("rollback")),
+        "{schedule}"
+    );
+    setup.cluster.catch_up().unwrap();
+    assert_eq!(active(setup.client()), first);
+    setup.cluster.stop().unwrap();
+}
+
+/// Keeps n1 and n2 from reading playbooks. The result counts the attempts of n1 from now on.
+fn stall_compilations(setup: &Setup) -> impl Fn() -> u64 + use<> {
+    let store = setup.cluster.handles[1].clone().expect("the node runs");
+    let reads = move || store.calls(Operation::Playbook);
+    for number in [1, 2] {
+        fail(setup, number, Operation::Playbook);
+    }
+
+    let before = reads();
+    move || reads() - before
+}
+
+/// Rolls back through the only node that can read playbooks, and then lets the others read too.
+fn roll_back_and_heal(setup: &Setup, id: &Json) {
+    let path = format!("/v1/playbooks/{}/activate", id.as_str().unwrap());
+    setup.client().json("POST", &path, &json!({})).ok();
+    (1..3).for_each(|number| setup.store_of(number).heal());
+}
+
 fn fail(setup: &Setup, number: usize, operation: Operation) {
     let store = setup.store_of(number);
     store.set_fault_policy(move |call| if call.operation == operation { Fault::Busy } else { Fault::Pass });
 }
 
 fn publish(client: &RawClient) -> Json {
+    upload(client, &Json::Null).ok()
+}
+
+fn upload(client: &RawClient, at: &Json) -> Reply {
     let text = PLAYBOOK.replace("events:\n", "events:\n  - {type: moved}\n");
-    client
-        .json(
-            "POST",
-            "/v1/playbooks",
-            &json!({"files": [{"name": "all.yaml", "text": text}], "activate": true}),
-        )
-        .ok()
+    let files = json!([{"name": "all.yaml", "text": text}]);
+    client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true, "at": at}))
 }
 
 fn active(client: &RawClient) -> Json {

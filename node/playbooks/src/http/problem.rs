@@ -21,6 +21,7 @@ impl From<PlaybookError> for Problem {
             PlaybookError::OutdatedBase { .. }
             | PlaybookError::RevertsChanges { .. }
             | PlaybookError::Overwrites(_) => Problem::conflict("newer_playbook", elide_middle(text)),
+            PlaybookError::RolledBack => Problem::conflict("rolled_back", text),
             PlaybookError::NotApproved { .. } => Problem::conflict("not_approved", text),
             PlaybookError::SelfApproval(_) => Problem::conflict("own_playbook", elide_middle(text)),
             PlaybookError::TooManyScheduled(_) => Problem::invalid("too_many_scheduled", text),

@@ -6,6 +6,7 @@
 
 use crate::publishing::members;
 use crate::publishing::phases::with_playbook;
+use crate::publishing::rollback::Intent;
 use crate::versions::build_features::check_build;
 use crate::versions::catalogue_versions::authored_id;
 use crate::{PlaybookError, Playbooks, ScheduledPlaybook};
@@ -18,6 +19,7 @@ use node_runtime::routing::cluster_change::change_cluster;
 use node_runtime::routing::{NodeState, Router};
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use storage::{Activation, StoreError};
 use tracing::warn;
 
@@ -38,6 +40,19 @@ impl Playbooks {
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<Vec<String>, PlaybookError> {
         let id = authored_id(id);
+        let cluster = router.node().ownership();
+        let history = self.store.activations().await?;
+        let was_active = history.iter().any(|earlier| earlier.playbook_id == id)
+            || cluster.view().state.playbook.as_deref() == Some(id);
+        let intent = if was_active && scheduled.is_none() {
+            Intent::Rollback
+        } else {
+            Intent::Publication {
+                scheduled,
+                rollback_count: self.rollback_count(&*member_state(cluster).await?),
+            }
+        };
+
         let next = self.by_id(id).await?;
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;
@@ -46,14 +61,18 @@ impl Playbooks {
         }
 
         let mut late_members = Vec::new();
-        if router.peers().is_some() {
-            let history = self.store.activations().await?;
-            // A rollback waits for nobody. Nor does the first playbook, without which no node serves.
-            if !history.is_empty() && history.iter().all(|earlier| earlier.playbook_id != id) {
-                late_members = members::compile_everywhere(router, id).await?;
-            }
+        // A rollback waits for nobody. Nor does the first playbook, without which no node serves.
+        if router.peers().is_some() && !history.is_empty() && !was_active {
+            late_members = tokio::select! {
+                compiled = members::compile_everywhere(router, id) => compiled?,
+                cancelled = self.cancellation(id, intent, cluster) => return Err(cancelled),
+            };
         }
-        self.commit_and_switch(&next, router.node(), scheduled).await?;
+        self.commit_and_switch(&next, router.node(), intent).await?;
+        if matches!(intent, Intent::Rollback) {
+            self.cancel_due_entries(id).await;
+        }
+
         if !late_members.is_empty() {
             warn!(playbook = id, ?late_members, "activated a playbook that some members have not compiled");
         }
@@ -65,7 +84,7 @@ impl Playbooks {
         &self,
         next: &Playbook,
         node: &NodeState,
-        scheduled: Option<&ScheduledPlaybook>,
+        intent: Intent<'_>,
     ) -> Result<(), PlaybookError> {
         let _guard = self.change_lock.lock().await;
         let id = &*next.id;
@@ -76,13 +95,18 @@ impl Playbooks {
                 let detail = "it has not confirmed this node's shard ownership for too long";
                 return Err(StoreError::Unavailable(detail.into()).into());
             }
+            self.check_not_cancelled(id, intent, &node.ownership().view().state)?;
             self.archive.record_change(active.as_ref(), &with_catalogue).await?;
             let phases = self.checkpoint_phases(active.as_deref()).await?;
             let check_and_choose = async |history: &[Activation]| {
                 let last = history.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, next, history, scheduled).await.map(|()| Some(id.to_owned()))
+                self.check_succession(last, next, history, intent.scheduled())
+                    .await
+                    .map(|()| Some(id.to_owned()))
             };
             let history = self.record_activation(check_and_choose).await?;
+            self.own_rollback_count
+                .fetch_add(u64::from(matches!(intent, Intent::Rollback)), Ordering::AcqRel);
             let at = history.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
             let phases = with_playbook(phases, &with_catalogue, at);
             node.activate_playbook(PlaybookState {
@@ -93,7 +117,7 @@ impl Playbooks {
         }
         self.archive.record_change(active.as_ref(), &with_catalogue).await?;
         self.checkpoint_phases(active.as_deref()).await?;
-        self.commit_in_cluster(next, node.ownership(), scheduled).await?;
+        self.commit_in_cluster(next, node.ownership(), intent).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
         if let Err(error) = self.record_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not record the playbook's activation yet");
@@ -206,21 +230,24 @@ impl Playbooks {
         &self,
         next: &Playbook,
         cluster: &cluster::Handle,
-        scheduled: Option<&ScheduledPlaybook>,
+        intent: Intent<'_>,
     ) -> Result<(), PlaybookError> {
         for _ in 0..ATTEMPTS_MAX {
             // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
-            let state = match confirmed_state(cluster).await {
-                Err(PlaybookError::Refused(_)) if cluster.join_state() != JoinState::Member => {
-                    return Err(PlaybookError::NotAdmitted);
-                }
-                state => state?,
-            };
+            let state = member_state(cluster).await?;
+            self.check_not_cancelled(&next.id, intent, &state)?;
             let history = self.store.activations().await?;
-            self.check_succession(state.playbook.as_deref(), next, &history, scheduled).await?;
-            let change = OperatorRequest::SetPlaybook { id: next.id.to_string() };
-            match change_cluster(cluster, change, Some(state.version)).await {
-                Ok(_) => return Ok(()),
+            self.check_succession(state.playbook.as_deref(), next, &history, intent.scheduled()).await?;
+
+            // Nothing that has changed meanwhile could forbid a rollback.
+            let is_rollback = matches!(intent, Intent::Rollback);
+            let change = intent.to_request(&next.id);
+            let is_uncounted = is_rollback && matches!(change, OperatorRequest::SetPlaybook { .. });
+            match change_cluster(cluster, change, (!is_rollback).then_some(state.version)).await {
+                Ok(_) => {
+                    self.own_rollback_count.fetch_add(u64::from(is_uncounted), Ordering::AcqRel);
+                    return Ok(());
+                }
                 Err(Refusal::Outdated { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
@@ -265,6 +292,19 @@ impl Playbooks {
 
     pub(crate) fn learning_since(&self, history: &[Activation]) -> Timestamp {
         history.first().map_or_else(|| (self.clock)(), |first| Timestamp::from_ms(first.at_ms))
+    }
+}
+
+/// Like [`confirmed_state`], for a node that is about to change it.
+async fn member_state(cluster: &cluster::Handle) -> Result<Arc<cluster::state::State>, PlaybookError> {
+    if cluster.is_standalone() {
+        return Ok(Arc::clone(&cluster.view().state));
+    }
+    match confirmed_state(cluster).await {
+        Err(PlaybookError::Refused(_)) if cluster.join_state() != JoinState::Member => {
+            Err(PlaybookError::NotAdmitted)
+        }
+        state => state,
     }
 }
 

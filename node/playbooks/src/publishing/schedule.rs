@@ -151,12 +151,7 @@ impl Playbooks {
                 }
                 Err(error) => {
                     error!(playbook = due.id, why = %error, "a scheduled playbook can't be activated");
-                    let mark_failed = |list: &mut Vec<ScheduledPlaybook>| {
-                        list.iter_mut()
-                            .filter(|entry| **entry == due)
-                            .for_each(|entry| entry.error = Some(error.to_string()));
-                    };
-                    self.schedule_document().update(mark_failed).await?;
+                    self.fail_entries(|entry| *entry == due, &error).await?;
                 }
             }
         }
@@ -195,6 +190,20 @@ impl Playbooks {
         };
         self.schedule_document().update(change).await?;
         Ok(due.id.clone())
+    }
+
+    /// Keeps the selected entries in the list with an error, so that they are not tried again.
+    pub(super) async fn fail_entries(
+        &self,
+        is_selected: impl Fn(&ScheduledPlaybook) -> bool + Sync,
+        error: &PlaybookError,
+    ) -> Result<(), PlaybookError> {
+        let mark_failed = |list: &mut Vec<ScheduledPlaybook>| {
+            list.iter_mut()
+                .filter(|entry| is_selected(entry))
+                .for_each(|entry| entry.error = Some(error.to_string()));
+        };
+        Ok(self.schedule_document().update(mark_failed).await?)
     }
 
     fn schedule_document(&self) -> Document<'_, Vec<ScheduledPlaybook>> {
