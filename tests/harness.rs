@@ -15,6 +15,7 @@ pub mod relay;
 pub mod smsc;
 pub mod tools;
 pub mod wait;
+pub mod workbook;
 
 pub use binary::{CommandOutput, command, rapport};
 pub use client::{Client, Counts, Reply, event};

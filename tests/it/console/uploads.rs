@@ -2,7 +2,8 @@
 
 use super::agent::start;
 use super::browser::Browser;
-use crate::imports::formats::{TABLE_FORMATS, workbook};
+use crate::harness::workbook::workbook;
+use crate::imports::formats::TABLE_FORMATS;
 use serde_json::json;
 
 const PLAYBOOK: &str = "

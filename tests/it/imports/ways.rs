@@ -1,7 +1,8 @@
 //! The same rows give the same customers and rejections through the command, the API, a folder and the console.
 
-use super::formats::{TABLE_FORMATS, archive, gzip};
+use super::formats::{TABLE_FORMATS, gzip};
 use super::{import, peak_mib, write_file};
+use crate::harness::workbook::{archive, workbook};
 use crate::harness::{Home, Node, until};
 use node_api::url::encode;
 use playbook::Timestamp;
@@ -360,7 +361,7 @@ fn lines_of_json_get_the_options_of_their_request_and_the_response_names_the_oth
 fn a_workbook_that_would_take_much_memory_is_refused_by_a_node() {
     tests::needs!("/proc");
     let site = Site::start(&PLAYBOOK.replace("sources:", ""));
-    site.post("tags", &super::formats::workbook("customer,age\nann,1")).ok();
+    site.post("tags", &workbook("customer,age\nann,1")).ok();
     let before_mib = peak_mib(site.node.pid());
 
     let strings = "xl/sharedStrings.xml";
