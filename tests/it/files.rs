@@ -201,15 +201,20 @@ fn a_header_or_a_title_never_becomes_a_voucher_code() {
 #[test]
 fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
     let desk = ImportSetup::new(PLAYBOOK);
-    let mapping = desk.file("mapping.yaml", "zone: Europe/Berlin");
-    let output = desk.run(&["import", "tags", &format!("{TABLES}/customers.xlsx"), "--mapping", &mapping]);
+    let import = |mapping: &str| {
+        let mapping = desk.file("mapping.yaml", mapping);
+        desk.run(&["import", "tags", &format!("{TABLES}/customers.xlsx"), "--mapping", &mapping])
+    };
+    let refusal = "column plan: the formula in cell F5 was never calculated";
+    assert_output(&import("zone: Europe/Berlin"), 2, &[refusal]);
+
+    let output = import("{zone: Europe/Berlin, columns: {plan: skip}}");
     let notes = [
         "hidden sheets are not read: Old",
         "sheet Read me is not read",
         "C3: a merged cell",
         "D3: percentages",
         "D4: errors",
-        "D5: formulas",
         "hidden or filtered rows",
     ];
     assert_output(&output, 0, &[&["3 in = 3 applied", "the sheet Customers"][..], &notes].concat());

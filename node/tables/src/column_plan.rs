@@ -200,6 +200,13 @@ impl CellError {
 }
 
 impl ColumnPlan {
+    /// The indexes of the table's columns whose cells are read.
+    pub(crate) fn read_indexes(&self) -> impl Iterator<Item = usize> {
+        let columns = self.columns.iter().filter(|column| column.constant.is_none());
+        let values = columns.flat_map(|column| [Some(column.index), column.clock_index]).flatten();
+        std::iter::once(self.id_column.index).chain(values)
+    }
+
     /// Binds a table's columns according to its mapping and subject. Fails before any row is used, with a message that says what
     /// to fix.
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<Self, String> {

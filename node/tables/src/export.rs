@@ -69,6 +69,8 @@ impl Export {
     /// Checks the whole file against a mapping.
     pub fn table(&self, mapping: &Mapping, schema: &TableSchema) -> Result<Table, TableError> {
         let mapping = Mapping { separator: Some(self.layout.separator), ..mapping.clone() };
-        Table::detect(1, &*self.text.open, self.text.format.clone(), &mapping, schema)
+        let table = Table::detect(1, &*self.text.open, self.text.format.clone(), &mapping, schema)?;
+        table.check_formulas(&self.text.uncalculated)?;
+        Ok(table)
     }
 }

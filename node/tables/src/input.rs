@@ -5,7 +5,7 @@ use crate::file_lines::FileLines;
 use crate::mapping::Mapping;
 use crate::table_layout::REJECT_COLUMNS;
 use crate::text_format::{TextFormat, check_decompressed_size};
-use crate::workbook::{self, ZIP_MAGIC};
+use crate::workbook::{self, UncalculatedCells, ZIP_MAGIC};
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::os::unix::fs::FileExt;
@@ -78,6 +78,7 @@ pub struct Text {
     pub sheet: Option<String>,
     /// Differences from what a user sees in the workbook.
     pub warnings: Vec<String>,
+    pub uncalculated: UncalculatedCells,
 }
 
 impl Input {
@@ -143,7 +144,14 @@ impl FileFormat {
 impl Text {
     /// Uncompressed UTF-8.
     pub fn plain(open: Opener) -> Text {
-        Text { open, format: TextFormat::plain(), size_bytes: None, sheet: None, warnings: Vec::new() }
+        Text {
+            open,
+            format: TextFormat::plain(),
+            size_bytes: None,
+            sheet: None,
+            warnings: Vec::new(),
+            uncalculated: UncalculatedCells::default(),
+        }
     }
 
     /// A table that was converted into a temporary file.

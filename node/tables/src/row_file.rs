@@ -44,6 +44,7 @@ impl RowFile {
             (text, Contents::Lines(Box::new(JsonLines::new(mapping, schema)?), layout))
         } else {
             let (text, table) = select_table(input, &input.adapt(mapping), schema)?;
+            table.check_formulas(&text.uncalculated)?;
             (text, Contents::Table(Box::new(table)))
         };
 

@@ -20,6 +20,7 @@ use crate::row::{Reject, Row};
 use crate::sample::sample;
 use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
 use crate::text_format::{Reopen, TextFormat, truncate_for_display};
+use crate::workbook::UncalculatedCells;
 use playbook::Name;
 use playbook::rules::Scalar;
 use playbook::sources::RecordFilter;
@@ -175,6 +176,21 @@ impl Table {
     /// The name of the column with the id.
     pub fn id_column(&self) -> &str {
         &self.layout.columns[self.plan.id_column.index]
+    }
+
+    /// Fails if a column that is read has a formula that was never calculated.
+    pub(crate) fn check_formulas(&self, uncalculated: &UncalculatedCells) -> Result<(), TableError> {
+        let filtered = self.filter.iter().flat_map(|(_, columns)| columns).map(|(_, index)| *index);
+        for index in self.plan.read_indexes().chain(filtered) {
+            if let Some(cell) = uncalculated.first_in(index, self.layout.header_line) {
+                return Err(TableError::Format(format!(
+                    "column {}: the formula in cell {cell} was never calculated; open the workbook in a spreadsheet, \
+                     recalculate it and save it again, or export values",
+                    truncate_for_display(&self.layout.columns[index])
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the file's encoding is not UTF-8.

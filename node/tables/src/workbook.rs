@@ -4,11 +4,14 @@
 
 mod archive;
 mod cell_text;
+mod formulas;
 
 pub use cell_text::{number_text, plain_decimal};
+pub use formulas::UncalculatedCells;
 
 use crate::cells::quoted;
 use crate::input::{Resources, Text};
+use archive::Inspection;
 use calamine::{DataRef, Dimensions, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
@@ -56,7 +59,7 @@ pub(crate) fn read_sheets(
     // An archive is read from its end.
     let mut file = tempfile_in(&resources.scratch_dir)?;
     io::copy(&mut bytes, &mut file)?;
-    let workbook_warnings = archive::inspect(&file, resources)?;
+    let inspection = archive::inspect(&file, resources)?;
     file.rewind()?;
 
     let mut workbook = Workbook::new(BufReader::new(file))?;
@@ -75,10 +78,10 @@ pub(crate) fn read_sheets(
     let bytes_max = resources.bytes_max.unwrap_or(TABLE_BYTES_MAX);
     let mut budget = Budget { bytes_max, used_bytes: 0 };
     for sheet in chosen {
-        sheets.extend(read_sheet(&mut workbook, sheet.name, resources, &mut budget)?);
+        sheets.extend(read_sheet(&mut workbook, sheet.name, &inspection, resources, &mut budget)?);
     }
     for sheet in &mut sheets {
-        sheet.warnings.extend(workbook_warnings.iter().map(|warning| (*warning).to_owned()));
+        sheet.warnings.extend(inspection.warnings.iter().map(|warning| (*warning).to_owned()));
         if wanted.is_none() && !others.is_empty() {
             sheet.warnings.push(format!("hidden sheets are not read: {others}"));
         }
@@ -96,11 +99,14 @@ pub(crate) fn read_sheets(
 fn read_sheet(
     workbook: &mut Workbook,
     name: String,
+    inspection: &Inspection,
     resources: &Resources,
     budget: &mut Budget,
 ) -> Result<Option<Text>, WorkbookError> {
     let mut warnings = CellWarnings::default();
-    let Some(bounds) = find_bounds(workbook, &name, &mut warnings)? else { return Ok(None) };
+    let mut uncalculated = UncalculatedCells::default();
+    let Some(bounds) = find_bounds(workbook, &name, inspection, &mut uncalculated)? else { return Ok(None) };
+    uncalculated.first_column = bounds.start.1;
     let merges = workbook.merge_cells_by_sheet_name(&name)?;
     let merges: HashMap<(u32, u32), (u32, u32)> =
         merges.iter().map(|range| (range.start, range.end)).collect();
@@ -143,26 +149,29 @@ fn read_sheet(
     }
     table.advance_to(bounds.end.0 + 1)?;
     let table = table.out.into_inner().map_err(io::IntoInnerError::into_error)?;
-    Ok(Some(Text { sheet: Some(name), warnings: warnings.into_lines(), ..Text::from_converted(table)? }))
+    Ok(Some(Text {
+        sheet: Some(name),
+        warnings: warnings.into_lines(),
+        uncalculated,
+        ..Text::from_converted(table)?
+    }))
 }
 
-/// Returns the bounding box of a sheet's values, or `None` if it has none. Warns about formulas without a stored result.
+/// Returns the bounding box of a sheet's values, or `None` if it has none. Also finds the formulas without a result.
 fn find_bounds(
     workbook: &mut Workbook,
     name: &str,
-    warnings: &mut CellWarnings,
+    inspection: &Inspection,
+    uncalculated: &mut UncalculatedCells,
 ) -> Result<Option<Dimensions>, WorkbookError> {
     let mut cells = workbook.worksheet_cells_reader(name)?;
     let mut bounds = None::<Dimensions>;
     while let Some(cell) = cells.next_cell_with_formula_metadata()? {
         let (row, column) = cell.pos;
+        if cell.formula.is_some() && column < COLUMNS_MAX {
+            uncalculated.observe(cell.pos, &cell.value, inspection.awaits_calculation);
+        }
         if cell.value == DataRef::Empty {
-            if cell.formula.is_some() {
-                warnings.add(
-                    "formulas without a stored result are read as empty; open the workbook and save it again",
-                    cell.pos,
-                );
-            }
             continue;
         }
         let Dimensions { start, end } = bounds.get_or_insert(Dimensions { start: cell.pos, end: cell.pos });

@@ -26,10 +26,10 @@ book = workbook(
         "Read me": [["Exported for the spring campaign"], ["Ask the data team before changing it"]],
         "Customers": [
             [],
-            [None, "customer", "city", "used_mb", "seen_at"],
+            [None, "customer", "city", "used_mb", "seen_at", "plan"],
             [None, 42, "Jena", 0.15, datetime.fromisoformat("2026-03-02 10:30")],
             [None, "c2", None, "#DIV/0!", date(2026, 3, 2)],
-            [None, "c3", 1067, "=1+1", None],
+            [None, "c3", 1067, None, None, "=1+1"],
         ],
     }
 )

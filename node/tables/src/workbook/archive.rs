@@ -27,17 +27,26 @@ const FORMAT_BYTES_MAX: u64 = 1 << 10;
 /// On a node, a workbook gets one part in so many of each limit on memory.
 const NODE_DIVISOR: u64 = 8;
 
-/// Rejects a workbook that exceeds a limit. Returns warnings about content other than visible cells.
-pub fn inspect(file: &File, resources: &Resources) -> Result<BTreeSet<&'static str>, WorkbookError> {
+/// What the parser does not report.
+#[derive(Default)]
+pub struct Inspection {
+    /// About content other than visible cells.
+    pub warnings: BTreeSet<&'static str>,
+    /// Whether its writer has left the formulas to the program that opens it.
+    pub awaits_calculation: bool,
+}
+
+/// Rejects a workbook that exceeds a limit.
+pub fn inspect(file: &File, resources: &Resources) -> Result<Inspection, WorkbookError> {
     let mut archive = ZipArchive::new(BufReader::new(file)).map_err(XlsxError::Zip)?;
     let divisor = if resources.bytes_max.is_some() { NODE_DIVISOR } else { 1 };
-    let mut warnings = BTreeSet::new();
+    let mut inspection = Inspection::default();
     let mut remaining_bytes = UNPACKED_BYTES_MAX;
     for number in 0..archive.len() {
         let part = archive.by_index(number).map_err(XlsxError::Zip)?;
         let name = String::from_utf8_lossy(part.name_raw()).to_ascii_lowercase();
         if name.contains("comments") || name.contains("drawings/") {
-            warnings.insert("the workbook's comments, text boxes and pictures are not read");
+            inspection.warnings.insert("the workbook's comments, text boxes and pictures are not read");
         }
         let is_index =
             ["styles.xml", "workbook.xml", ".rels", "theme"].iter().any(|pattern| name.contains(pattern));
@@ -52,7 +61,7 @@ pub fn inspect(file: &File, resources: &Resources) -> Result<BTreeSet<&'static s
         let allowed = limit.min(remaining_bytes);
         let mut bytes = BufReader::new(part.take(allowed + 1));
         if name.ends_with(".xml") {
-            inspect_markup(&mut bytes, ENTRIES_MAX / divisor, &mut warnings)?;
+            inspect_markup(&mut bytes, ENTRIES_MAX / divisor, &mut inspection)?;
         }
         io::copy(&mut bytes, &mut io::sink())?;
         if bytes.get_ref().limit() == 0 {
@@ -64,14 +73,14 @@ pub fn inspect(file: &File, resources: &Resources) -> Result<BTreeSet<&'static s
         }
         remaining_bytes -= allowed + 1 - bytes.get_ref().limit();
     }
-    Ok(warnings)
+    Ok(inspection)
 }
 
 /// Reads XML tag by tag, each with the text that follows it.
 fn inspect_markup(
     xml: &mut dyn BufRead,
     entries_max: u64,
-    warnings: &mut BTreeSet<&'static str>,
+    inspection: &mut Inspection,
 ) -> Result<(), WorkbookError> {
     let mut tag = Vec::new();
     let mut entries = 0;
@@ -103,9 +112,12 @@ fn inspect_markup(
             }
             b"xf" | b"font" | b"fill" | b"border" if opens => entries += ENTRIES_PER_FORMAT,
             b"row" | b"col" if has(b"hidden=\"1\"") || has(b"hidden=\"true\"") => {
-                warnings.insert(
+                inspection.warnings.insert(
                     "the workbook has hidden or filtered rows or columns; they are read like the others",
                 );
+            }
+            b"calcPr" if has(b"fullCalcOnLoad=\"1\"") || has(b"fullCalcOnLoad=\"true\"") => {
+                inspection.awaits_calculation = true;
             }
             _ => {}
         }
