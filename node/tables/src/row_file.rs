@@ -63,6 +63,13 @@ impl RowFile {
         table.write_by_position(header_bytes_max)
     }
 
+    /// Says that only so many lines were written as a whole. A purchase after them was appended or is streamed, and may update an
+    /// earlier row, so it is not skipped for a longer one. Blocks.
+    pub fn set_whole_lines(&mut self, count: u64) -> io::Result<()> {
+        let Contents::Table(table) = &mut self.contents else { return Ok(()) };
+        table.set_whole_lines(&*self.text.open, count)
+    }
+
     /// Lets the rows pass that `when` skips. Returns whether the mapping has a `when`.
     pub fn drop_filter(&mut self) -> bool {
         match &mut self.contents {

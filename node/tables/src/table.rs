@@ -20,6 +20,7 @@ use crate::row::{Reject, Row};
 use crate::sample::sample;
 use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
 use crate::text_format::{Reopen, TextFormat, truncate_for_display};
+use crate::twin_rows::{HoldingRow, TwinRows};
 use crate::workbook::UncalculatedCells;
 use playbook::Name;
 use playbook::rules::Scalar;
@@ -52,6 +53,9 @@ pub struct Table {
     consent_warning: Option<String>,
     /// Set for purchases with a column `state`.
     order_states: Option<OrderStates>,
+    twin_rows: TwinRows,
+    /// Later rows are not compared with others.
+    twins_last_line: u64,
     /// A column of purchases that has refunds or cancellations, while none is mapped to `state`.
     skipped_states: Option<String>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
@@ -114,6 +118,8 @@ impl Table {
             id_doubt: None,
             consent_warning: None,
             order_states: None,
+            twin_rows: TwinRows::default(),
+            twins_last_line: 0,
             skipped_states: None,
             skipped_rows: 0,
             filtered_rows: 0,
@@ -124,6 +130,7 @@ impl Table {
         table.detect_formats(reopen, mapping)?;
         if subject.kind == RowKind::Purchases {
             table.read_order_states(reopen)?;
+            table.read_twin_rows(reopen, u64::MAX)?;
         }
 
         let id_column = table.plan.id_column;
@@ -223,8 +230,15 @@ impl Table {
         Reject::from_filter(line, passes)
     }
 
-    /// Skips an undone row that removes nothing.
+    /// Skips an undone row that removes nothing, and a done row that another outlasts.
     fn apply_order_states(&self, line: u64, cells: Cells) -> Result<Cells, Reject> {
+        if !self.twin_rows.is_empty()
+            && line <= self.twins_last_line
+            && self.done_row(&cells).is_some_and(|row| self.twin_rows.is_shorter(row))
+        {
+            return Err(Reject::new(line, Reject::FILTERED, String::new()));
+        }
+
         let Some(states) = &self.order_states else { return Ok(cells) };
         let order_line = self.plan.order_line(&cells);
         if !states.is_undone(&order_line) {
@@ -258,6 +272,31 @@ impl Table {
         };
         self.order_states = Some(OrderStates::read(lines)?);
         Ok(())
+    }
+
+    fn read_twin_rows(&mut self, reopen: &Reopen<'_>, last_line: u64) -> io::Result<()> {
+        if self.plan.has_holding_ends() {
+            let table = &*self;
+            let rows = || {
+                let records =
+                    table.records(reopen()?).numbered_cells().take_while(move |(line, _)| *line <= last_line);
+                Ok(records.filter_map(move |(_, cells)| table.done_row(&cells)))
+            };
+            self.twin_rows = TwinRows::read(rows)?;
+            self.twins_last_line = last_line;
+        }
+        Ok(())
+    }
+
+    /// See [`RowFile::set_whole_lines`](crate::row_file::RowFile::set_whole_lines).
+    pub(crate) fn set_whole_lines(&mut self, reopen: &Reopen<'_>, count: u64) -> io::Result<()> {
+        if self.twin_rows.is_empty() { Ok(()) } else { self.read_twin_rows(reopen, count) }
+    }
+
+    fn done_row(&self, cells: &Cells) -> Option<HoldingRow> {
+        let is_undone =
+            self.order_states.as_ref().is_some_and(|states| states.is_undone(&self.plan.order_line(cells)));
+        if is_undone || self.apply_filter(0, cells).is_some() { None } else { self.plan.holding_row(cells) }
     }
 
     /// Makes [`Table::rows`] yield the rows that `when` skips too. Returns whether there was a `when`.
@@ -485,6 +524,7 @@ impl fmt::Display for Table {
         if let Some(states) = &self.order_states {
             write!(f, "{states}")?;
         }
+        self.twin_rows.fmt(f)?;
         if let Some(name) = &self.skipped_states {
             write!(
                 f,

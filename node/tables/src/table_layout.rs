@@ -345,9 +345,14 @@ pub struct TableReader {
 
 impl TableReader {
     /// The rows that can be read, up to the first read error.
-    pub(crate) fn cells(mut self) -> impl Iterator<Item = Cells> {
+    pub(crate) fn cells(self) -> impl Iterator<Item = Cells> {
+        self.numbered_cells().map(|(_, cells)| cells)
+    }
+
+    /// The same, each with its line.
+    pub(crate) fn numbered_cells(mut self) -> impl Iterator<Item = (u64, Cells)> {
         std::iter::from_fn(move || self.next_record().ok()?).filter_map(|record| match record {
-            TableRecord::Cells { cells, .. } => Some(cells),
+            TableRecord::Cells { line, cells, .. } => Some((line, cells)),
             TableRecord::Unreadable(_) => None,
         })
     }

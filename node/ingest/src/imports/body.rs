@@ -6,13 +6,13 @@ use crate::import_hold::{hold_marketing, narrow_hold};
 use crate::import_relay::distribute;
 use crate::import_rows::{BATCH_BYTES, ImportRows, RowResult, unclear_table};
 use crate::lines::Line;
-use actix_web::http::header::CONTENT_TYPE;
+use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use actix_web::{HttpRequest, web};
 use futures_util::future::join;
 use node_api::import::ImportQuery;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
-use node_tables::input::{FileFormat, Input, Resources, Text, opener};
+use node_tables::input::{FileFormat, Input, NODE_BYTES_MAX, Resources, Text, opener};
 use node_tables::json_lines::JsonLines;
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
@@ -55,13 +55,13 @@ pub(super) async fn apply_body(
         && !body.is_ndjson
         && !body.is_packed
         && reading.mapping.fully_specifies_format()
-        // What an undone row means depends on the other rows.
-        && !(kind == RowKind::Purchases && reading.mapping.has_target("state"))
+        && !needs_whole_table(request, kind, &reading.mapping)
     {
         let body = body.into_stream(core).await?;
         let input = Input::detect(opener(body.prefix.clone()), &reading.mapping, &resources)
             .map_err(unclear_table)?;
         let mut file = reading.open(&input)?;
+        file.set_whole_lines(0).map_err(unclear_table)?;
         tally.set_detected_format(Some(file.to_string()), reading.ignored(&file.ignored_keys));
         let rows = ImportRows::from_reader(&mut file, Box::new(Cursor::new(body.prefix).chain(body.rest)));
         let (result, ()) = join(apply_all(core, rows, tally), body.pump).await;
@@ -95,6 +95,14 @@ pub(super) async fn apply_body(
     }
     apply_all(core, ImportRows::open(&mut file).map_err(unclear_table)?, tally).await?;
     Ok(hold)
+}
+
+/// What a purchase means may depend on the other rows. One without a state can do without them, if its table may be too large to spool.
+fn needs_whole_table(request: &HttpRequest, kind: RowKind, mapping: &Mapping) -> bool {
+    let length =
+        request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+    kind == RowKind::Purchases
+        && (mapping.has_target("state") || length.is_some_and(|length| length <= NODE_BYTES_MAX))
 }
 
 pub(super) fn parse_mapping(text: Option<&str>) -> Result<Mapping, Problem> {

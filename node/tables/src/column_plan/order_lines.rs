@@ -5,6 +5,9 @@ use crate::cell_values::{bare_id, clean_cell, is_null};
 use crate::cells::Cells;
 use crate::fields::{FieldKind, RowKind};
 use crate::order_states::{OrderLine, OrderState, StatedOrder};
+use crate::twin_rows::HoldingRow;
+use playbook::Timestamp;
+use serde_json::Value;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// The field that only links the rows of a table. It is not sent.
@@ -41,6 +44,29 @@ impl ColumnPlan {
             order: cell(ORDER).map(|order| hasher.hash_one(order)),
             purchase: cell("product").zip(cell("at")).map(|purchase| hasher.hash_one((customer, purchase))),
         }
+    }
+
+    pub(crate) fn has_holding_ends(&self) -> bool {
+        self.columns.iter().any(|column| column.is_holding_end() && column.constant.is_none())
+    }
+
+    /// `None` if the row's product, start or end can't be read, or it ends before it starts. Such a row is rejected later.
+    pub(crate) fn holding_row(&self, cells: &Cells) -> Option<HoldingRow> {
+        let value = |field: &str| {
+            let column = self.columns.iter().find(|column| column.rule.target == field)?;
+            let cell = column.cell(cells);
+            let value = column.read(&cell, &self.booleans).ok()?;
+            Some(value.into_json(column.kind, self.zone.as_ref()))
+        };
+        let time = |json: Value| Timestamp::parse(json.as_str()?);
+
+        let product = value("product")??;
+        let start = time(value("at")??)?;
+        let end = value("ended_at")?.map_or(Some(Timestamp::MAX), time)?;
+        let customer = bare_id(cells.get(self.id_column.index));
+        let purchase =
+            BuildHasherDefault::<DefaultHasher>::default().hash_one((customer, product, start.ms()));
+        (start <= end).then_some((purchase, end))
     }
 
     /// The cells of a line that inherits that state from its order.

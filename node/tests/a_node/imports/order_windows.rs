@@ -126,3 +126,34 @@ fn overlapping_windows_leave_the_holdings_of_the_last_full_export() {
         nodes.cluster.settle().unwrap();
     }
 }
+
+#[test]
+fn of_two_contracts_that_start_together_the_longer_counts_in_any_order() {
+    let nodes = Setup::start(empty_site(test_options()).with_playbook(PLAYBOOK), 1);
+    let import = |mapping: &str, rows: &[String]| {
+        let path = format!("/v1/imports/purchases?mapping={}", encode(mapping));
+        let table = format!("customer,product,at,ended_at\n{}", rows.concat());
+        nodes.client().send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).ok()
+    };
+    let owns = |customer: &str| {
+        nodes.client().get(&format!("/v1/customers/{customer}")).ok()["products"] == json!(["p0"])
+    };
+
+    let ends = [[Some(-5), None], [None, Some(-5)], [Some(-5), Some(9)], [Some(9), Some(-5)]];
+    for (prefix, mapping) in [
+        ("complete", "ends: complete"),
+        ("partial", "{encoding: utf-8, separator: ',', decimal: '.', dates: YYYY-MM-DD}"),
+    ] {
+        let row = |number: usize, end: Option<i64>| {
+            format!("{prefix}{number},p0,{},{}\n", date(-30), end.map(date).unwrap_or_default())
+        };
+        let rows = ends.iter().enumerate().flat_map(|(number, ends)| ends.map(|end| row(number, end)));
+        let found = import(mapping, &Vec::from_iter(rows))["found"].to_string();
+        assert!(found.contains("same customer, product and start: 4"), "{found}");
+        assert!((0..ends.len()).all(|number| owns(&format!("{prefix}{number}"))), "{prefix}");
+
+        import(mapping, &[row(0, Some(-5))]);
+        assert!(!owns(&format!("{prefix}0")), "a later file still ends it");
+    }
+    nodes.cluster.stop().unwrap();
+}
