@@ -3,6 +3,7 @@
 mod columns;
 mod folder_rows;
 mod order_windows;
+mod saved_again;
 mod relays;
 mod nights;
 

@@ -10,6 +10,7 @@ mod mixed_cluster;
 mod opt_outs;
 mod backlogs;
 mod sources;
+mod repeats;
 mod health;
 
 use super::campaigns;

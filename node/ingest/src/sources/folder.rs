@@ -5,6 +5,7 @@
 
 mod file;
 mod history;
+mod cells;
 
 use super::LEASE_LAPSED;
 use super::health::SourceHealth;
@@ -15,6 +16,7 @@ use node_runtime::blocking::spawn_blocking;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use playbook::base::version::ClusterVersion;
 use playbook::sources::FolderSource;
 use playbook::{Name, Timestamp};
 use std::cell::RefCell;
@@ -34,6 +36,8 @@ const LIST_INTERVAL: Duration = Duration::from_secs(1);
 const REFUSED_RETRY_MS: i64 = 300_000;
 /// Without a trailer or a marker, the settle time of a file that ends mid-line is multiplied by this.
 const UNTERMINATED_FACTOR: i64 = 5;
+/// Prefixes of hidden files, and of the lock file that Excel keeps beside an open workbook.
+const HIDDEN_PREFIXES: [&str; 2] = [".", "~$"];
 /// Suffixes of files that are still being written. Such files are read only if the pattern has the same suffix.
 const TEMPORARY_SUFFIXES: [&str; 6] = [".tmp", ".part", ".partial", ".filepart", ".crdownload", "~"];
 
@@ -95,7 +99,13 @@ async fn read_folder(core: &Core, job: &JobContext, source: &FolderSource) -> Jo
     metrics::set_last_file(&source.id, since_ms);
     history::ensure_tracking_start(core, source).await?;
     let mut files = BTreeMap::new();
+    let mut version = ClusterVersion::active();
     loop {
+        // Files that were read before finalising are identified again, so that they are known by their cells when they are next saved.
+        if std::mem::replace(&mut version, ClusterVersion::active()) != version {
+            files.clear();
+        }
+
         let error = read_files(core, source, &mut files).await.err();
         health.0.set_error(
             &source.id,
@@ -217,7 +227,7 @@ fn list_entries(
             let name = entry.file_name();
             let text = name.to_string_lossy();
             let is_temporary = |suffix: &&str| text.ends_with(suffix) && !pattern.ends_with(suffix);
-            if text.starts_with('.')
+            if HIDDEN_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
                 || TEMPORARY_SUFFIXES.iter().any(is_temporary)
                 || !matches(pattern, &text)
             {

@@ -75,6 +75,23 @@ fn folders_deliver_aliases_and_purchases() {
 }
 
 #[test]
+fn the_longer_of_two_purchases_counts_unless_the_shorter_was_appended() {
+    let setup = start(1, "  - {id: sims, kind: folder, path: FOLDER, pattern: 'sims*', rows: purchases}\n");
+    let owners = || ["ann", "bob"].map(|customer| setup.view(customer)["products"] == json!(["sim"]));
+    let mut table =
+        "customer,product,at,ended_at\nann,sim,2030-01-01,\nann,sim,2030-01-01,2031-01-01\n".to_owned();
+    for (row, expected) in [
+        ("bob,sim,2030-01-01,\n", [true, true]),
+        ("bob,sim,2030-01-01,2031-01-01\n", [true, false]),
+        ("cat,sim,2030-01-01,\n", [true, false]),
+    ] {
+        table += row;
+        setup.deliver("sims.csv", table.as_bytes(), 0);
+        assert_eq!(owners(), expected, "{table}{}", setup.source_error());
+    }
+}
+
+#[test]
 fn a_large_file_is_relayed_in_several_batches_that_keep_each_customers_order() {
     tests::isolate!();
     let source =

@@ -34,6 +34,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
+use tokio::sync::OnceCell;
 use tracing::{info, warn};
 
 /// The subfolder for rejected rows.
@@ -81,38 +82,17 @@ pub async fn apply(
     let owned_path = path.to_owned();
     let (body, created_ms) =
         spawn_blocking(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
-    let body = Arc::new(body);
     let modified_ms = stamp.modified.0.saturating_mul(1_000);
     let created_ms = created_ms.unwrap_or(modified_ms);
-    let file = IncomingFile { core, source, name, modified_ms, created_ms, body };
     let kind = source.reading.rows;
     // A file that arrives late must not replace newer values.
     if kind == SourceRows::Tags {
         schema.defaults.push(("as_of", Timestamp::from_ms(modified_ms).min((core.clock)()).to_string()));
     }
 
-    let resources =
-        Resources { threads: core.options.thread_count, ..Resources::on_node(&core.options.data_dir) };
-    let open_rows = async || -> Result<ImportRows, Failure> {
-        let open = Arc::clone(&file.body.open);
-        let mapping = mapping.clone();
-        let resources = resources.clone();
-        // The pool bounds how many workbooks are in memory.
-        let detect = move || Input::detect(open, &mapping, &resources).map(|input| (input, mapping));
-        let (input, mapping) = core.blocking_pool.run(detect).await.map_err(transient)?.map_err(refused)?;
-
-        let source = source.clone();
-        let schema = schema.clone();
-        spawn_blocking(move || open_checked_rows(&input, &source, &mapping, &schema))
-            .await
-            .map_err(transient)?
-    };
-    let has_undated_rows = async || -> Result<bool, Failure> {
-        let (batch, _) = open_rows().await?.next_batch(BATCH_BYTES).await.map_err(refused)?;
-        let first = batch.rows.into_iter().flatten().find_map(|line| read_line(line.into()).ok());
-        Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
-    };
-    let (id, mut progress) = Box::pin(file.identify(has_undated_rows)).await?;
+    let reader = FileReader { core, source, mapping, schema, body: Arc::new(body) };
+    let file = IncomingFile { core, source, name, modified_ms, created_ms, reader, cells: OnceCell::new() };
+    let (id, mut progress) = Box::pin(file.identify()).await?;
     if progress.is_done {
         file.register(&id, &progress).await?;
         // Files without rows have identical content, but still show that their sender is alive.
@@ -120,12 +100,14 @@ pub async fn apply(
         return Ok(if is_heartbeat { FileOutcome::Applied } else { FileOutcome::Duplicate });
     }
 
-    let mut rows = open_rows().await?;
+    let whole_lines = if file.counts_whole_lines() { progress.whole_lines.unwrap_or(u64::MAX) } else { 0 };
+    let mut rows = file.reader.open_rows(whole_lines).await?;
     progress = file.register(&id, &progress).await?;
     let rejects =
         folder.join(REJECTS).join(format!("{}.{}.ndjson", progress.name.replace('/', "_"), &id[..8]));
     let mut chain = Context::new(&SHA256);
     let mut rows_read = 0;
+    let mut last_line = 0;
     chain.update(progress.name.as_bytes());
 
     let header = rows.header.take().map(Arc::from);
@@ -139,6 +121,9 @@ pub async fn apply(
         let settled = progress.rows.saturating_sub(rows_read);
         let bytes_max = core.options.line_bytes_max;
         rows_read += batch.len() as u64;
+        last_line = batch
+            .last()
+            .map_or(last_line, |row| row.as_ref().map_or_else(|reject| reject.line, |row| row.line));
         let salt = progress.salt.clone();
         let parsed;
         (parsed, chain) =
@@ -161,12 +146,55 @@ pub async fn apply(
                 result.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }
 
+        if is_last && file.counts_whole_lines() {
+            progress.whole_lines.get_or_insert(last_line);
+        }
         progress = file.advance(&id, &Progress { rows: rows_read, is_done: is_last, ..progress }).await?;
     }
 
     let Progress { rows, rejected, created, .. } = progress;
     info!(source = &*source.id, file = %path.display(), rows, rejected, created, "a file is applied");
     Ok(FileOutcome::Applied)
+}
+
+/// Reads a file from its start, as often as needed.
+pub struct FileReader<'a> {
+    core: &'a Core,
+    source: &'a FolderSource,
+    mapping: Mapping,
+    schema: TableSchema,
+    pub body: Arc<BufferedBody>,
+}
+
+impl FileReader<'_> {
+    pub async fn open_file(&self) -> Result<RowFile, Failure> {
+        let options = &self.core.options;
+        let resources = Resources { threads: options.thread_count, ..Resources::on_node(&options.data_dir) };
+        let open = Arc::clone(&self.body.open);
+        let mapping = self.mapping.clone();
+        // The pool bounds how many workbooks are in memory.
+        let detect = move || Input::detect(open, &mapping, &resources).map(|input| (input, mapping));
+        let (input, mapping) =
+            self.core.blocking_pool.run(detect).await.map_err(transient)?.map_err(refused)?;
+
+        let schema = self.schema.clone();
+        spawn_blocking(move || RowFile::open(&input, &mapping, &schema))
+            .await
+            .map_err(transient)?
+            .map_err(refused)
+    }
+
+    async fn open_rows(&self, whole_lines: u64) -> Result<ImportRows, Failure> {
+        let file = self.open_file().await?;
+        let source = self.source.clone();
+        spawn_blocking(move || open_checked_rows(file, &source, whole_lines)).await.map_err(transient)?
+    }
+
+    pub async fn has_undated_rows(&self) -> Result<bool, Failure> {
+        let (batch, _) = self.open_rows(0).await?.next_batch(BATCH_BYTES).await.map_err(refused)?;
+        let first = batch.rows.into_iter().flatten().find_map(|line| read_line(line.into()).ok());
+        Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
+    }
 }
 
 /// Opens the file if it is unchanged since it was listed. Also returns its creation time, if known. Blocks.
@@ -198,12 +226,11 @@ fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(Buffered
 
 /// Opens the rows between the skipped lines and the trailer, after checking the trailer's row count. Blocks.
 fn open_checked_rows(
-    input: &Input,
+    mut file: RowFile,
     source: &FolderSource,
-    mapping: &Mapping,
-    schema: &TableSchema,
+    whole_lines: u64,
 ) -> Result<ImportRows, Failure> {
-    let mut file = RowFile::open(input, mapping, schema).map_err(refused)?;
+    file.set_whole_lines(whole_lines).map_err(refused)?;
     if !file.ignored_keys.is_empty() || !file.text.warnings.is_empty() {
         warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
     }
