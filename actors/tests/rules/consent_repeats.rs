@@ -332,6 +332,8 @@ fn play(seed: u64) -> [usize; 2] {
 
         twins.assert_alike(&twins.folded, &format!("step {step}"));
         if twins.folded.merge.is_none() && step % 10 == 9 {
+            // A replay within minutes would take an opt-out for recent, and let it end the later grants that are replayed before it.
+            twins.both().into_iter().for_each(|pair| pair.wait(HOUR_MS));
             twins.assert_alike(&twins.restored(), &format!("a restore after step {step}"));
         }
     }

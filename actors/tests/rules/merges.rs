@@ -37,7 +37,7 @@ impl World {
         self.put_consent(customer, purpose, state, at_ms).await.expect("noted");
     }
 
-    /// The record says by which id it was given.
+    /// The record says by which id it was given. It differs from earlier ones, so that it is not folded as a repeat.
     async fn put_consent(
         &self,
         customer: &str,
@@ -51,7 +51,7 @@ impl World {
             state,
             basis: None,
             source: Some(customer.to_owned()),
-            text_version: None,
+            text_version: Some(at_ms.to_string()),
             at: Timestamp::from_ms(at_ms),
             expires_at: None,
             zone_shift_ms: 0,
