@@ -64,9 +64,6 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
-    /// Whether a consent only repeats an earlier one. Since `ClusterVersion::V6`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    repeat: bool,
     /// Why a journey entry was missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reason: Option<Name>,
@@ -100,6 +97,9 @@ pub struct CountedBody {
     /// The playbook of a decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     playbook: Option<Name>,
+    /// Whether a consent only repeats an earlier one. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    repeat: bool,
 }
 
 impl CountedBody {
