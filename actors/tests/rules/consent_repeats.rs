@@ -325,7 +325,9 @@ fn play(seed: u64) -> [usize; 2] {
                 }
                 let offsets =
                     [None, None, Some(0), Some(-(pick(9) as i64) * DAY_MS - 7), Some(5 * MINUTE_MS)];
-                let at = offsets[pick(5)].map_or(choice.at, |ms| twins.folded.now().plus_ms(ms));
+                // The full history takes one customer's grant for a duplicate of the other's, if their times are equal too.
+                let skew_ms = if choice.state == Granted { 1 + person as i64 } else { 0 };
+                let at = offsets[pick(5)].map_or(choice.at, |ms| twins.folded.now().plus_ms(ms - skew_ms));
                 twins.put(person, &ConsentRecord { at, ..choice.clone() });
             }
         }
