@@ -312,7 +312,7 @@ fn play(seed: u64) -> [usize; 2] {
         let person = pick(2);
         match pick(16) {
             0 if twins.folded.merge.is_none() => {
-                twins.both().into_iter().for_each(|pair| pair.merge_into(person))
+                twins.both().into_iter().for_each(|pair| pair.merge_into(person));
             }
             0 | 1 if twins.folded.merge.is_some() => {
                 twins.both().into_iter().for_each(Pair::unmerge);

@@ -75,7 +75,7 @@ impl Pair {
         else {
             panic!("not released")
         };
-        self.step(1 - survivor, IdentityStep::Restore { link_number, released: released.into() });
+        self.step(1 - survivor, IdentityStep::Restore { link_number, released });
         self.step(survivor, IdentityStep::CloseMerge { link_number });
     }
 

@@ -136,7 +136,7 @@ impl World {
     fn report_orders(&mut self) {
         for (person, order_id) in std::mem::take(&mut self.open_orders) {
             let report = OrderReport { order_id, is_done: true, reason: None, at: None, code: None };
-            self.call(person, Command::ReportOrder(report.into()));
+            self.call(person, Command::ReportOrder(report));
         }
     }
 

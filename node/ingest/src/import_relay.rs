@@ -182,7 +182,7 @@ async fn apply_relayed_batch(core: &Core, work: RelayedWork) {
         // The lines could not be parsed here, so none was applied.
         Some(None) => reply.sender = None,
         None => {
-            warn!(row_count, "abandoned relayed rows: their sender no longer waits, or the lease has lapsed")
+            warn!(row_count, "abandoned relayed rows: their sender no longer waits, or the lease has lapsed");
         }
     }
 }

@@ -43,14 +43,14 @@ const INPUTS: &[Input] = &[
     Input {
         name: "tags",
         send: |client, id, is_usual| {
-            import(client, "tags", &format!("customer,age\n{id},{}", if is_usual { 30 } else { 31 }))
+            import(client, "tags", &format!("customer,age\n{id},{}", if is_usual { 30 } else { 31 }));
         },
         is_changed: |client, id| view(client, id)["tags"]["age"]["value"] == 31,
     },
     Input {
         name: "grants",
         send: |client, id, is_usual| {
-            send_consents(client, id, if is_usual { "granted" } else { "withdrawn" })
+            send_consents(client, id, if is_usual { "granted" } else { "withdrawn" });
         },
         is_changed: |client, id| !may_text(client, id),
     },
