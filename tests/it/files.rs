@@ -208,7 +208,8 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
     let refusal = "column plan: the formula in cell F5 was never calculated";
     assert_output(&import("zone: Europe/Berlin"), 2, &[refusal]);
 
-    let output = import("{zone: Europe/Berlin, columns: {plan: skip}}");
+    let columns = "city: {tag: city}, used_mb: {tag: used_mb}, seen_at: {tag: seen_at}, plan: skip";
+    let output = import(&format!("{{zone: Europe/Berlin, columns: {{{columns}}}}}"));
     let notes = [
         "hidden sheets are not read: Old",
         "sheet Read me is not read",
