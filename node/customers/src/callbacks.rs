@@ -183,24 +183,39 @@ async fn apply_receipt(
     });
     let mut customer = customer.transpose()?;
     let mut contact_id = mapped(&mapping.contact_id)?;
-    let address = mapped(&mapping.address)?;
-    if let Some(id) = mapped(&mapping.message_id)? {
-        let unknown = || {
-            Problem::invalid(
-                "unknown_contact",
-                elide_middle(format!("no message of the last 7 days has the id {id:?}")),
-            )
-        };
-        let message = find_message(core, callback, &id).await?.ok_or_else(unknown)?;
-        customer = Some(message.customer);
-        contact_id = Some(message.contact_id);
+    let message_id = mapped(&mapping.message_id)?;
+    let address = match message_id {
+        None => mapped(&mapping.address)?,
+        // The id suffices for any other receipt, and WhatsApp may omit the number.
+        Some(_) => {
+            let concerns_address =
+                is_opt_out || matches!(response, ResponseWord::Bounced | ResponseWord::Complained);
+            mapping.address.as_ref().filter(|_| concerns_address).and_then(|name| field(item, name))
+        }
+    };
+
+    let mut is_known = true;
+    if let Some(id) = message_id {
+        match find_message(core, callback, &id).await? {
+            Some(message) => (customer, contact_id) = (Some(message.customer), Some(message.contact_id)),
+            // The provider's response, which has the id, may still be on its way. It reports an opt-out only once.
+            None if is_opt_out && (address.is_some() || customer.is_some()) => is_known = false,
+            None => {
+                let detail = elide_middle(format!("no message of the last 7 days has the id {id:?}"));
+                return Err(Problem::invalid("unknown_contact", detail));
+            }
+        }
     }
+
     let channel = Some(Name::clone(&callback.channel));
     let report = ResponseReport { contact_id, address, channel, ..ResponseReport::new(response) };
     if is_opt_out {
         Box::pin(record_provider_opt_out(core, customer.clone(), &callback.channel, &report)).await?;
     }
-    record_receipt(core, caller, customer, report).await.map(drop)
+    if is_known {
+        record_receipt(core, caller, customer, report).await?;
+    }
+    Ok(())
 }
 
 /// `GET` and `POST /v1/channels/{id}/replies`

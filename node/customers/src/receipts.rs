@@ -62,7 +62,8 @@ pub async fn post_by_address(
     Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
 
-/// Records the opt-out that a receipt reports. Without a customer, it applies to the one last contacted at the address.
+/// Records the opt-out that a receipt reports. Without a customer, it applies to the one last contacted at the address,
+/// or else to the address alone.
 pub(crate) async fn record_provider_opt_out(
     core: &Core,
     mut customer: Option<CustomerId>,
@@ -72,8 +73,15 @@ pub(crate) async fn record_provider_opt_out(
     let playbook = core.node.require_playbook()?.playbook;
     if customer.is_none() {
         let address = required_address(report.address.as_deref())?;
-        let known = crate::replies::find_customer_by_address(core, &address, &playbook).await?;
-        customer = known.or_else(|| CustomerId::new(&playbook.normalize_address(&address).0));
+        customer = crate::replies::find_customer_by_address(core, &address, &playbook).await?;
+
+        let (address, _) = playbook.normalize_address(&address);
+        if customer.is_none() && playbook.address_source(channel).is_some() {
+            Addresses::from_core(core).suppress(&core.router, &address, SuppressionCause::Stopped).await?;
+            return Ok(());
+        }
+        // Without `to`, the address is the customer's id.
+        customer = customer.or_else(|| CustomerId::new(&address));
     }
     let Some(customer) = customer else { return Ok(()) };
 
