@@ -13,11 +13,11 @@ const SETTINGS: &str = "to: t.address, timeout: 4s, retry_first: 8s";
 /// `ESME_RSYSERR`
 const SYSTEM_ERROR: u32 = 8;
 
-/// One of the first hundred, ten of the next, and then twenty in a row.
+/// One of the first fifty, half of the next 150, and then twenty in a row.
 fn is_bad(number: usize) -> bool {
     match number {
-        0..100 => number == 50,
-        100..200 => number.is_multiple_of(10),
+        0..50 => number == 25,
+        50..200 => number % 30 < 15,
         _ => (210..230).contains(&number),
     }
 }

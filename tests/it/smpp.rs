@@ -295,7 +295,25 @@ fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender
 }
 
 #[test]
-fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
+fn an_outage_with_a_vendors_status_is_reported_and_loses_nothing() {
+    tests::needs!("npm");
+    const COUNT: usize = 30;
+    let system_error = Json::from_iter((0..COUNT).map(|place| (number(place), json!(0x4A1))));
+    let smsc = Smsc::start(&json!({"status": system_error}));
+    let (_home, node) = start(&smsc, "timeout: 1s, retry_first: 2s, retry_most: 2s", &[]);
+
+    (0..COUNT).for_each(|place| _ = send(node.client(), "sms", &number(place), "Hello"));
+    until("the gateway to be down", || {
+        (node.client().get("/v1/cluster").ok()["gateways"][0]["up"] == false).then_some(())
+    });
+
+    smsc.command("/settings", &json!({"status": {}}));
+    (0..COUNT).for_each(|place| _ = until_seen(node.client(), &number(place), STATE, "sent"));
+    assert_eq!(smsc.texts().len(), COUNT);
+}
+
+#[test]
+fn barred_numbers_delay_others_only_briefly_and_a_long_text_can_be_one_payload() {
     tests::needs!("npm");
     let barred = |place| (number(place), json!(if place == 0 { 0x410 } else { 0x411 }));
     let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));

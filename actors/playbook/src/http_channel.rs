@@ -24,7 +24,7 @@ pub struct HttpChannel {
     /// Responses that mean "sent".
     pub success: ResponseRule,
     /// Responses that mean "not sent, try again".
-    pub retry: Option<ResponseRule>,
+    pub retry: Vec<ResponseRule>,
     /// Responses that mean "this address does not exist".
     pub bounce: Option<ResponseRule>,
     /// Responses that mean "the recipient has opted out".
@@ -50,7 +50,7 @@ impl HttpChannel {
             body: None,
             auth: None,
             success: ResponseRule::default(),
-            retry: None,
+            retry: Vec::new(),
             bounce: None,
             opt_out: None,
             fail: Vec::new(),

@@ -269,6 +269,7 @@ mod tests {
                 started_at,
                 is_at_most_once: false,
                 is_slow: false,
+                is_throttled: false,
             };
             backlog.with_breaker(&"sms".into(), |breaker| breaker.open(&attempt, "503", started_at));
             assert_eq!(fill(&backlog, Lane::Regulatory, Urgency::Live).len(), expected);

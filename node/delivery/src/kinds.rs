@@ -159,23 +159,25 @@ pub struct SendOutcome {
     pub result: DispatchResult,
     /// The gateway's response, which may hold the result of an order.
     pub response: Vec<u8>,
-    /// Whether the address does not exist, and goes on the built-in blocklist.
-    pub is_hard_bounce: bool,
-    /// Whether the recipient has opted out at the provider.
-    pub is_opt_out: bool,
-    /// Whether a temporary failure concerns only this recipient. The message is retried, and the gateway counts as healthy.
-    pub is_recipient_error: bool,
+    /// Set if the gateway's answer says whom a failure concerns.
+    pub cause: Option<FailureCause>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureCause {
+    /// The address does not exist, and goes on the built-in blocklist.
+    HardBounce,
+    /// The recipient has opted out at the provider.
+    OptOut,
+    /// It concerns only this recipient, so the gateway counts as healthy.
+    Recipient,
+    /// The account has reached a limit of rate or credit, so further attempts should be rare.
+    Throttled,
 }
 
 impl From<DispatchResult> for SendOutcome {
     fn from(result: DispatchResult) -> Self {
-        SendOutcome {
-            result,
-            response: Vec::new(),
-            is_hard_bounce: false,
-            is_opt_out: false,
-            is_recipient_error: false,
-        }
+        SendOutcome { result, response: Vec::new(), cause: None }
     }
 }
 
@@ -197,7 +199,12 @@ impl SendOutcome {
 
     /// No message to this address will be accepted.
     pub fn hard_bounce(reason: impl Into<String>) -> Self {
-        SendOutcome { is_hard_bounce: true, ..SendOutcome::refused(reason) }
+        SendOutcome::refused(reason).with_cause(FailureCause::HardBounce)
+    }
+
+    #[must_use]
+    pub fn with_cause(self, cause: FailureCause) -> Self {
+        SendOutcome { cause: Some(cause), ..self }
     }
 }
 

@@ -21,7 +21,7 @@ use bytes::Bytes;
 use engine::effects::outbound::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
+use node_delivery::kinds::{ChannelKind, FailureCause, Outgoing, Probe, SendOutcome};
 use node_web::Core;
 use playbook::phone::{self, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
@@ -95,7 +95,7 @@ impl SmppChannel {
         let needs_consent = !outgoing.is_test()
             && message.hold_attributes.as_ref().is_some_and(|attributes| attributes.needs_consent);
         if let Some(reason) = bind.receiver_failure().filter(|_| needs_consent) {
-            return Err(SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) });
+            return Err(SendOutcome::not_sent(reason).with_cause(FailureCause::Recipient));
         }
         let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, start_deadline).await;
         let is_complete = ids.len() == parts.len();

@@ -15,7 +15,7 @@ use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use mail::Mail;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
+use node_delivery::kinds::{ChannelKind, FailureCause, Outgoing, Probe, SendOutcome};
 use node_outbound::socket::Connector;
 use node_web::Core;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -145,9 +145,7 @@ impl SmtpChannel {
         } {
             RejectionKind::UnknownRecipient => SendOutcome::hard_bounce(reason),
             RejectionKind::Mail => SendOutcome::refused(reason),
-            RejectionKind::Recipient => {
-                SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) }
-            }
+            RejectionKind::Recipient => SendOutcome::not_sent(reason).with_cause(FailureCause::Recipient),
             RejectionKind::Sender => SendOutcome::not_sent(reason),
         }
     }

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use std::fs;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 const MANUAL: &str = include_str!("../../../docs/how-to/connect-a-messaging-provider.md");
 const NUMBER: &str = "+491701234567";
@@ -40,7 +41,11 @@ impl Site {
             response_with(200, &accepted.to_string().replace("ID", &id))
         });
         let recipe = code_block(MANUAL, heading, "yaml").replace(origin, &provider.url);
-        let home = home(channel, &recipe, sections);
+        Site::with_recipe(provider, channel, &recipe, sections)
+    }
+
+    fn with_recipe(provider: System, channel: &'static str, recipe: &str, sections: &str) -> Site {
+        let home = home(channel, recipe, sections);
         let node = home.start();
 
         let token = gateway_token(&node);
@@ -159,6 +164,92 @@ fn only_whatsapps_error_for_stopped_marketing_opts_out() {
         site.call_back(&notification("statuses", &status));
         assert_eq!(site.has_opted_out(), expected, "{code}");
     }
+}
+
+#[test]
+fn an_opt_out_for_an_unknown_message_applies_by_its_address_and_undoes_no_later_start() {
+    let site = whatsapp();
+    let opt_out = |recipient: &str| {
+        let errors = json!([{"code": 131_050}]);
+        let status =
+            json!({"id": "unknown", "status": "failed", "recipient_id": recipient, "errors": errors});
+        site.call_back(&notification("statuses", &status));
+    };
+    site.send();
+    opt_out(DIGITS);
+    assert!(site.has_opted_out());
+
+    site.call_back(&notification(
+        "messages",
+        &json!({"from": DIGITS, "id": "r1", "text": {"body": "START"}}),
+    ));
+    opt_out(DIGITS);
+    assert!(!site.has_opted_out());
+
+    // Nobody has this number yet.
+    opt_out("491705555555");
+    assert_eq!(site.node.client().view("+491705555555")["consents"], json!([]));
+    add(&site.node, "bob", "+491705555555", TEXT);
+    let request = json!({"channel": "whatsapp", "direction": "outbound", "look": true});
+    assert_eq!(site.node.client().decide("bob", &request).ok()["withheld"][0]["code"], "blocklisted");
+}
+
+/// The provider gives each of these answers in turn, until the node has reported its gateway as down, and then recovers.
+fn assert_outages_lose_nothing(heading: &str, channel: &'static str, origin: &str, errors: &[(u16, String)]) {
+    const PER_ERROR: usize = 20;
+    let error = Arc::<Mutex<Option<(u16, String)>>>::default();
+    let accepted = Arc::<Mutex<Vec<String>>>::default();
+    let provider = System::start({
+        let (error, accepted) = (Arc::clone(&error), Arc::clone(&accepted));
+        move |request| match &*error.lock().unwrap() {
+            Some((status, body)) => response_with(*status, body),
+            None => {
+                accepted.lock().unwrap().push(request.body.clone());
+                response_with(200, "{}")
+            }
+        }
+    });
+    let recipe = code_block(MANUAL, heading, "yaml").replace(origin, &provider.url);
+    let timing = "    timeout: 1s\n    retry_first: 2s\n    retry_most: 2s\n";
+    let site = Site::with_recipe(provider, channel, &format!("{}\n{timing}", recipe.trim_end()), "");
+
+    for (round, answer) in errors.iter().enumerate() {
+        *error.lock().unwrap() = Some(answer.clone());
+        let customers = Vec::from_iter((0..PER_ERROR).map(|ix| format!("+49171{round:03}{ix:04}")));
+        for customer in &customers {
+            add(&site.node, customer, customer, TEXT);
+            deliver(&site.node, customer, channel);
+        }
+        until(&format!("an outage after {answer:?}"), || {
+            (site.node.client().get("/v1/cluster").ok()["gateways"][0]["up"] == false).then_some(())
+        });
+
+        *error.lock().unwrap() = None;
+        customers.iter().for_each(|customer| contact_state(&site.node, customer, "sent"));
+        assert_eq!(accepted.lock().unwrap().len(), (round + 1) * PER_ERROR);
+    }
+}
+
+#[test]
+fn whatsapps_errors_of_account_and_rate_lose_no_message() {
+    let error =
+        |code| (400, json!({"error": {"message": format!("(#{code}) A limit"), "code": code}}).to_string());
+    let errors = [4, 80_007, 130_429, 131_042, 131_048, 131_056].map(error);
+    assert_outages_lose_nothing("## WhatsApp", "whatsapp", "https://graph.facebook.com", &errors);
+}
+
+#[test]
+fn twilios_errors_of_account_and_rate_lose_no_message() {
+    let errors = [401, 402, 429].map(|status| (status, "{}".to_owned()));
+    assert_outages_lose_nothing("## Twilio", "sms", "https://api.twilio.com", &errors);
+}
+
+#[test]
+fn infobips_errors_of_account_lose_no_message() {
+    let error =
+        |name| (200, json!({"messages": [{"status": {"groupName": "REJECTED", "name": name}}]}).to_string());
+    let errors = ["REJECTED_NOT_ENOUGH_CREDITS", "REJECTED_PREPAID_PACKAGE_EXPIRED"].map(error);
+    assert_outages_lose_nothing("## Infobip", "sms", "https://ACCOUNT.api.infobip.com", &errors);
 }
 
 #[test]

@@ -11,8 +11,8 @@ use crate::harness::smsc::Smsc;
 use crate::harness::until;
 use serde_json::{Value as Json, json};
 
-/// One more than the failures that open a circuit breaker.
-const BARRED: usize = 6;
+/// One fewer than the failures that open a circuit breaker.
+const BARRED: usize = 4;
 const VENDOR_STATUS: u32 = 0x411;
 
 pub struct Servers {

@@ -53,8 +53,8 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         compiler.request(keys, &mut channel);
         channel.auth = keys.auth.as_ref().and_then(|auth| compiler.auth(auth));
         channel.success = keys.success.as_ref().map(|rule| compiler.rule(rule)).unwrap_or_default();
-        channel.retry = keys.retry.as_ref().map(|rule| compiler.rule(rule));
-        if channel.retry.as_ref() == Some(&ResponseRule::default()) {
+        channel.retry = keys.retry.iter().chain(&keys.retry_list).map(|rule| compiler.rule(rule)).collect();
+        if channel.retry.contains(&ResponseRule::default()) {
             compiler.error(raw.kind.at, "retry is empty", "add status or body_contains");
         }
         channel.opt_out =

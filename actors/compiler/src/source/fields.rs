@@ -8,6 +8,7 @@ use super::{Located, Text};
 use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -234,6 +235,13 @@ impl<'a> Fields<'a> {
             NodeKind::Bool(value) => Some(Located { value, at: node.at }),
             _ => self.type_error(key, node, "true or false"),
         }
+    }
+
+    /// The items of a key that takes a map, and since this version also a list.
+    pub fn list_since(&mut self, key: &'static str, since: ClusterVersion) -> &'a [Node] {
+        let Some(node) = self.node(key).filter(|_| !self.is_map(key)) else { return &[] };
+        self.diagnostics.borrow_mut().require_version(node.at, &format!("a list for {key}"), since);
+        self.list(key)
     }
 
     /// The items of a list; none when it is absent.

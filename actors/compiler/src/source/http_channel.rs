@@ -3,6 +3,7 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -18,8 +19,9 @@ maps! {
         auth: Option<TextMap> = Object(&HTTP_AUTH);
         /// With `http`: the responses that mean "sent". Default: any 2xx.
         success: Option<ResponseRule> = Object(&HTTP_RULE);
-        /// With `http`: the responses that mean "not sent, try again". Checked before `success`.
-        retry: Option<ResponseRule> = Object(&HTTP_RULE);
+        /// With `http`: the responses that mean "not sent, try again", such as a provider's errors of account and rate. Checked before `success`.
+        ("retry") = Either(&Object(&HTTP_RULE), &List(&Object(&HTTP_RULE))), title("rule or list of rules");
+        retry: Option<ResponseRule>;
         /// With `http`: where the response has the gateway's message id, for `receipts` and `replies`.
         message_id: Option<TextMap> = Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.
@@ -34,6 +36,8 @@ maps! {
         fail: Vec<ResponseRule> as omitted = List(&Object(&HTTP_RULE));
         /// With `http`: the responses that mean "the recipient has opted out at the provider". They count as a STOP. Checked before `bounce`.
         opt_out: Option<ResponseRule> as omitted = Object(&HTTP_RULE);
+        /// Since `ClusterVersion::V6`.
+        retry_list: Vec<ResponseRule> as omitted;
     }
 
     HTTP_RULE: ResponseRule, label("a rule of fail") {
@@ -110,6 +114,13 @@ keys! {
 pub type TextMap = Located<BTreeMap<String, Text>>;
 
 fn finish_http(http: &mut HttpKeys, fields: &mut Fields<'_>) -> Option<()> {
+    if fields.is_map("retry") {
+        http.retry = fields.inner("retry").and_then(Fields::read);
+    }
+    for item in fields.list_since("retry", ClusterVersion::V6) {
+        http.retry_list.extend(fields.open_below("retry", item, "a rule of retry").and_then(Fields::read));
+    }
+
     if let Some(mut receipts) = fields.inner("receipts") {
         http.statuses = receipts.expressions("statuses");
         http.receipts = Some(receipts.into_texts());

@@ -2,6 +2,9 @@
 //!
 //! No error text tells a bad recipient from a broken gateway; other messages do. So only first failures open the breaker, and the
 //! [groups](ProbeGroup) then take turns at probing.
+//!
+//! Most failures cost nothing but a retry. The breaker then hurries to find a good recipient: new messages probe often, and retries on
+//! a schedule of their own. Once a failure has [been costly](Streak::is_costly), all probes share the slow schedule of the retries.
 
 use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
@@ -11,13 +14,18 @@ use playbook::{Adapter, Timestamp};
 
 /// The number of consecutive failures that opens the breaker.
 pub const FAILURES_MAX: u32 = 5;
+/// The same among scattered failures, unless one was costly. If half of all numbers fail, five do so in a row every 64 messages, and
+/// twenty every two million.
+const SCATTERED_FAILURES_MAX: u32 = 20;
 /// After fewer failures, a gateway is down if nothing succeeds for this long. The first retry comes after 30 seconds by default, and an
 /// operator should know within a minute.
 const DOWN_AFTER_MS: i64 = 45_000;
 /// The bounds of the time between two probes. The longest is short enough that a recovered gateway is noticed soon.
 const PROBE_INTERVAL_MS: (i64, i64) = (1_000, 60_000);
-/// How many cheap probes double the interval. Any other does so alone. A short row of bad recipients thus passes within a minute.
+/// How many cheap probes of new messages double the slow interval. Any other does so alone.
 const CHEAP_PROBES_PER_DOUBLING: u32 = 4;
+/// How many probes of new messages double their own interval. Forty bad recipients in a row thus pass in about a minute.
+const NEW_PROBES_PER_DOUBLING: u32 = 16;
 /// While probes time out, this many repeat a message for each one that puts another in doubt.
 const REPEATS_PER_NEW_PROBE: u32 = 9;
 
@@ -43,11 +51,19 @@ struct Streak {
     last_attempt_at: Timestamp,
     /// The same, for messages that had never failed. Retries can thus not take their probes.
     last_new_attempt_at: Timestamp,
+    /// The same, for the others.
+    last_retry_at: Timestamp,
     last_cost: Cost,
+    /// Whether a failure has put a further message in doubt by a timeout or for good, or the gateway has asked for fewer requests.
+    is_costly: bool,
+    /// Whether it began soon after a success had ended another.
+    is_scattered: bool,
     /// The groups that have failed or probed, the most recent first.
     groups: Vec<ProbeGroup>,
     /// The probes so far, weighted by their cost.
     backoff: u32,
+    /// The probes of new messages so far.
+    new_probes: u32,
     /// The consecutive probes of messages that had failed before.
     repeats: u32,
 }
@@ -70,12 +86,31 @@ pub struct Attempt {
     pub is_at_most_once: bool,
     /// Whether it took most of the channel's `timeout`.
     pub is_slow: bool,
+    /// Whether the gateway has named a limit of rate or credit.
+    pub is_throttled: bool,
 }
 
 impl Attempt {
     pub fn new(message: &OutboundMessage, started_at: Timestamp) -> Self {
-        let is_at_most_once = message.is_at_most_once;
-        Attempt { group: message.probe_group(), started_at, is_at_most_once, is_slow: false }
+        Attempt {
+            group: message.probe_group(),
+            started_at,
+            is_at_most_once: message.is_at_most_once,
+            is_slow: false,
+            is_throttled: false,
+        }
+    }
+
+    /// A recipient who always hangs is repeated for a day, and must not slow the others for so long.
+    fn is_costly(&self, result: &DispatchResult, cost: Cost) -> bool {
+        match cost {
+            Cost::Lost => true,
+            Cost::TimedOut => !matches!(self.group, ProbeGroup::InDoubt | ProbeGroup::FailedAgain),
+            Cost::Cheap => {
+                let has_retry_after = matches!(result, DispatchResult::NotSent { not_before: Some(_), .. });
+                (self.is_throttled || has_retry_after) && !self.group.has_failed()
+            }
+        }
     }
 }
 
@@ -88,8 +123,12 @@ impl Breaker {
             return (streak.backoff > 0).then_some(now);
         }
 
-        let doublings = (streak.backoff / CHEAP_PROBES_PER_DOUBLING).min(10);
-        let interval_ms = (PROBE_INTERVAL_MS.0 << doublings)
+        let doublings = if streak.is_costly || group.has_failed() {
+            streak.backoff / CHEAP_PROBES_PER_DOUBLING
+        } else {
+            streak.new_probes / NEW_PROBES_PER_DOUBLING
+        };
+        let interval_ms = (PROBE_INTERVAL_MS.0 << doublings.min(10))
             .min(PROBE_INTERVAL_MS.1)
             .min(self.retry_max_ms.unwrap_or(i64::MAX));
         // A later attempt means that the clock was set back.
@@ -120,6 +159,7 @@ impl Breaker {
 
         let is_cheap = streak.last_cost == Cost::Cheap && !group.has_failed();
         streak.backoff = streak.backoff.saturating_add(if is_cheap { 1 } else { CHEAP_PROBES_PER_DOUBLING });
+        streak.new_probes = streak.new_probes.saturating_add((!group.has_failed()).into());
         streak.repeats = if group.has_failed() { streak.repeats.saturating_add(1) } else { 0 };
         streak.take_turn(group, now);
         Ok(())
@@ -143,7 +183,9 @@ impl Breaker {
             attempt.group.has_failed() || attempt.started_at < response_at && response_at <= now
         });
         if self.is_open() || !is_own_fault {
-            self.count_failure(attempt, now).last_cost = cost;
+            let streak = self.count_failure(attempt, now);
+            streak.last_cost = cost;
+            streak.is_costly |= attempt.is_costly(result, cost);
         }
     }
 
@@ -151,7 +193,7 @@ impl Breaker {
     pub fn open(&mut self, attempt: &Attempt, error: &str, now: Timestamp) {
         error.clone_into(&mut self.last_error);
         let streak = self.count_failure(attempt, now);
-        streak.failures = streak.failures.max(FAILURES_MAX);
+        streak.failures = streak.failures.max(SCATTERED_FAILURES_MAX);
     }
 
     pub fn is_open(&self) -> bool {
@@ -161,8 +203,8 @@ impl Breaker {
     /// The start of the outage. Among scattered failures, the last few of a busy period are none.
     pub fn down_since(&self, now: Timestamp) -> Option<Timestamp> {
         let streak = self.streak.as_ref()?;
-        let is_scattered = self.last_isolated_at.is_some_and(|at| streak.since.since_ms(at) < MINUTE_MS);
-        let is_down = streak.is_open() || !is_scattered && now.since_ms(streak.since) >= DOWN_AFTER_MS;
+        let is_suspect = !streak.is_scattered || streak.failures >= FAILURES_MAX;
+        let is_down = streak.is_open() || is_suspect && now.since_ms(streak.since) >= DOWN_AFTER_MS;
         is_down.then_some(streak.since)
     }
 
@@ -189,9 +231,13 @@ impl Breaker {
             since: attempt.started_at,
             last_attempt_at: now,
             last_new_attempt_at: now,
+            last_retry_at: now,
             last_cost: Cost::Cheap,
+            is_costly: false,
+            is_scattered: self.last_isolated_at.is_some_and(|at| attempt.started_at.since_ms(at) < MINUTE_MS),
             groups: Vec::new(),
             backoff: 0,
+            new_probes: 0,
             repeats: 0,
         });
         streak.failures = streak.failures.saturating_add(1);
@@ -203,11 +249,14 @@ impl Breaker {
 
 impl Streak {
     fn is_open(&self) -> bool {
-        self.failures >= FAILURES_MAX
+        self.failures
+            >= if self.is_scattered && !self.is_costly { SCATTERED_FAILURES_MAX } else { FAILURES_MAX }
     }
 
     fn take_turn(&mut self, group: ProbeGroup, now: Timestamp) {
-        if !group.has_failed() {
+        if group.has_failed() {
+            self.last_retry_at = now;
+        } else {
             self.last_new_attempt_at = now;
         }
         self.groups.retain(|other| *other != group);
@@ -221,13 +270,15 @@ impl Streak {
         let ranks = self.groups.len() as i64 + 1;
         let rank = position.unwrap_or(self.groups.len()) as i64;
 
+        let last_retry_at = if self.is_costly { self.last_attempt_at } else { self.last_retry_at };
         let (since, lead) = match group {
-            ProbeGroup::InDoubt if wants_repeat => (self.last_attempt_at, 2 * ranks),
-            _ if group.has_failed() => (self.last_attempt_at, rank),
-            _ if wants_repeat => return self.last_attempt_at.plus_ms(2 * interval_ms),
-            // After the clock was set back, only the other time has been renewed.
-            _ => (self.last_new_attempt_at.min(self.last_attempt_at), ranks + rank),
+            ProbeGroup::InDoubt if wants_repeat => (last_retry_at, 2 * ranks),
+            _ if group.has_failed() => (last_retry_at, rank),
+            _ if wants_repeat && self.is_costly => return self.last_attempt_at.plus_ms(2 * interval_ms),
+            _ => (self.last_new_attempt_at, ranks + rank),
         };
+        // After the clock was set back, only the time of the last attempt has been renewed.
+        let since = since.min(self.last_attempt_at);
         since.plus_ms(interval_ms - interval_ms * lead / (16 * ranks))
     }
 }

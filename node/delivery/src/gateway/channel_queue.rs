@@ -12,7 +12,7 @@ use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
 use crate::gateway::holds::{HoldRegistry, InFlightMessages, recovery_hold};
 use crate::gateway::links::{MessageLinks, RewrittenLinks};
-use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
+use crate::kinds::{ChannelKind, ChannelKindRegistry, FailureCause, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::{CodeRequest, VoucherPools};
 use actix_web::rt;
@@ -243,15 +243,20 @@ impl QueueWorker {
             return;
         }
         let slow_at = slow_at(&route.adapter);
-        let SendOutcome { result, response: response_body, is_hard_bounce, is_opt_out, is_recipient_error } =
+        let SendOutcome { result, response: response_body, cause } =
             match (readiness, vouchers::voucher_pool_name(&self.channel), &queued.message.order) {
                 (Err(reason), ..) => SendOutcome::not_sent(reason),
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
                 _ => self.send_to_gateway(queued, &route).await,
             };
 
-        let attempt = Attempt { is_slow: Instant::now() >= slow_at, ..Attempt::new(&queued.message, now) };
-        let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
+        let attempt = Attempt {
+            is_slow: Instant::now() >= slow_at,
+            is_throttled: cause == Some(FailureCause::Throttled),
+            ..Attempt::new(&queued.message, now)
+        };
+        let gateway_result =
+            if cause == Some(FailureCause::Recipient) { &DispatchResult::Sent } else { &result };
         let ended_at = (self.core.clock)();
         self.backlog
             .with_breaker(&self.channel, |breaker| breaker.record(&attempt, gateway_result, ended_at));
@@ -261,10 +266,12 @@ impl QueueWorker {
         {
             self.core.state::<BounceCounts>().count_message(&self.channel, now);
         }
-        if is_opt_out && queued.test_send.is_none() {
+        if cause == Some(FailureCause::OptOut) && queued.test_send.is_none() {
             self.record_opt_out(&queued.message, now).await;
         }
-        if is_hard_bounce && let Some(address) = queued.message.to.as_deref() {
+        if cause == Some(FailureCause::HardBounce)
+            && let Some(address) = queued.message.to.as_deref()
+        {
             self.suppress(address, now).await;
         }
 

@@ -6,7 +6,7 @@
 mod oauth;
 mod template;
 
-use super::{ChannelKind, Outgoing, Probe, SendOutcome};
+use super::{ChannelKind, FailureCause, Outgoing, Probe, SendOutcome};
 use crate::gateway_ids;
 use actors::serving::span::split_state;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -119,10 +119,8 @@ impl Http {
             self.tokens.invalidate(token).await;
         }
         if channel.opt_out.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
-            return Err(SendOutcome {
-                is_opt_out: true,
-                ..SendOutcome::refused("the recipient has opted out at the provider")
-            });
+            let refusal = SendOutcome::refused("the recipient has opted out at the provider");
+            return Err(refusal.with_cause(FailureCause::OptOut));
         }
         if channel.bounce.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
             let status = response.status.as_u16();
@@ -130,6 +128,12 @@ impl Http {
                 "the gateway answered {status}, which matches bounce"
             )));
         }
+        if let Some(reason) = find_limit(channel, &response, outgoing) {
+            let not_before = retry_after(&response.headers, outgoing.now);
+            let outcome = SendOutcome::from(DispatchResult::NotSent { reason, not_before });
+            return Err(outcome.with_cause(FailureCause::Throttled));
+        }
+
         let mut result = classify(channel, &response, outgoing);
         if let DispatchResult::Refused { reason } = &mut result
             && (channel.body.is_some() || channel.success != ResponseRule::default())
@@ -192,16 +196,31 @@ async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String,
     String::from_utf8(bytes).map_err(|_| SendOutcome::not_sent(format!("the secret {name} must be UTF-8")))
 }
 
+/// The error, if the response says that the account has reached a limit of rate or credit.
+fn find_limit(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<'_>) -> Option<String> {
+    if matches_fail(channel, response) {
+        return None;
+    }
+
+    let status = response.status.as_u16();
+    if let Some(rule) = channel.retry.iter().find(|rule| matches(rule, response) == Some(true)) {
+        let text = rule.body_contains.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
+        return Some(format!("the gateway answered {status}, which matches retry{text}"));
+    }
+
+    // A charging system means the customer's balance by 402. Its retry would charge them hours later, unasked.
+    let is_message = outgoing.message.order.is_none() && outgoing.message.instruction.is_none();
+    let is_limit = status == 429 || status == 402 && is_message;
+    (is_limit && matches(&channel.success, response) == Some(false))
+        .then(|| format!("the gateway answered {status}"))
+}
+
 fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<'_>) -> DispatchResult {
     let status = response.status.as_u16();
     let now = outgoing.now;
     let reason = format!("the gateway answered {status}");
     if matches_fail(channel, response) {
         return DispatchResult::Refused { reason: format!("{reason}, which matches fail") };
-    }
-    if channel.retry.as_ref().is_some_and(|rule| matches(rule, response) == Some(true)) {
-        let reason = format!("{reason}, which matches retry");
-        return DispatchResult::NotSent { reason, not_before: retry_after(&response.headers, now) };
     }
     match (matches(&channel.success, response), classify_status(status, &response.headers, now)) {
         (Some(true), _) => DispatchResult::Sent,

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use engine::sending::dispatch_report::DispatchResult;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
-use node_delivery::kinds::SendOutcome;
+use node_delivery::kinds::{FailureCause, SendOutcome};
 use node_outbound::socket::{Connector, Socket};
 use node_outbound::transport::Transport;
 use node_web::Core;
@@ -124,12 +124,12 @@ impl Bind {
                 Ok(id) => ids.push(id),
                 Err(SendOutcome {
                     result: DispatchResult::NotSent { reason, .. } | DispatchResult::Refused { reason },
-                    is_recipient_error,
+                    cause,
                     ..
                 }) if !is_first => {
                     let reason =
                         format!("only {} of {} parts were submitted: {reason}", ids.len(), parts.len());
-                    return (SendOutcome { is_recipient_error, ..SendOutcome::maybe_sent(reason) }, ids);
+                    return (SendOutcome { cause, ..SendOutcome::maybe_sent(reason) }, ids);
                 }
                 Err(failure) => return (failure, ids),
             }
@@ -173,13 +173,12 @@ impl Bind {
                 return Ok(pdu::c_string(&mut response.body));
             }
             reason = format!("the SMSC responded with {}", describe(response.status));
-            let recipient_error = |attempt: SendOutcome| SendOutcome { is_recipient_error: true, ..attempt };
             if pdu::PERMANENT.contains(&response.status) || permanent_statuses.contains(&response.status) {
-                return Err(recipient_error(SendOutcome::refused(reason)));
+                return Err(SendOutcome::refused(reason).with_cause(FailureCause::Recipient));
             }
             if pdu::VENDOR_SPECIFIC.contains(&response.status) {
                 let hint = "if it means a barred or unknown number, add it to permanent_statuses";
-                return Err(recipient_error(SendOutcome::not_sent(format!("{reason}; {hint}"))));
+                return Err(SendOutcome::not_sent(format!("{reason}; {hint}")));
             }
             if ![pdu::THROTTLED, pdu::QUEUE_FULL].contains(&response.status) {
                 return Err(SendOutcome::not_sent(reason));
@@ -188,7 +187,7 @@ impl Bind {
             self.pacer.slow_down();
             // The full queue may belong to a single recipient, who must not hold up the others.
             if response.status == pdu::QUEUE_FULL && new_text_gate.is_some() {
-                return Err(recipient_error(SendOutcome::not_sent(reason)));
+                return Err(SendOutcome::not_sent(reason).with_cause(FailureCause::Recipient));
             }
         }
     }

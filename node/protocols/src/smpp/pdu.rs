@@ -29,7 +29,7 @@ pub const TRY_LATER: u32 = 0x64;
 pub const REJECTED: u32 = 0x65;
 /// Statuses that are about one text or its recipient, so that another attempt would get them too.
 pub const PERMANENT: [u32; 6] = [0x01, 0x0B, 0x50, 0x51, 0x65, 0x66];
-/// Statuses that vendors define, mostly for barred or unknown numbers.
+/// Statuses that vendors define: for a barred number at one SMSC, and for an outage or an empty account at another.
 pub const VENDOR_SPECIFIC: std::ops::RangeFrom<u32> = 0x400..;
 
 /// The bit of `esm_class` that says that the message begins with a user data header.

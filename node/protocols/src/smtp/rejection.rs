@@ -10,7 +10,7 @@ const SENDER_PHRASES: &str = "sender, send as, sendas, sending, submission, mail
 const MAILBOX_FULL_PHRASES: &str = "mailbox full, mailbox is full, over quota, out of storage";
 const UNKNOWN_RECIPIENT_PHRASES: &str = "user unknown, unknown user, no such user, user not found, user does not exist, user doesn t have, \
     recipient unknown, unknown recipient, no such recipient, recipient not found, recipient does not exist, invalid recipient, \
-    addressee unknown, no such mailbox, no mailbox here, mailbox not found, mailbox does not exist, mailbox is disabled, mailbox disabled";
+    addressee unknown, address unknown, no such mailbox, no mailbox here, mailbox not found, mailbox does not exist, mailbox is disabled, mailbox disabled";
 /// Phrases that mean an unknown recipient only with this status.
 const UNKNOWN_WITH_STATUS: [(&str, &str); 4] = [
     ("5.2.1", "disabled, inactive"),

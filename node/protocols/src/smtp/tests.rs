@@ -54,6 +54,7 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
             "554 delivery error: This user doesn't have a mail.example account",
             "550 5.5.0 Requested action not taken: mailbox unavailable",
             "550 Sorry (#5.1.1)",
+            "553 <ann@example..org>... address unknown",
         ],
     );
     check(

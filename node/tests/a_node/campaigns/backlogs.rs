@@ -38,6 +38,25 @@ const FEW: usize = 160;
 const MANY: usize = 10_240;
 
 #[test]
+fn an_empty_account_delays_reminders_and_refuses_an_order() {
+    let tenant = start_with_timing(1, "timeout: 10s");
+    tenant.set_gateway_status(Some(402));
+    tenant.post("/v1/events", &event("dropped", "ann"));
+    tenant.pass(0);
+    assert_eq!(tenant.client().get("/v1/customers/ann").ok()["orders"][0]["state"], "failed");
+
+    send_events(&tenant, "overdue", 200);
+    (0..12).for_each(|_| tenant.pass(10));
+    let gateways = tenant.client().get("/v1/cluster").ok()["gateways"].take();
+    let sms = gateways.as_array().unwrap().iter().find(|gateway| gateway["channel"] == "sms").unwrap();
+    assert_eq!([&sms["up"], &sms["last_error"]], [&json!(false), &json!("the gateway answered 402")]);
+
+    tenant.set_gateway_status(None);
+    (0..5).for_each(|_| tenant.pass(60));
+    assert_sent_once(tenant, 200);
+}
+
+#[test]
 fn a_notice_and_another_channel_pass_a_bill_run() {
     let tenant = start(1, "");
     send_events(&tenant, "overdue", FEW);

@@ -3,7 +3,9 @@
 use super::backlogs::{event, start_with_timing};
 use super::{Duration, Json, Tenant, json};
 use playbook::Timestamp;
+use std::collections::BTreeSet;
 use tests::harness::wait_until;
+use tests::rng::Rng;
 
 /// The customers after the bad ones.
 const GOOD: usize = 60;
@@ -74,6 +76,44 @@ fn an_outage_ends_soon_when_only_retries_are_left_and_most_are_those_of_bad_reci
     set_status(200);
     (0..3).for_each(|_| tenant.pass(60));
     assert_eq!(tenant.message_count(), 35);
+    tenant.stop();
+}
+
+#[test]
+fn a_run_hardly_waits_although_half_of_its_numbers_fail() {
+    const COUNT: usize = 1_000;
+    let mut rng = Rng::for_test("half_of_its_numbers_fail");
+    let is_good = Vec::from_iter((0..COUNT).map(|_| rng.below(2) == 0));
+    let good_count = is_good.iter().filter(|is_good| **is_good).count();
+
+    let tenant = start_with_timing(1, "timeout: 10s, in_flight: 1");
+    tenant.import(COUNT);
+    tenant.set_gateway_script(move |message| {
+        (if is_good[number_of(message)] { 200 } else { 500 }, Duration::ZERO)
+    });
+    tenant.begin("sale", &json!({}));
+
+    // The clock moves only while the run waits for a probe.
+    (0..10).for_each(|_| pass_with_runs(&tenant, 1, &["sale"]));
+    assert_eq!(tenant.message_count(), good_count);
+    tenant.stop();
+}
+
+#[test]
+fn a_run_passes_forty_invalid_numbers_in_a_row_within_ninety_seconds() {
+    let tenant = start_with_timing(1, "timeout: 2s, retry_first: 5s, in_flight: 1");
+    tenant.import(60);
+    let mut invalid = BTreeSet::new();
+    tenant.set_gateway_script(move |message| {
+        if invalid.len() < 40 {
+            invalid.insert(number_of(message));
+        }
+        (if invalid.contains(&number_of(message)) { 500 } else { 200 }, Duration::ZERO)
+    });
+
+    tenant.begin("sale", &json!({}));
+    (0..90).for_each(|_| pass_with_runs(&tenant, 1, &["sale"]));
+    assert_eq!(tenant.message_count(), 20);
     tenant.stop();
 }
 

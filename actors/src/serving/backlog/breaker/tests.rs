@@ -84,6 +84,10 @@ fn unavailable() -> DispatchResult {
     DispatchResult::NotSent { reason: "503".into(), not_before: None }
 }
 
+fn throttled() -> DispatchResult {
+    DispatchResult::NotSent { reason: "429".into(), not_before: Some(Timestamp::from_ms(1_000)) }
+}
+
 fn doubtful() -> DispatchResult {
     DispatchResult::Doubtful { reason: "500".into() }
 }
@@ -91,10 +95,8 @@ fn doubtful() -> DispatchResult {
 #[test]
 fn only_consecutive_first_failures_open_it() {
     let mut channel = Channel::new("");
-    for round in 1..20 {
-        let result = if round % FAILURES_MAX == 0 { DispatchResult::Sent } else { doubtful() };
-        channel.send(&run("a"), &result).unwrap();
-        for group in [ProbeGroup::Failed, ProbeGroup::InDoubt] {
+    for _ in 1..FAILURES_MAX {
+        for group in [run("a"), ProbeGroup::Failed, ProbeGroup::InDoubt] {
             channel.send(&group, &doubtful()).unwrap();
         }
     }
@@ -103,6 +105,28 @@ fn only_consecutive_first_failures_open_it() {
     channel.send(&run("a"), &doubtful()).unwrap();
     assert_eq!(channel.breaker.down_since(channel.now), Some(channel.now));
     assert!(channel.send(&run("a"), &DispatchResult::Sent).is_err());
+}
+
+#[test]
+fn among_scattered_failures_it_takes_twenty_unless_they_are_costly() {
+    let cases = [
+        ("", doubtful(), 0, SCATTERED_FAILURES_MAX),
+        ("", doubtful(), MINUTE_MS, FAILURES_MAX),
+        ("", throttled(), 0, FAILURES_MAX),
+        ("delivery: at_most_once", doubtful(), 0, FAILURES_MAX),
+        ("delivery: at_most_once", unavailable(), 0, SCATTERED_FAILURES_MAX),
+    ];
+    for (settings, result, pause_ms, expected) in cases {
+        let mut channel = Channel::new(settings);
+        channel.send(&run("a"), &result).unwrap();
+        channel.send(&run("a"), &DispatchResult::Sent).unwrap();
+        channel.now = channel.now.plus_ms(pause_ms);
+
+        (0..FAILURES_MAX).for_each(|_| channel.send(&run("a"), &result).unwrap());
+        assert!(channel.breaker.down_since(channel.now.plus_ms(DOWN_AFTER_MS)).is_some());
+        let further = (0..100).take_while(|_| channel.send(&run("a"), &result).is_ok()).count() as u32;
+        assert_eq!(FAILURES_MAX + further, expected, "{settings} {result:?}");
+    }
 }
 
 #[test]
@@ -152,8 +176,8 @@ fn a_new_group_passes_freely_at_first_and_later_probes_at_once() {
 }
 
 #[test]
-fn groups_take_turns_and_retries_probe_only_alone() {
-    let mut channel = Channel::opened_by(&run("a"), &unavailable());
+fn groups_take_turns_and_after_a_costly_failure_retries_probe_only_alone() {
+    let mut channel = Channel::opened_by(&run("a"), &throttled());
     channel.probe(&[run("a")], &unavailable());
 
     let groups = [ProbeGroup::Failed, ProbeGroup::InDoubt, run("a"), run("b"), ProbeGroup::Orders];
@@ -162,6 +186,31 @@ fn groups_take_turns_and_retries_probe_only_alone() {
         let counts = groups.iter().map(|group| probes.iter().filter(|probe| *probe == group).count());
         assert_eq!(Vec::from_iter(counts), expected[..groups.len()], "{probes:?}");
     }
+}
+
+#[test]
+fn failing_retries_do_not_slow_new_messages_even_if_they_time_out() {
+    let time_of_fortieth_probe = |retries: &[ProbeGroup]| {
+        let mut channel = Channel::opened_by(&run("a"), &doubtful());
+        let groups = [&[run("a")], retries].concat();
+        let mut retry_count = 0;
+        for _ in 0..40 {
+            loop {
+                let due = groups.iter().min_by_key(|group| channel.breaker.probe_at(group, channel.now));
+                channel.is_slow = due.unwrap().has_failed();
+                if !channel.probe(&[due.unwrap().clone()], &doubtful()).0.has_failed() {
+                    break;
+                }
+                retry_count += 1;
+            }
+        }
+        assert_eq!(retry_count > 0, !retries.is_empty());
+        channel.now.ms()
+    };
+
+    let alone = time_of_fortieth_probe(&[]);
+    let beside_retries = time_of_fortieth_probe(&[ProbeGroup::InDoubt, ProbeGroup::FailedAgain]);
+    assert!(alone < 80_000 && beside_retries < alone * 21 / 20, "{alone} {beside_retries}");
 }
 
 #[test]
@@ -189,17 +238,18 @@ fn while_probes_time_out_nine_in_ten_repeat_a_message_unless_the_channel_forbids
 #[test]
 fn the_interval_grows_up_to_a_minute_or_retry_most_and_faster_if_probes_lose_messages() {
     let cases = [
-        ("", 60_000, 24),
-        ("delivery: at_most_once", 60_000, 6),
-        ("timeout: 1s, retry_first: 2s, retry_most: 2s", 2_000, 4),
+        ("", doubtful(), 60_000, 96),
+        ("", throttled(), 60_000, 24),
+        ("delivery: at_most_once", doubtful(), 60_000, 6),
+        ("timeout: 1s, retry_first: 2s, retry_most: 2s", doubtful(), 2_000, 16),
     ];
-    for (settings, longest_ms, short_count) in cases {
+    for (settings, result, longest_ms, short_count) in cases {
         let mut channel = Channel::new(settings);
-        (0..FAILURES_MAX).for_each(|_| channel.send(&run("a"), &doubtful()).unwrap());
+        (0..FAILURES_MAX).for_each(|_| channel.send(&run("a"), &result).unwrap());
 
-        let waits = Vec::from_iter((0..40).map(|_| channel.probe(&[run("a")], &doubtful()).1));
-        assert!(waits.is_sorted() && (longest_ms * 7 / 8..=longest_ms).contains(&waits[39]), "{waits:?}");
-        assert_eq!(waits.partition_point(|wait| *wait < waits[39]), short_count, "{waits:?}");
+        let waits = Vec::from_iter((0..100).map(|_| channel.probe(&[run("a")], &result).1));
+        assert!(waits.is_sorted() && (longest_ms * 7 / 8..=longest_ms).contains(&waits[99]), "{waits:?}");
+        assert_eq!(waits.partition_point(|wait| *wait < waits[99]), short_count, "{waits:?}");
     }
 }
 
