@@ -6,6 +6,7 @@
 
 pub mod breaker;
 pub(crate) mod parked;
+pub mod refusals;
 pub mod results;
 
 use breaker::Breaker;
@@ -13,6 +14,7 @@ use engine::state::sending::parking::{Congestion, Lane, ProbeGroup};
 use parked::ParkedQueue;
 use parking_lot::Mutex;
 use playbook::{Name, Timestamp};
+use refusals::RunRefusals;
 use results::Results;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +38,7 @@ pub struct Backlog {
     /// Never locked while `channels` is.
     pub(crate) parked: Mutex<ParkedQueue>,
     channels: Mutex<BTreeMap<Name, ChannelBacklog>>,
+    pub refusals: RunRefusals,
     is_closed: AtomicBool,
 }
 

@@ -24,7 +24,7 @@ use node_api::cursor::parse_store_cursor;
 use node_api::limits::FieldError;
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
-use node_delivery::gateway::holds::run_key;
+use node_delivery::gateway::holds::{HoldRegistry, run_key};
 use node_runtime::jobs;
 use node_runtime::store::partial;
 use node_web::admission::{audit_dry_run, audit_summary};
@@ -182,6 +182,7 @@ pub async fn change(
     }
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
+    let holds = core.state::<HoldRegistry>().refresh(&core.node).await?;
     let edit = |run: &mut CampaignRun| {
         match verb {
             "end" => run.stop(now),
@@ -190,14 +191,19 @@ pub async fn change(
                 return Err(RunError::Invalid("only a run that has ended can be archived; end it first"));
             }
             "archive" | "unarchive" => run.is_archived = verb == "archive",
-            _ if run.state == RunState::Ended => return Err(RunError::Ended(run.run.clone())),
-            "pause" => run.state = RunState::Paused,
-            _ => run.resume(),
+            "resume" if run.state != RunState::Ended || run.refusal_warning(&holds).is_some() => {
+                run.resume(&holds)
+            }
+            "pause" if run.state != RunState::Ended => run.state = RunState::Paused,
+            _ => return Err(RunError::Ended(run.run.clone())),
         }
         Ok(())
     };
     let mask = TagMask::from_request(&request, &core);
     let changed = rounds::update_run(&core, &name, &edit).await?;
+    if matches!(verb, "resume" | "end" | "cancel") {
+        crate::refusals::release(&core, &name).await?;
+    }
     Ok(reply::json(&to_response(&core, &active, &mask, changed).await?))
 }
 
@@ -449,10 +455,13 @@ async fn to_response(
     let now = (core.clock)();
     let scan = count_pass(core, &mut run).await?;
     let mut warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
-    warnings.extend(run.refusal_warning().or_else(|| run.bottleneck_warning(core)));
+    let refusal_warning = run.refusal_warning(&core.node.holds());
+    let is_refused = refusal_warning.is_some();
+    warnings.extend(refusal_warning.or_else(|| run.bottleneck_warning(core)));
 
     let waits_for = run.current_wait(core, &active.playbook);
     let state = match (run.state, rounds::step(core, &run)) {
+        _ if is_refused => "paused",
         // Report an ended run as running until its scan finishes, because only then are its counts final.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
         (RunState::Ended, _) => "ended",
@@ -478,7 +487,7 @@ async fn to_response(
         .map(|share| (scanned as f64 / share).round() as u64);
     let held_by = run
         .blocking_hold(&core.node.holds(), &active.playbook)
-        .filter(|_| run.state != RunState::Ended)
+        .filter(|_| is_refused || run.state != RunState::Ended)
         .map(Hold::id);
     let next_start = run.next_start(now, &active.playbook.tenant.zone);
     let job = run.scan_id();

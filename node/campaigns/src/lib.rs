@@ -52,6 +52,7 @@ pub const FEATURE: Feature = Feature {
     },
     start_jobs: |core| {
         rounds::start_job(core);
+        refusals::start_job(core);
         daily::start_job(core);
     },
     scans: &[pass::KIND, reach::KIND, daily::KIND],

@@ -72,10 +72,13 @@ impl<'a> RunMonitor<'a> {
     pub async fn update(&mut self, run: &CampaignRun) {
         let core = self.core;
         let now = (core.clock)();
+        let is_refused = run.refusal_warning(&core.node.holds()).is_some();
         match run.scan_id() {
-            None => (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, false, 0.0, 0),
+            None => {
+                (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, is_refused, 0.0, 0)
+            }
             Some(_) if matches!(step(core, run), RunStep::Wait(_)) => {
-                (self.progressed_at, self.is_failing) = (now, run.refusal_warning().is_some());
+                (self.progressed_at, self.is_failing) = (now, is_refused);
             }
             Some(id) if now.since_ms(self.read_at).abs() >= READ_INTERVAL_MS => {
                 self.read_at = now;

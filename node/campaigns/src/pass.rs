@@ -8,7 +8,6 @@ use super::audience::{BELOW_CUTOFF, Member, Selection, Selector, validate_spec};
 use super::budget::encode_unread_ranges;
 use super::evaluation::{Deduplication, EvaluationOutcome, Evaluator};
 use super::ranking;
-use super::refusals::pause_if_refused;
 use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
@@ -424,8 +423,6 @@ impl<'a> Worker<'a> {
 
     /// The run's next step. Reloads the run only after a change notification.
     async fn step(&self) -> JobResult<RunStep> {
-        pause_if_refused(self.core, &self.run().run).await?;
-
         let changes = self.group.change_count();
         if self.seen_changes.replace(changes) != changes {
             let name = self.run().run.clone();

@@ -131,7 +131,7 @@ pub enum RunState {
     /// Evaluating customers, or waiting for its next sending time.
     #[default]
     Running,
-    /// Paused by a user, or by [refusals](crate::refusals).
+    /// Paused by a user. [Refusals](crate::refusals) set a hold instead.
     Paused,
     Ended,
 }
@@ -578,6 +578,11 @@ impl CampaignRun {
         self.has_begun() || self.counts.scanned > 0
     }
 
+    /// The round whose messages are leaving. After its scan, `round` is already the next one.
+    pub fn sending_round(&self) -> u32 {
+        if self.has_begun() { self.round } else { self.round - u32::from(self.state != RunState::Ended) }
+    }
+
     fn has_begun(&self) -> bool {
         self.pass.is_some() || self.round_scanned > 0 || self.unread.is_some()
     }
@@ -673,17 +678,9 @@ impl CampaignRun {
         // If an end time was removed, the deadline that was already published must be superseded.
         let never = (self.revision > 0).then_some(Timestamp::MAX);
         let at = self.settings.ends_at.into_iter().chain(self.stopped_at).min().or(never)?;
-        let cancellation = self.is_cancelled.then(|| Hold {
-            scope: HoldScope::Run,
-            subject: self.run.as_str().into(),
-            reason: format!("campaign run {} was cancelled", self.run).into(),
-            by: "campaign end".into(),
-            at,
-            marketing_only: false,
-            stops_experiment: false,
-            is_recovery: false,
-            stops_orders: false,
-        });
+        let reason = format!("campaign run {} was cancelled", self.run);
+        let cancellation =
+            self.is_cancelled.then(|| Hold::new(HoldScope::Run, &self.run, "campaign end", &reason, at));
         Some(RunDeadline { at, cancellation, revision: self.revision })
     }
 

@@ -4,6 +4,7 @@ mod tenant;
 mod backpressure;
 mod backlogs;
 mod bad_recipients;
+mod refusals;
 mod delivery_simulation;
 mod bulk_retry;
 mod waits;

@@ -67,6 +67,21 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl Hold {
+    /// An ordinary hold, which stops only messages.
+    pub fn new(scope: HoldScope, subject: &str, by: &str, reason: &str, at: Timestamp) -> Hold {
+        Hold {
+            scope,
+            subject: subject.into(),
+            reason: reason.into(),
+            by: by.into(),
+            at,
+            marketing_only: false,
+            stops_experiment: false,
+            is_recovery: false,
+            stops_orders: false,
+        }
+    }
+
     /// Identifies the target, which can have only one hold.
     pub fn id(&self) -> String {
         match self.scope {

@@ -15,16 +15,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
 use tokio::time::{Duration, Instant};
 
-/// A marketing run pauses after this many refusals in a row.
-pub const REFUSALS_MAX: u32 = 100;
 /// For how many times `retry_first` the result of a relayed attempt is expected. The node that has it may have died.
 const RELAY_TIMEOUT_FACTOR: i64 = 3;
 /// A message no longer counts as waiting when its retry is overdue by this much.
 const RETRY_GRACE_MS: i64 = 60_000;
 /// The maximum number of retries tracked per channel, at about 50 bytes each. Beyond it, the count is a lower bound.
 const RETRIES_MAX: usize = 100_000;
-/// The maximum number of runs whose refusals are counted per channel. Those that end on a refusal stay until it is reached.
-const REFUSED_RUNS_MAX: usize = 1_024;
 
 /// A snapshot of a gateway's health.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,22 +36,12 @@ pub struct GatewayStatus {
     pub waiting_since: Option<Timestamp>,
 }
 
-/// The latest messages of a run, which were all refused.
-#[derive(Clone, Debug)]
-pub struct Refusals {
-    count: u32,
-    /// Their error, if it is always the same and so reveals nothing about a customer.
-    pub error: Option<String>,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Results {
     /// By the hash of the attempt's key, and its number.
     expected: BTreeMap<(u64, u32), Expected>,
     /// By the hash of the key.
     retries: HashMap<u64, Retry>,
-    /// By run.
-    refusals: BTreeMap<Name, Refusals>,
     /// Whether a playbook has had the channel.
     is_known: bool,
 }
@@ -129,14 +115,6 @@ impl Backlog {
         }
     }
 
-    /// Returns a marketing run's refusals once they have reached [`REFUSALS_MAX`], and resets their count.
-    pub fn take_refusals(&self, run: &str) -> Option<Refusals> {
-        self.channels.lock().values_mut().find_map(|ChannelBacklog { results, .. }| {
-            results.refusals.get(run).filter(|refusals| refusals.count >= REFUSALS_MAX)?;
-            results.refusals.remove(run)
-        })
-    }
-
     /// The status of every gateway in the playbook. Gateways of earlier playbooks are reported as idle, because a metric never disappears
     /// once it has been exported.
     pub fn statuses(&self, playbook: &Playbook, now: Timestamp) -> BTreeMap<Name, GatewayStatus> {
@@ -160,23 +138,39 @@ impl Backlog {
         statuses
     }
 
-    /// Records that the result of one of these attempts is saved. This is also how a node that only relays learns of an outage.
-    pub(crate) fn record_result(
+    /// Records that the result of an attempt is saved. This is also how a node that only relays learns of an outage.
+    pub(crate) fn record_report(&self, report: &DispatchReport, now: Timestamp) {
+        let hash = CustomerId::hash_of(&report.contact_id);
+        let attempt = (hash, report.attempt);
+        self.record_result(attempt..=attempt, &report.result, report.return_reason(), now);
+    }
+
+    /// The result of an order also shows that its latest attempt has arrived.
+    pub(crate) fn record_order_result(&self, key: &str, now: Timestamp) {
+        let hash = CustomerId::hash_of(key);
+        self.record_result((hash, 0)..=(hash, u32::MAX), &DispatchResult::Sent, None, now);
+    }
+
+    fn record_result(
         &self,
-        report: &DispatchReport,
-        attempts: RangeInclusive<u32>,
+        attempts: RangeInclusive<(u64, u32)>,
+        result: &DispatchResult,
+        returned: Option<WaitReason>,
         now: Timestamp,
     ) {
-        let hash = CustomerId::hash_of(&report.contact_id);
         for ChannelBacklog { breaker, results, .. } in self.channels.lock().values_mut() {
-            let matching = results.expected.range((hash, *attempts.start())..=(hash, *attempts.end()));
-            let Some(id) = matching.map(|(id, _)| *id).next_back() else { continue };
+            let Some(id) = results.expected.range(attempts.clone()).map(|(id, _)| *id).next_back() else {
+                continue;
+            };
             let Some(mut expected) = results.expected.remove(&id) else { continue };
-            results.count(hash, &expected, report);
+            results.expect_retry(id.0, expected.retry, result, returned);
+            if let (ProbeGroup::Run(run), Lane::Marketing) = (&expected.attempt.group, expected.lane) {
+                self.refusals.count(run, result, now);
+            }
 
             let Some(relay) = expected.relay else { continue };
             expected.attempt.is_slow = Instant::now() >= relay.slow_at;
-            match (report.return_reason(), &report.result) {
+            match (returned, result) {
                 (Some(WaitReason::GatewayDown), DispatchResult::NotSent { reason, .. }) => {
                     breaker.open(&expected.attempt, reason, now);
                 }
@@ -216,34 +210,22 @@ impl Results {
         self.expected.values().any(|expected| !expected.is_overdue(now))
     }
 
-    fn count(&mut self, hash: u64, expected: &Expected, report: &DispatchReport) {
-        let congestion = report.return_reason().and_then(WaitReason::congestion);
-        let run = match &expected.attempt.group {
-            ProbeGroup::Run(run) if expected.lane == Lane::Marketing => Some(run),
-            _ => None,
+    fn expect_retry(
+        &mut self,
+        hash: u64,
+        retry: Retry,
+        result: &DispatchResult,
+        returned: Option<WaitReason>,
+    ) {
+        let is_parked = returned.and_then(WaitReason::congestion).is_some();
+        let at = match result {
+            DispatchResult::Sent | DispatchResult::Refused { .. } => return,
+            DispatchResult::NotSent { not_before: Some(at), .. } => retry.at.max(*at),
+            DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => retry.at,
         };
-
-        match (&report.result, run) {
-            (DispatchResult::Sent, Some(run)) => drop(self.refusals.remove(run)),
-            (DispatchResult::Refused { reason }, Some(run)) => self.count_refusal(run, reason),
-            (DispatchResult::Sent | DispatchResult::Refused { .. }, None) => {}
-            _ if congestion.is_some() || self.retries.len() >= RETRIES_MAX => {}
-            (DispatchResult::NotSent { not_before: Some(at), .. }, _) => {
-                self.retries.insert(hash, Retry { at: expected.retry.at.max(*at), ..expected.retry });
-            }
-            _ => drop(self.retries.insert(hash, expected.retry)),
+        if !is_parked && self.retries.len() < RETRIES_MAX {
+            self.retries.insert(hash, Retry { at, ..retry });
         }
-    }
-
-    fn count_refusal(&mut self, run: &Name, error: &str) {
-        if self.refusals.len() >= REFUSED_RUNS_MAX {
-            self.refusals.clear();
-        }
-
-        let first = || Refusals { count: 0, error: Some(error.to_owned()) };
-        let refusals = self.refusals.entry(Name::clone(run)).or_insert_with(first);
-        refusals.count = refusals.count.saturating_add(1);
-        refusals.error.take_if(|first| first != error);
     }
 }
 

@@ -14,7 +14,6 @@ use engine::effects::outbound::OutboundMessage;
 use engine::inputs::addresses::AddressLookups;
 use engine::inputs::{Turn, UnitsLeft};
 use engine::policy::holds::active_for;
-use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::outcome::Outcome;
@@ -152,20 +151,9 @@ impl Shard {
 
         let backlog = self.shared.backlog();
         match &*call.command {
-            Command::Dispatched(report) => {
-                backlog.record_result(report, report.attempt..=report.attempt, (self.shared.clock)());
-            }
+            Command::Dispatched(report) => backlog.record_report(report, (self.shared.clock)()),
             Command::ReportOrder(report) => {
-                let at = (self.shared.clock)();
-                let contact_id = report.order_id.clone();
-                let sent = DispatchReport {
-                    contact_id,
-                    attempt: 0,
-                    result: DispatchResult::Sent,
-                    at,
-                    returned: None,
-                };
-                backlog.record_result(&sent, 0..=u32::MAX, at);
+                backlog.record_order_result(&report.order_id, (self.shared.clock)())
             }
             _ => {}
         }

@@ -70,7 +70,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
                 (ui::notice(Tone::Bad, html! { "Failing since " (context.formatter.timestamp(failure.since)) ": " (failure.why) }))
             }
             @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDING_NOTICE)) }
-            @if run.held_by.is_some() {
+            @if run.held_by.is_some() && run.state != "paused" {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (CONSOLE_PREFIX) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
             @if let Some(wait) = &run.waits_for {

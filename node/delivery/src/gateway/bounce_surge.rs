@@ -146,17 +146,7 @@ async fn check(core: &Core, channel: &Name, local_window: Window, now: Timestamp
     let since = Timestamp::from_ms(first_minute(now) * MINUTE_MS);
     let reason = format!("{bounces} of {messages} messages since {since} bounced hard");
     warn!(%channel, reason, "pausing the channel: check its gateway and addresses; `rapport blocklist lift` undoes wrong bounces");
-    let hold = Hold {
-        scope: HoldScope::Channel,
-        subject: Name::clone(channel),
-        reason: reason.into(),
-        by: HELD_BY.into(),
-        at: now,
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let hold = Hold::new(HoldScope::Channel, channel, HELD_BY, &reason, now);
     core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     Ok(())
 }

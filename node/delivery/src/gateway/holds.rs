@@ -192,18 +192,8 @@ impl HoldRegistry {
                 || reason.to_owned(),
                 |before| format!("{reason}; before, {}", before.description()),
             );
-            let hold = Hold {
-                scope: HoldScope::All,
-                subject: "".into(),
-                reason: reason.into(),
-                by: "recovery".into(),
-                at,
-                marketing_only: false,
-                stops_experiment: false,
-                is_recovery: true,
-                stops_orders,
-            };
-            holds.add(hold);
+            let hold = Hold::new(HoldScope::All, "", "recovery", &reason, at);
+            holds.add(Hold { is_recovery: true, stops_orders, ..hold });
             stored.version += 1;
         };
         self.document().update(edit).await
