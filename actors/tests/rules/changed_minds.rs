@@ -51,7 +51,7 @@ fn check_cancelled(ann: &mut Subject, message: &OutboundMessage, code: &str) {
     assert_eq!(fire_timer(ann).effects.dispatches, [], "{code}");
     let customer = ann.customer();
     let contact = customer.contacts.get(&message.contact_id).expect("known");
-    assert_eq!((contact.state(ann.now), contact.holds_slot()), ("cancelled", false), "{code}");
+    assert_eq!((contact.state(ann.now).as_str(), contact.holds_slot()), ("cancelled", false), "{code}");
     let [unsent] = customer.outbox.unsent() else { panic!("{code}: {:?}", customer.outbox) };
     assert_eq!((&*unsent.code, unsent.detail.contains(&*message.offer)), (code, true), "{}", unsent.detail);
 }

@@ -77,7 +77,7 @@ fn fire_timer(subject: &mut Subject) -> Outcome {
 fn state(subject: &Subject, contact_id: &str) -> (&'static str, bool) {
     let customer = subject.customer();
     let contact = customer.contacts.get(contact_id).expect("a contact");
-    (contact.state(subject.now), contact.holds_slot())
+    (contact.state(subject.now).as_str(), contact.holds_slot())
 }
 
 /// Why each message was given up, and whether it may have been sent.

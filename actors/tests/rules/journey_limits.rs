@@ -45,21 +45,15 @@ fn a_journey_resumes_after_the_limit_of_steps_per_turn() {
     assert_eq!(ann.customer().journeys.past().next().map(|past| past.goals.len()), Some(200));
 }
 
+fn pause_all(ann: &mut Subject) {
+    let pause = Hold::new(HoldScope::All, "", "ops", "test", ann.now);
+    ann.active.holds = Arc::new(Holds::new(vec![pause]));
+}
+
 #[test]
 fn a_paused_step_is_listed_as_waiting_and_gives_up_after_a_week() {
     let mut ann = consenting(PLAYBOOK);
-    let pause = Hold {
-        scope: HoldScope::All,
-        subject: "".into(),
-        reason: "test".into(),
-        by: "ops".into(),
-        at: ann.now,
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
-    ann.active.holds = Arc::new(Holds::new(vec![pause]));
+    pause_all(&mut ann);
     ann.event("joined", &[]);
     ann.wait(SENDING_DELAY_MS_MAX - 1);
     ann.apply(&Command::Timer(ann.now));
@@ -69,6 +63,38 @@ fn a_paused_step_is_listed_as_waiting_and_gives_up_after_a_week() {
     assert_at_step(&ann, "welcome", "rest");
     let unsent = ann.customer().outbox.unsent()[0].clone();
     assert!(&*unsent.code == "expired" && unsent.needs_attention(), "{unsent:?}");
+}
+
+#[test]
+fn a_step_whose_trigger_had_closed_has_a_code_of_its_own_unless_it_closed_during_a_pause() {
+    const TRIGGERED: &str = "
+kpi: {active: clv}
+tags: [{id: landed_at, type: time}]
+events: [{type: joined}, {type: landed, updates: [{tag: landed_at, set: event.time}]}]
+channels: {sms: {kind: file, path: sms.ndjson}}
+offers: [{id: pass, value: {clv: 1}, trigger: {at: t.landed_at, lives: 30m}, content: {default: {text: Buy}}}]
+journeys: [{id: trip, entry: {on: joined}, steps: [{id: sell, offer: pass, send: sms, on_ignore: {after: 9d, then: end}}]}]
+";
+    for (landed_minutes_ago, is_paused, expected) in
+        [(60, false, "trigger_closed"), (60, true, "trigger_closed"), (10, true, "expired")]
+    {
+        let mut ann = consenting(TRIGGERED);
+        ann.event("landed", &[]);
+        ann.wait(landed_minutes_ago * MINUTE_MS);
+        if is_paused {
+            pause_all(&mut ann);
+        }
+        ann.event("joined", &[]);
+        advance_time(&mut ann, 30 * MINUTE_MS);
+        ann.active.holds = Arc::default();
+
+        // The step tries again every day.
+        advance_time(&mut ann, 3 * 24 * 60 * MINUTE_MS);
+        let customer = ann.customer();
+        let listed =
+            customer.outbox.unsent().iter().map(|unsent| (unsent.code.to_string(), unsent.needs_attention()));
+        assert_eq!(Vec::from_iter(listed), [(expected.to_owned(), expected == "expired")]);
+    }
 }
 
 #[test]

@@ -174,10 +174,10 @@ impl World {
         for text in texts {
             let given_up =
                 customer.outbox.unsent().iter().any(|unsent| unsent.contact_id.as_deref() == Some(&text.id));
-            let answered = !matches!(text.state(self.now()), "reserved" | "expired");
+            let answered = !matches!(text.state(self.now()).as_str(), "reserved" | "expired");
             let waits = customer.outbox.message(&text.id).is_some();
             if !(given_up || answered || waits || self.taken.contains_key(&text.id)) {
-                return Err(format!("{} is lost, {}", text.id, text.state(self.now())));
+                return Err(format!("{} is lost, {}", text.id, text.state(self.now()).as_str()));
             }
             if waits && customer.next_due().is_none() {
                 return Err(format!("{} waits for nothing", text.id));

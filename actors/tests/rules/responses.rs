@@ -358,7 +358,7 @@ mod slow {
                 }
                 let customer = ann.customer();
                 let contact = customer.contacts.get(&contact).expect("a contact");
-                (contact.state(ann.now), contact.holds_slot(), contact.span())
+                (contact.state(ann.now).as_str(), contact.holds_slot(), contact.span())
             };
             let mut shuffled: Vec<_> = reported.iter().chain(&reported).copied().collect();
             shuffled.sort_by_key(|(kind, minutes)| (*minutes as u64 + 97 * *kind as u64).wrapping_mul(seed | 1).rotate_left(17));

@@ -79,7 +79,10 @@ fn yes_and_no_answer_the_last_offer_in_the_customers_language() {
         (yes.meaning, yes.applied, yes.contact_id.as_deref()),
         (ReplyIntent::Yes, true, Some(&*contact))
     );
-    assert_eq!(ann.customer().contacts.get(&contact).map(|contact| contact.state(ann.now)), Some("clicked"));
+    assert_eq!(
+        ann.customer().contacts.get(&contact).map(|contact| contact.state(ann.now).as_str()),
+        Some("clicked")
+    );
     let again = receive_text(&mut ann, text("t1", " Ja! ")).expect("heard");
     assert_eq!((again.applied, again.detail.as_deref()), (false, Some("received before")));
     let spoken = TextReply { language: Some("xx-YY".into()), ..text("t2", "ja") };

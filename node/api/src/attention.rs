@@ -2,7 +2,7 @@
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
-use engine::sending::at_most_once::DOUBTFUL;
+use engine::state::sending::not_sent_code::NotSentCode;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -69,7 +69,7 @@ impl AttentionItem {
                 "{total} of the weekly trainings lost over half of the lead; {result}; check the latest imports"
             );
         }
-        if self.kind == "order" && self.reason == DOUBTFUL {
+        if self.kind == "order" && self.reason == NotSentCode::Doubtful.as_str() {
             let count = format_count(self.failed);
             return format!("{count} in doubt, without a result; `rapport message unsent` lists them");
         }

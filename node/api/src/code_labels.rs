@@ -2,6 +2,8 @@
 //!
 //! Unknown codes are shown verbatim, since a node may be newer than its client.
 
+use engine::state::sending::not_sent_code::NotSentCode;
+
 /// The label of a customer's response.
 pub fn response_label(code: &str) -> String {
     let label = match code {
@@ -109,28 +111,45 @@ pub fn missed_entry(code: &str) -> String {
 
 /// The label of a reason that a message was withheld or abandoned.
 pub fn not_sent(code: &str) -> String {
-    let label = match code {
-        "expired" => "it waited too long",
-        "failed" => "the gateway rejected it",
-        "doubtful" => "unconfirmed, may have been sent",
-        "held" => "sending is on hold",
-        "no_adapter" => "the channel is not connected",
-        "offer_gone" => "the offer was removed",
-        "order_limit" => "the customer has reached the order's limit",
-        "order_budget" => "the order's budget is used up",
-        "already_owned" => "the customer already owns it",
-        "already_ordered" => "the customer has already ordered it",
-        "order_in_doubt" => "an earlier order has no result yet",
-        "journey_gone" => "the journey was removed",
-        "merged" => "a merged customer has the same message",
-        "journey_exited" => "the customer left the journey first",
-        "reply_loop" => "replies kept repeating the step",
-        "too_late" => "the date that it was to precede has passed",
-        "timed_out" => "the step timed out before its first attempt",
-        "id_retired" => "the number has a new owner",
-        "erased" => "the customer was erased",
-        "decided_again" => "replaced by a new decision",
-        other => return reason(other),
+    use NotSentCode as Code;
+
+    let label = match Code::from(code) {
+        Code::Expired => "it waited too long",
+        Code::Failed => "the gateway rejected it",
+        Code::Doubtful => "unconfirmed, may have been sent",
+        Code::Held => "sending is on hold",
+        Code::NoAdapter => "the channel is not connected",
+        Code::OutboxFull => "too many messages are queued for the customer",
+        Code::TriggerClosed => "its trigger window had closed",
+        Code::OfferGone => "the offer was removed",
+        Code::JourneyGone => "the journey was removed",
+        Code::Merged => "a merged customer has the same message",
+        Code::JourneyExited => "the customer left the journey first",
+        Code::ReplyLoop => "replies kept repeating the step",
+        Code::TooLate => "the date that it was to precede has passed",
+        Code::TimedOut => "the step timed out before its first attempt",
+        Code::IdRetired => "the number has a new owner",
+        Code::Erased => "the customer was erased",
+        Code::DecidedAgain => "replaced by a new decision",
+
+        Code::Other("order_limit") => "the customer has reached the order's limit",
+        Code::Other("order_budget") => "the order's budget is used up",
+        Code::Other("already_owned") => "the customer already owns it",
+        Code::Other("already_ordered") => "the customer has already ordered it",
+        Code::Other("order_in_doubt") => "an earlier order has no result yet",
+
+        Code::NoAddress
+        | Code::Blocklisted
+        | Code::NoLinksUrl
+        | Code::NoText
+        | Code::ContactsFull
+        | Code::Cap
+        | Code::Holdout
+        | Code::NotEligible
+        | Code::NotApplicable
+        | Code::NotSuitable
+        | Code::RunEnded
+        | Code::Other(_) => return reason(code),
     };
     label.to_owned()
 }

@@ -103,7 +103,7 @@ impl TracedMessage {
             channel: Name::clone(&contact.channel),
             purpose: Name::clone(&contact.purpose),
             line: contact.line.clone(),
-            state: contact.state(now).into(),
+            state: contact.state(now).as_str().into(),
             decided_at: Time(contact.reserved_at),
             sent_at: contact.sent_at.map(Time),
             answer: contact.response().map(Into::into),

@@ -78,7 +78,7 @@ impl UnsentFilter {
         let origin = message.origin.as_ref();
         let is_wanted =
             |wanted: &Option<String>, actual: Option<&str>| wanted.is_none() || wanted.as_deref() == actual;
-        let has_code = |code: &str| [&*message.code, message.counted_code()].contains(&code.trim());
+        let has_code = |code: &str| [message.code(), message.counted_code()].contains(&code.trim().into());
 
         message.needs_attention()
             && is_wanted(&self.channel, Some(&message.channel))

@@ -16,8 +16,9 @@ use engine::inputs::Turn;
 use engine::journeys::entry::RunEntry;
 use engine::policy::clearance::NOT_IN_AUDIENCE;
 use engine::profile::segment::CampaignSegment;
-use engine::sending::campaign::{OVER_BUDGET, RUN_ENDED};
+use engine::sending::campaign::OVER_BUDGET;
 use engine::state::Customer;
+use engine::state::sending::not_sent_code::NotSentCode;
 use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_api::delivery::RunExplanation;
@@ -150,7 +151,7 @@ fn current_exclusion_reason(
         Some(RunEnd::Budget | RunEnd::Done) if run.settings.best_first == Some(true) => BELOW_CUTOFF,
         Some(RunEnd::Budget) => OVER_BUDGET,
         Some(RunEnd::Done) | None => "not_reached",
-        Some(_) => RUN_ENDED,
+        Some(_) => NotSentCode::RunEnded.as_str(),
     };
     exclusion_reason.unwrap_or_else(|| fallback.to_owned())
 }

@@ -192,7 +192,7 @@ pub async fn change(
             }
             "archive" | "unarchive" => run.is_archived = verb == "archive",
             "resume" if run.state != RunState::Ended || run.refusal_warning(&holds).is_some() => {
-                run.resume(&holds)
+                run.resume(&holds);
             }
             "pause" if run.state != RunState::Ended => run.state = RunState::Paused,
             _ => return Err(RunError::Ended(run.run.clone())),

@@ -75,7 +75,8 @@ impl<'a> RunMonitor<'a> {
         let is_refused = run.refusal_warning(&core.node.holds()).is_some();
         match run.scan_id() {
             None => {
-                (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, is_refused, 0.0, 0)
+                (self.progressed_at, self.is_failing, self.progress, self.scanned) =
+                    (now, is_refused, 0.0, 0);
             }
             Some(_) if matches!(step(core, run), RunStep::Wait(_)) => {
                 (self.progressed_at, self.is_failing) = (now, is_refused);

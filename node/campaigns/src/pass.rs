@@ -12,9 +12,8 @@ use super::rejects;
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
 use actors::serving::backlog::Urgency;
-use engine::policy::holds;
-use engine::rendering::links::NO_LINKS_URL;
 use engine::sending::campaign::OVER_BUDGET;
+use engine::state::sending::not_sent_code::NotSentCode;
 use engine::state::sending::parking::{Lane, ProbeGroup};
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -168,6 +167,8 @@ impl WritingScan for Worker<'_> {
     }
 
     async fn attempt(&self, selection: &Selection, waited: Duration) -> Result<Self::Outcome, NoOutcome> {
+        use NotSentCode::{Held, NoAdapter, NoLinksUrl, Other, OutboxFull};
+
         let Some(member) = member(selection) else { return Ok(None) };
         let run = self.run();
         let dedup = self.page.borrow().dedup;
@@ -176,15 +177,17 @@ impl WritingScan for Worker<'_> {
         })?;
         let EvaluationOutcome::Refused(refusal) = &outcome else { return Ok(Some(outcome)) };
 
-        match refusal.code.as_str() {
-            OVER_BUDGET if member.is_marginal => Ok(Some(EvaluationOutcome::Withheld(BELOW_CUTOFF.into()))),
-            OVER_BUDGET if waited >= self.lease_return_delay(&run) => {
+        match NotSentCode::from(refusal.code.as_str()) {
+            Other(OVER_BUDGET) if member.is_marginal => {
+                Ok(Some(EvaluationOutcome::Withheld(BELOW_CUTOFF.into())))
+            }
+            Other(OVER_BUDGET) if waited >= self.lease_return_delay(&run) => {
                 self.end_by_budget(&run).await.map_err(NoOutcome::Failure)?;
                 Err(NoOutcome::Later)
             }
-            OVER_BUDGET | holds::CODE => Err(NoOutcome::Later),
-            "outbox_full" if waited < OUTBOX_TIMEOUT => Err(NoOutcome::Later),
-            NO_LINKS_URL | "no_adapter" | "unknown_channel" | "unknown_journey" => {
+            Other(OVER_BUDGET) | Held => Err(NoOutcome::Later),
+            OutboxFull if waited < OUTBOX_TIMEOUT => Err(NoOutcome::Later),
+            NoLinksUrl | NoAdapter | Other("unknown_channel" | "unknown_journey") => {
                 Err(NoOutcome::Failure(refusal.detail.clone().into()))
             }
             _ => Ok(Some(outcome)),

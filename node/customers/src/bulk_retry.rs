@@ -2,8 +2,8 @@
 
 use actix_web::web;
 use engine::inputs::Turn;
-use engine::sending::deferral::EXPIRED;
 use engine::state::Customer;
+use engine::state::sending::not_sent_code::NotSentCode;
 use engine::state::sending::outbox::UnsentMessage;
 use engine::turn::{Command, Reply};
 use node_api::job::ScanAnswer;
@@ -37,7 +37,7 @@ pub async fn start(core: web::Data<Core>, body: Body<RetryBody>) -> ApiResult<Sc
     body.filter.check()?;
     core.node.require_playbook()?;
 
-    body.filter.reason.get_or_insert_with(|| EXPIRED.to_owned());
+    body.filter.reason.get_or_insert_with(|| NotSentCode::Expired.as_str().to_owned());
     Ok(reply::json(&scan::start_count(&core, KIND.name, json!(body)).await?.to_response()))
 }
 

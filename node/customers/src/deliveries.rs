@@ -3,9 +3,10 @@
 
 use crate::scans::waiting_dispatches;
 use actix_web::web;
-use engine::sending::at_most_once::DOUBTFUL;
 use engine::state::Customer;
 use engine::state::policy::contact_history::{Contact, MESSAGE};
+use engine::state::policy::contact_state::ContactState;
+use engine::state::sending::not_sent_code::NotSentCode;
 use engine::state::sending::outbox::UnsentMessage;
 use engine::state::sending::trace::{TraceEvent, TraceStep, read_row_with_steps};
 use node_api::cursor::write_row_cursor;
@@ -79,14 +80,17 @@ fn contact_delivery(
     let state = contact.state(now);
     let base = |state, reason| base_delivery(state, reason, contact.reserved_at, &contact.channel);
     let status = if contact.sent_at.is_some() {
-        DeliveryAnswer { receipt: (state != "sent").then(|| state.into()), ..base("sent", None) }
+        DeliveryAnswer {
+            receipt: (state != ContactState::Sent).then(|| state.as_str().into()),
+            ..base("sent", None)
+        }
     } else if let Some(queued) =
         waiting.iter().find(|dispatch| dispatch.contact_id.as_ref() == Some(&contact.id))
     {
         waiting_delivery(queued)
     } else if let Some(unsent) = customer.outbox.abandoned(&contact.id) {
         unsent_delivery(unsent)
-    } else if state == "reserved" {
+    } else if state == ContactState::Reserved {
         base("waiting", Some("caller"))
     } else {
         let (code, detail) = reason_in_row(contact, state, steps);
@@ -105,14 +109,14 @@ fn contact_delivery(
 /// The code and detail of an unsent contact that the outbox does not list.
 fn reason_in_row<'a>(
     contact: &Contact,
-    state: &'a str,
+    state: ContactState,
     steps: &'a [TraceStep],
 ) -> (&'a str, Option<&'a str>) {
     let note = |event| steps.iter().rfind(|step| step.event == event).and_then(|step| step.note.as_deref());
     match note(TraceEvent::Abandoned).and_then(|note| note.split_once(": ")) {
         Some((code, detail)) => (code, Some(detail)),
-        None if contact.holds_slot() => (DOUBTFUL, Some("no result was reported")),
-        None => (state, note(TraceEvent::Refused).or_else(|| note(TraceEvent::NotSent))),
+        None if contact.holds_slot() => (NotSentCode::Doubtful.as_str(), Some("no result was reported")),
+        None => (state.as_str(), note(TraceEvent::Refused).or_else(|| note(TraceEvent::NotSent))),
     }
 }
 
@@ -129,7 +133,7 @@ fn unsent_delivery(unsent: &UnsentMessage) -> DeliveryAnswer {
     DeliveryAnswer {
         origin: unsent.origin.as_ref().map(OriginAnswer::from),
         detail: Some(unsent.detail.clone()),
-        ..base_delivery("not_sent", Some(unsent.counted_code()), unsent.at, &unsent.channel)
+        ..base_delivery("not_sent", Some(unsent.counted_code().as_str()), unsent.at, &unsent.channel)
     }
 }
 

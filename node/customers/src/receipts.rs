@@ -11,6 +11,7 @@ use actors::serving::address_book::AddressBook;
 use engine::conversation::respond::ResponseOutcome;
 use engine::inputs::response::Response;
 use engine::state::policy::contact_history::ContactView;
+use engine::state::policy::contact_state::ContactState;
 use engine::turn::view::CustomerView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_delivery::addresses::{Addresses, SuppressionCause};
@@ -217,12 +218,13 @@ fn find_contact<'a>(
                 && channel.is_some();
         matches_address
             && contact.direction == Some(Direction::Outbound)
-            && !matches!(contact.state, "cancelled" | "expired")
+            && !ContactState::from_name(contact.state).is_some_and(ContactState::is_withdrawn)
             && channel.as_ref().is_none_or(|channel| *channel == contact.channel)
     };
     // Skip contacts that are still queued or were certainly not sent.
     let may_have_been_sent = |contact: &ContactView| {
-        let is_queued = contact.state == "reserved" && view.outbox.is_definitely_unsent(&contact.contact_id);
+        let is_queued = contact.state == ContactState::Reserved.as_str()
+            && view.outbox.is_definitely_unsent(&contact.contact_id);
         !is_queued && view.outbox.abandoned(&contact.contact_id).is_none_or(|unsent| unsent.doubtful)
     };
     view.contacts

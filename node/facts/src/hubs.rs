@@ -4,6 +4,7 @@
 //! list of hubs is one shared document in the store.
 
 use crate::delivery::FactLine;
+use engine::state::policy::contact_state::ContactState;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::allowlist;
@@ -194,10 +195,10 @@ pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resour
 
 /// Maps a contact's state to that of a TM Forum communication message.
 pub fn message_state(state: &str) -> &'static str {
-    match state {
-        "reserved" => "inProgress",
-        "failed" => "failed",
-        "expired" | "cancelled" => "cancelled",
+    match ContactState::from_name(state) {
+        Some(ContactState::Reserved) => "inProgress",
+        Some(ContactState::Failed) => "failed",
+        Some(state) if state.is_withdrawn() => "cancelled",
         _ => "completed",
     }
 }

@@ -408,7 +408,7 @@ impl Customer {
     fn contact_state(&self, target: &ResponseTarget, turn: Turn<'_>) -> Option<&'static str> {
         let id = target.contact.as_ref()?;
         let contact = self.contacts.get(id)?;
-        Some(contact.state(turn.now))
+        Some(contact.state(turn.now).as_str())
     }
 }
 

@@ -1,17 +1,11 @@
 //! Counts the regulatory messages that a turn withheld or gave up, for their alert.
 
 use crate::effects::TurnMetrics;
-use crate::state::{OutboundContent, UnsentMessage};
+use crate::state::{NotSentCode, OutboundContent, UnsentMessage};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::journeys::Action;
 use playbook::{Name, Playbook};
-
-/// The codes of messages that were replaced, or that are no longer wanted.
-pub const CANCELLATION_CODES: [&str; 5] =
-    ["decided_again", "erased", "id_retired", "journey_exited", "merged"];
-/// The codes with which a message's own rules say that it is not for this customer.
-const RULE_CODES: [&str; 3] = ["not_eligible", "not_applicable", "not_suitable"];
 
 /// A message that was withheld or given up.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,8 +18,8 @@ pub struct MissedMessage {
 
 impl TurnMetrics {
     pub fn count_missed_regulatory(&self, playbook: &Playbook) -> usize {
-        let is_intended = |code: &str| CANCELLATION_CODES.contains(&code) || RULE_CODES.contains(&code);
-        let unintended = self.missed_messages.iter().filter(|missed| !is_intended(&missed.code));
+        let is_intended = |code: NotSentCode<'_>| code.is_cancellation() || code.is_by_own_rule();
+        let unintended = self.missed_messages.iter().filter(|missed| !is_intended((*missed.code).into()));
         unintended.filter(|missed| missed.purpose(playbook) == Some("regulatory")).count()
     }
 }

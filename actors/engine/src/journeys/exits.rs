@@ -9,6 +9,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
+use crate::state::NotSentCode;
 use crate::state::journey::RecentExit;
 use crate::state::{Customer, JourneyInstance, JourneyRef, Order, Revision, UnsentMessage};
 use playbook::base::command_error::CommandError;
@@ -18,8 +19,6 @@ use playbook::journeys::ExitCondition;
 use playbook::{Journey, Name, Value};
 use std::sync::Arc;
 
-/// The code of a message that was cancelled with its instance.
-const JOURNEY_EXITED: &str = "journey_exited";
 /// The saved field with the lasting offer that the instance has last sold.
 const SOLD: &str = "order.sold";
 
@@ -46,7 +45,8 @@ impl JourneysMut<'_> {
     ) -> Result<(usize, usize), CommandError> {
         let is_own = |_: &Customer, sender: &Sender<'_>| sender.journey == journey;
         let detail = "the customer was removed from the journey";
-        let cancelled = self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, effects);
+        let cancelled =
+            self.cancel_journey_messages(&is_own, NotSentCode::JourneyExited, detail, turn, effects);
         let mut removed = 0;
         while let Some(ix) = self.journeys.running.iter().position(|instance| instance.journey == *journey) {
             let instance = self.remove_instance(ix, effects);
@@ -73,7 +73,7 @@ impl JourneysMut<'_> {
         effects: &mut Effects,
     ) {
         let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, instance);
-        self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, effects);
+        self.cancel_journey_messages(&is_own, NotSentCode::JourneyExited, detail, turn, effects);
     }
 
     /// Takes the exits that time or an import has made true, before a journey's offer is shown or accepted.
@@ -206,7 +206,7 @@ impl Customer {
         let Some((id, _)) = unsent.origin.as_ref().and_then(Origin::step) else { return Ok(()) };
         let journey = turn.active.playbook.journeys.get(id).ok_or("journey_gone")?;
         if self.find_exit(journey, None, None, turn).is_some() {
-            return Err(JOURNEY_EXITED);
+            return Err(NotSentCode::JourneyExited.as_str());
         }
 
         let draft = unsent.contact_id.as_ref().and_then(|contact_id| self.outbox.draft(contact_id));
@@ -231,7 +231,7 @@ impl Customer {
             if *past.reason != *"end"
                 || self.journeys.has_exit_after(id, past.key.as_ref(), past.entered_at, turn.now)
             {
-                return Err(JOURNEY_EXITED);
+                return Err(NotSentCode::JourneyExited.as_str());
             }
 
             // An exit event after the instance's end is remembered only for so long.

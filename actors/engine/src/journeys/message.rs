@@ -3,20 +3,19 @@
 //! The flow follows the customer's version of the journey, but the text comes from the active playbook, so a correction applies
 //! to all unsent messages.
 
-use super::queued::{TOO_LATE, TOO_LATE_DETAIL};
+use super::queued::TOO_LATE_DETAIL;
 use super::steps::NextStep;
-use crate::decision::reasons::reason::CONTACTS_FULL;
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::policy::clearance::Objection;
 use crate::sending::deferral::Delay;
 use crate::sending::send_and_retry::MessageToSend;
+use crate::state::NotSentCode;
 use crate::state::journey::PausedMessage;
 use crate::state::{Customer, JourneyInstance, JourneyRef, MessageStepRef, UnsentMessage};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
 use playbook::journeys::{Action, MessageStep, WaitCondition};
 use playbook::replies::REPLY_EVENT;
@@ -24,8 +23,6 @@ use playbook::{Journey, Name};
 
 /// The most texts in a day from a step to which replies keep returning. A machine may answer every one.
 const REPLY_LOOP_TEXTS_MAX: usize = 20;
-/// The code of the text beyond that, and the reason with which its journey ends.
-const REPLY_LOOP: &str = "reply_loop";
 
 impl JourneysMut<'_> {
     /// Queues the step's message, waits until it may, or records why it is withheld.
@@ -50,7 +47,7 @@ impl JourneysMut<'_> {
         }
         let result = if self.is_in_reply_loop(instance, journey, turn.now) {
             Err((
-                REPLY_LOOP,
+                NotSentCode::ReplyLoop,
                 format!("replies have made this step send {REPLY_LOOP_TEXTS_MAX} texts in a day"),
             ))
         } else {
@@ -63,11 +60,13 @@ impl JourneysMut<'_> {
         let channel = self.step_channel(step, turn);
         let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
         self.as_sending().record_not_sent(withheld, effects);
-        if code == REPLY_LOOP {
-            return NextStep::End(REPLY_LOOP.into());
+        if code == NotSentCode::ReplyLoop {
+            return NextStep::End(code.as_str().into());
         }
 
-        let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
+        let Some(capped_branch) =
+            step.capped.filter(|_| matches!(code, NotSentCode::Cap | NotSentCode::ContactsFull))
+        else {
             return NextStep::To(step.otherwise);
         };
         instance.is_capped = true;
@@ -82,8 +81,8 @@ impl JourneysMut<'_> {
         step: &MessageStep,
         turn: Turn<'_>,
         effects: &mut Effects,
-    ) -> Result<NextStep, (InternedStr, String)> {
-        let to_reason = |objection: Objection| (objection.code, objection.detail);
+    ) -> Result<NextStep, (NotSentCode<'static>, String)> {
+        let to_reason = |objection: Objection| (objection.code.into(), objection.detail);
 
         let key = message_key(instance, instance.step_count);
         let contact_id = self.message_id(&key);
@@ -91,7 +90,7 @@ impl JourneysMut<'_> {
             return Ok(after_queueing(instance, step, contact_id, turn));
         }
         if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
-            return Err((TOO_LATE, TOO_LATE_DETAIL.to_owned()));
+            return Err((NotSentCode::TooLate, TOO_LATE_DETAIL.to_owned()));
         }
 
         let step_ref = MessageStepRef {
@@ -103,7 +102,7 @@ impl JourneysMut<'_> {
         let channel = self.step_channel(step, turn);
         let (content, treatment) = self
             .render_step_text(&instance.journey, &step_ref, &step.purpose, &channel, turn)
-            .map_err(|error| (error.code(), error.detail()))?;
+            .map_err(|error| (error.code().into(), error.detail()))?;
         let message = MessageToSend {
             key,
             channel: step.channel.clone(),

@@ -4,25 +4,29 @@
 //! Otherwise nothing changes, and the offer remains a candidate for other requests. Without arbitration, the request is for that offer
 //! alone. For delivery, see [`crate::sending::send_and_retry`].
 
-use super::queued::{TOO_LATE, offer_key};
+use super::queued::offer_key;
 use super::steps::DEFINITION_RETRY_MS;
 use crate::decision::reasons::main_reason::main_reason;
+use crate::decision::stages::trigger;
 use crate::decision::{Arm, DecisionEffects};
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::holds::{self, offer_hold_attributes};
+use crate::sending::deferral::Delay;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::sending::deferral::{Delay, EXPIRED};
 use crate::sending::send_and_retry::PendingRequest;
+use crate::state::NotSentCode;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::{Deferral, JourneyInstance, UnsentMessage};
 use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::{Action, OfferStep};
+use playbook::offer::Offer;
 
 /// The retry interval for an offer that did not rank first, until the step is left. A day may change the customer's data.
 const RETRY_INTERVAL_MS: i64 = DAY_MS;
@@ -68,7 +72,9 @@ impl JourneysMut<'_> {
             let times_out = instance.next_attempt_at <= Some(instance.since)
                 && instance.due_at.is_some_and(|at| at <= turn.now)
                 && self.response_deadline(&step.offer).is_none();
-            if let Some(code) = self.rejection_code(step, turn).or(times_out.then_some("timed_out")) {
+            if let Some(code) =
+                self.rejection_code(step, turn).or(times_out.then_some(NotSentCode::TimedOut.as_str()))
+            {
                 let withheld = withheld_offer(&instance, step, code, turn.now);
                 self.as_sending().revise_withheld(&instance, withheld, turn.now, effects);
             }
@@ -86,9 +92,9 @@ impl JourneysMut<'_> {
         // The steps come from the customer's version, but the active playbook decides whether they send.
         let active_journey = turn.active.playbook.journeys.get(&instance.journey);
         let (next, reason_code) = if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
-            (NextAttempt::Never, Some(Name::from(TOO_LATE)))
+            (NextAttempt::Never, Some(NotSentCode::TooLate.as_str().into()))
         } else if instance.sending.deferral.is_some_and(|deferral| deferral.give_up_at <= turn.now) {
-            (NextAttempt::Never, Some(EXPIRED.into()))
+            (NextAttempt::Never, Some(NotSentCode::Expired.as_str().into()))
         } else if active_journey.is_some_and(|journey| journey.is_rolled_out_to(self.id())) {
             self.try_send_offer(step, instance, turn, effects)
         } else {
@@ -140,7 +146,7 @@ impl JourneysMut<'_> {
     ) -> (NextAttempt, Option<Name>) {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
-            return (NextAttempt::Never, Some("offer_gone".into()));
+            return (NextAttempt::Never, Some(NotSentCode::OfferGone.as_str().into()));
         };
         let offer_filter = Some(OfferFilter::Offers(vec![Name::clone(&step.offer)]));
         let step_request = DecisionRequest {
@@ -222,7 +228,28 @@ impl JourneysMut<'_> {
             Some(hold) => NextAttempt::At(hold.until),
             None => retry_later,
         };
-        (next, Some(code.into()))
+        let is_closed = NotSentCode::from(code) == NotSentCode::Expired
+            && turn.version >= ClusterVersion::V6
+            && !self.has_delay_outlasted_trigger(instance, offer, &request, turn);
+        (next, Some(if is_closed { NotSentCode::TriggerClosed.as_str() } else { code }.into()))
+    }
+
+    /// Whether the offer's trigger closed while the step waited to send it. A decision says `expired` for any closed trigger, which in a
+    /// list of messages would send the operator to repair a gateway.
+    fn has_delay_outlasted_trigger(
+        &self,
+        instance: &JourneyInstance,
+        offer: &Offer,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> bool {
+        let closed_at = trigger::ends_at(offer, &self.decision_rule_inputs(request, turn));
+        let earlier = self.outbox.withheld(&instance.origin(), instance.since);
+
+        // Without an earlier attempt, the step has waited behind another message.
+        let has_waited = instance.sending.deferral.is_some()
+            || earlier.is_none_or(|earlier| earlier.code() == NotSentCode::Expired);
+        has_waited && closed_at > Some(instance.since)
     }
 }
 
@@ -250,7 +277,7 @@ pub(super) fn withheld_offer(
     now: Timestamp,
 ) -> Option<UnsentMessage> {
     let detail = format!("the step has not sent offer {}", step.offer);
-    Some(UnsentMessage::withheld(instance.origin(), step.send.as_ref()?, code, &detail, now))
+    Some(UnsentMessage::withheld(instance.origin(), step.send.as_ref()?, code.into(), &detail, now))
 }
 
 /// When the step next tries to send its offer.

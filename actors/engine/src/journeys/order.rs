@@ -111,7 +111,7 @@ impl JourneysMut<'_> {
             let withheld = UnsentMessage::withheld(
                 instance.origin(),
                 &template.to,
-                ORDER_IN_DOUBT,
+                ORDER_IN_DOUBT.into(),
                 ORDER_IN_DOUBT_DETAIL,
                 turn.now,
             );
@@ -142,7 +142,7 @@ impl JourneysMut<'_> {
             let withheld = UnsentMessage::withheld(
                 instance.origin(),
                 &order.channel,
-                bound.as_str(),
+                bound.as_str().into(),
                 bound.detail(),
                 turn.now,
             );

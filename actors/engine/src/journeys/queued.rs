@@ -7,6 +7,7 @@ use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
+use crate::state::NotSentCode;
 use crate::state::{
     Customer, DeferredRequest, DeliveryState, JourneyInstance, JourneyRef, MessageStepRef, WaitingMessage,
 };
@@ -14,8 +15,6 @@ use playbook::base::origin::Origin;
 use playbook::journeys::{Action, WaitCondition};
 use playbook::{Journey, Name, Timestamp};
 
-/// The code of a message that has missed the date of `wait.before`.
-pub(super) const TOO_LATE: &str = "too_late";
 pub(super) const TOO_LATE_DETAIL: &str = "the date that it was to precede has passed";
 /// How far back to look for the step that queued a message: the length of the longest journey.
 const STEPS_BACK_MAX: usize = 64;
@@ -61,7 +60,7 @@ impl JourneysMut<'_> {
     pub(super) fn cancel_journey_messages(
         &mut self,
         is_selected: &dyn Fn(&Customer, &Sender<'_>) -> bool,
-        code: &str,
+        code: NotSentCode<'_>,
         detail: &str,
         turn: Turn<'_>,
         effects: &mut Effects,
@@ -76,16 +75,8 @@ impl JourneysMut<'_> {
         let deferred =
             customer.outbox.deferred().filter(|deferred| deferred_sender(deferred).is_some_and(is_match));
         let requests = Vec::from_iter(deferred.cloned());
-        for contact_id in &contact_ids {
-            self.as_sending().end_message(contact_id, code, detail.to_owned(), turn, effects);
-        }
-        self.as_sending().abandon_requests(
-            &|deferred| requests.contains(deferred),
-            code,
-            detail,
-            turn,
-            effects,
-        );
+        let is_cancelled = |deferred: &DeferredRequest| requests.contains(deferred);
+        self.as_sending().cancel_messages(&contact_ids, &is_cancelled, code, detail, turn, effects);
         contact_ids.len() + requests.len()
     }
 
@@ -95,7 +86,7 @@ impl JourneysMut<'_> {
             |instance: &&JourneyInstance| instance.sending.message_deadline.is_some_and(|at| at <= turn.now);
         for instance in Vec::from_iter(self.journeys.running().filter(is_late).cloned()) {
             let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, effects);
+            self.cancel_journey_messages(&is_own, NotSentCode::TooLate, TOO_LATE_DETAIL, turn, effects);
         }
     }
 }

@@ -3,7 +3,8 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
-use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL};
+use crate::sending::at_most_once::AttemptClaim;
+use crate::state::NotSentCode;
 use crate::state::{Attempts, Order, OrderState, Retried, UnsentMessage};
 use playbook::Name;
 use playbook::base::origin::Origin;
@@ -29,7 +30,7 @@ impl OrdersMut<'_> {
             contact_id: Some(order.key.to_string()),
             attempts: order.attempts,
             doubtful: true,
-            ..UnsentMessage::withheld(origin, &order.channel, DOUBTFUL, detail, turn.now)
+            ..UnsentMessage::withheld(origin, &order.channel, NotSentCode::Doubtful, detail, turn.now)
         };
         self.as_sending().list_doubtful(unsent, effects);
     }

@@ -34,7 +34,7 @@ impl OrdersMut<'_> {
         match self.queue_result_text(order, key, &origin, &channel, turn) {
             Ok(queued) => effects.absorb(queued),
             Err((code, detail)) => {
-                let withheld = UnsentMessage::withheld(origin, &channel, code, &detail, turn.now);
+                let withheld = UnsentMessage::withheld(origin, &channel, code.into(), &detail, turn.now);
                 self.as_sending().record_not_sent(withheld, effects);
             }
         }

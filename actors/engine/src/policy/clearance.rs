@@ -14,7 +14,7 @@ use crate::profile::segment::{CampaignSegment, compile_run_audience};
 use crate::state::policy::contact_history::is_journey_subject;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
 use crate::state::profile::consent::PROFILING;
-use crate::state::{Contact, Customer};
+use crate::state::{Contact, ContactState, Customer, NotSentCode};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{CapSubject, CountedContacts, OnQuiet};
@@ -39,6 +39,13 @@ pub struct Objection {
     pub on_hit: Option<OnQuiet>,
 }
 
+impl Objection {
+    /// One that does not end by itself.
+    pub(crate) fn new(code: NotSentCode<'static>, detail: impl Into<String>) -> Self {
+        Objection { code: code.as_str(), detail: detail.into(), until: None, on_hit: None }
+    }
+}
+
 /// All objections to sending a contact now; empty if it may be sent. Quiet hours come last, since the first objection is the one recorded.
 pub fn send_objections(
     contact: &Contact,
@@ -52,9 +59,15 @@ pub fn send_objections(
     let mut object = |code, detail, until| objections.push(Objection { code, detail, until, on_hit: None });
 
     match contact.state(now) {
-        "reserved" => {}
-        "expired" => object("expired", format!("it had to be sent before {}", contact.expires_at), None),
-        state => object("not_reserved", format!("it is {state} already"), None),
+        ContactState::Reserved => {}
+        ContactState::Expired => {
+            object(
+                NotSentCode::Expired.as_str(),
+                format!("it had to be sent before {}", contact.expires_at),
+                None,
+            );
+        }
+        state => object("not_reserved", format!("it is {} already", state.as_str()), None),
     }
     if let Some((code, detail)) = check_playbook(contact, candidate) {
         object(code, detail, None);

@@ -1,17 +1,14 @@
 //! `delivery: at_most_once`, for systems that do not deduplicate.
 //!
 //! Dispatching a message only queues it. The node claims the attempt in a separate turn just before sending, so a crash leaves only the
-//! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
+//! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code `doubtful`, until a receipt or an
 //! operator reports its result.
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::state::{Retried, UnsentMessage};
+use crate::state::{NotSentCode, Retried, UnsentMessage};
 use playbook::{Adapter, Playbook, Timestamp};
-
-/// The code of an unsent message or order that may have been sent.
-pub const DOUBTFUL: &str = "doubtful";
 
 /// Requests permission to send. Granted once per attempt.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -53,7 +50,7 @@ impl SendingMut<'_> {
 
     /// Removes an order's unsent record, if its result was unknown, and corrects the day that counted it.
     pub(crate) fn unlist_doubtful(&mut self, id: &str, now: Timestamp, effects: &mut Effects) {
-        if self.outbox.abandoned(id).is_none_or(|unsent| *unsent.code != *DOUBTFUL) {
+        if self.outbox.abandoned(id).is_none_or(|unsent| unsent.code() != NotSentCode::Doubtful) {
             return;
         }
 

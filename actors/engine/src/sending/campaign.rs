@@ -12,6 +12,7 @@ use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::sending::SendingMut;
 use crate::sending::deferral::spreading::PausedWork;
+use crate::state::NotSentCode;
 use crate::state::{Customer, DeferredRequest, Unit, WaitReason};
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
@@ -25,11 +26,7 @@ use playbook::{Name, Timestamp};
 pub const OVER_BUDGET: InternedStr = "budget";
 /// The channel can't send now, so the turn was discarded. Its scan retries it.
 pub const CHANNEL_BUSY: InternedStr = "channel_busy";
-/// A message was cancelled because its run has ended.
-pub const RUN_ENDED: InternedStr = "run_ended";
-/// A message was cancelled because a merged customer has one of the same round.
-pub(crate) const MERGED_DUPLICATE: InternedStr = "merged";
-/// The human-readable detail for [`RUN_ENDED`].
+/// The human-readable detail for [`NotSentCode::RunEnded`].
 pub(crate) const RUN_ENDED_DETAIL: &str = "cancelled: its campaign run ends before it can be sent";
 
 /// A run's expected result for a customer, now or when a deferral ends.
@@ -54,7 +51,7 @@ impl SendingMut<'_> {
         let Some(params) = &deferred.request.run else { return Some(deferred) };
         let holds = &turn.active.holds;
         if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, effects);
+            self.abandon_request(&deferred.request, NotSentCode::RunEnded, RUN_ENDED_DETAIL, turn, effects);
             return None;
         }
         let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {

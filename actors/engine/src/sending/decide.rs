@@ -72,7 +72,13 @@ impl SendingMut<'_> {
                 let mut effects = Effects::default();
                 // A deferred request was accepted earlier, so its end is recorded.
                 if params.parts_charged > 0 {
-                    self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut effects);
+                    self.abandon_request(
+                        pending.request,
+                        refusal.code.into(),
+                        &refusal.detail,
+                        turn,
+                        &mut effects,
+                    );
                 }
                 return RecordedDecision { result: Err(refusal), parts: None, effects };
             }

@@ -2,11 +2,11 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
+use crate::rendering::links::{NO_LINKS_URL_DETAIL, lacks_links_url};
 use crate::sending::SendingMut;
-use crate::sending::at_most_once::{self, DOUBTFUL};
+use crate::sending::at_most_once;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
+use crate::state::NotSentCode;
 use crate::state::sending::wait_text;
 use crate::state::{Contact, OutboundContent, Retried, UnsentMessage, WaitReason};
 use playbook::base::decision_request::DecisionRequest;
@@ -61,16 +61,16 @@ impl SendingMut<'_> {
 
                 let Some(contact) = self.contacts.get(id) else { return };
                 if at_most_once::applies(playbook, &contact.channel) {
-                    self.end_message(id, DOUBTFUL, detail, turn, effects);
+                    self.end_message(id, NotSentCode::Doubtful, detail, turn, effects);
                 }
             }
             // Such a message is refused before it reaches the gateway.
             DispatchResult::Refused { .. } if lacks_links_url(&message.content, playbook) => {
-                self.end_message(id, NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned(), turn, effects);
+                self.end_message(id, NotSentCode::NoLinksUrl, NO_LINKS_URL_DETAIL.to_owned(), turn, effects);
             }
             DispatchResult::Refused { reason } => {
                 let detail = format!("the gateway refused it: {}", truncate_error(reason));
-                self.end_message(id, "failed", detail, turn, effects);
+                self.end_message(id, NotSentCode::Failed, detail, turn, effects);
             }
         }
     }
@@ -79,7 +79,7 @@ impl SendingMut<'_> {
     pub(crate) fn end_message(
         &mut self,
         contact_id: &str,
-        code: &str,
+        code: NotSentCode<'_>,
         detail: String,
         turn: Turn<'_>,
         effects: &mut Effects,
@@ -89,22 +89,11 @@ impl SendingMut<'_> {
         let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
             return;
         };
-        let fallback_channels = match code {
-            "failed" | "expired" | "no_adapter" | NO_LINKS_URL | NO_ADDRESS | BLOCKLISTED
-                if !message.is_doubtful() =>
-            {
-                message.fallback_channels.clone()
-            }
-            _ => Vec::new(),
-        };
+        let may_fall_back = code.allows_fallback() && !message.is_doubtful();
+        let fallback_channels = if may_fall_back { message.fallback_channels.clone() } else { Vec::new() };
         let unsent = UnsentMessage::from_message(message, contact, code, detail, turn.now);
         if !unsent.doubtful {
-            let kind = match code {
-                "expired" => ResponseKind::Expired,
-                "failed" | NO_LINKS_URL => ResponseKind::Failed,
-                _ => ResponseKind::Cancelled,
-            };
-            self.record_contact_status(contact_id, kind, turn.now, turn, effects);
+            self.record_contact_status(contact_id, code.receipt(), turn.now, turn, effects);
         }
         let is_replaced = self.with_released_units(contact_id, turn, effects, |sending, turn, effects| {
             sending.send_on_fallback_channel(&unsent, &fallback_channels, turn, effects)

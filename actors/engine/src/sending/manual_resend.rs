@@ -5,8 +5,9 @@ use crate::inputs::Turn;
 use crate::policy::clearance::check_audience;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
-use crate::sending::campaign::{MERGED_DUPLICATE, RUN_ENDED, RUN_ENDED_DETAIL};
+use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::sending::send_and_retry::PendingRequest;
+use crate::state::NotSentCode;
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::{Customer, Deferral, DeferredRequest, OutboundContent, UnsentMessage};
 use playbook::Name;
@@ -15,7 +16,7 @@ use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
-use playbook::base::word::InternedStr;
+use playbook::base::word::{InternedStr, intern};
 
 impl SendingMut<'_> {
     /// Takes an abandoned message back, and treats it like one whose deferral has ended.
@@ -91,13 +92,13 @@ impl Customer {
         if !self.outbox.unsent().contains(unsent) {
             return Err("unknown_message");
         }
-        if *unsent.code == *MERGED_DUPLICATE {
-            return Err(MERGED_DUPLICATE);
-        }
         let run = unsent.origin.as_ref().and_then(Origin::run).map(|round| &round.run);
         check_resend(unsent, run, turn).map_err(|error| error.code)?;
+        if !unsent.code().may_be_resent() {
+            return Err(intern(&unsent.code).unwrap_or_default());
+        }
         if self.outbox.is_full() {
-            return Err("outbox_full");
+            return Err(NotSentCode::OutboxFull.as_str());
         }
         self.request_again(unsent, turn).ok_or("no_content")
     }
@@ -145,7 +146,7 @@ fn check_resend(unsent: &UnsentMessage, run: Option<&Name>, turn: Turn<'_>) -> R
 
     let holds = &turn.active.holds;
     if run.and_then(|run| holds.deadline(run)).is_some_and(|deadline| deadline.at <= turn.now) {
-        return Err(CommandError::new(RUN_ENDED, RUN_ENDED_DETAIL));
+        return Err(CommandError::new(NotSentCode::RunEnded.as_str(), RUN_ENDED_DETAIL));
     }
     let attributes = HoldAttributes { run: run.cloned(), ..HoldAttributes::for_channel(&unsent.channel) };
     holds.find_blocking(&attributes).map_or(Ok(()), |hold| Err(CommandError::new(CODE, hold.description())))

@@ -41,7 +41,7 @@ impl SendingMut<'_> {
             }
             Err(StepTextError::StepRemoved) => true,
             Err(error) => {
-                self.end_message(contact_id, error.code(), error.detail(), turn, effects);
+                self.end_message(contact_id, error.code().into(), error.detail(), turn, effects);
                 false
             }
         }

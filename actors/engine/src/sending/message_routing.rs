@@ -2,7 +2,6 @@
 //!
 //! From there it takes the same path as an offer; see [`super::send_and_retry`].
 
-use crate::decision::reasons::reason::CONTACTS_FULL;
 use crate::effects::{Effects, TakenUnit, facts};
 use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
@@ -14,6 +13,8 @@ use crate::sending::deferral::spreading::PausedWork;
 use crate::sending::deferral::{Delay, deferring_quiet_hours};
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::sending::unit_reuse::unit_limits;
+use crate::state::ContactState;
+use crate::state::NotSentCode;
 use crate::state::policy::contact_history::{ContactSubject, MESSAGE};
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::sending::outbox::drafts::MessageDraft;
@@ -101,7 +102,7 @@ impl SendingMut<'_> {
         });
 
         if let Err(objection) = result {
-            self.abandon_request(request, objection.code, &objection.detail, turn, effects);
+            self.abandon_request(request, objection.code.into(), &objection.detail, turn, effects);
         }
     }
 
@@ -129,18 +130,23 @@ impl SendingMut<'_> {
         turn: Turn<'_>,
     ) -> Result<MessageRoute, Objection> {
         let playbook = &turn.active.playbook;
-        let objection =
-            |code, detail: &str| Objection { code, detail: detail.to_owned(), until: None, on_hit: None };
         if self.outbox.is_full() {
-            return Err(objection("outbox_full", "too many messages are already queued for this customer"));
+            return Err(Objection::new(
+                NotSentCode::OutboxFull,
+                "too many messages are already queued for this customer",
+            ));
         }
         self.as_policy().free_contact_capacity(turn);
         if !self.has_contact_capacity(turn.active) {
-            return Err(objection(CONTACTS_FULL, "too many contacts of this customer are still needed"));
+            return Err(Objection::new(
+                NotSentCode::ContactsFull,
+                "too many contacts of this customer are still needed",
+            ));
         }
 
         let id = self.message_id(&message.key);
-        let mut last_objection = objection("no_adapter", "none of its candidate channels has an adapter");
+        let mut last_objection =
+            Objection::new(NotSentCode::NoAdapter, "none of its candidate channels has an adapter");
         let mut delayed = None;
         for (ix, channel) in channels.iter().enumerate() {
             let Some(adapter) = playbook.adapter(channel) else { continue };
@@ -246,7 +252,7 @@ impl SendingMut<'_> {
         }
 
         self.as_policy().reserve_contact(contact.clone());
-        effects.emit(facts::from_contact(&contact, "reserved", turn.now));
+        effects.emit(facts::from_contact(&contact, ContactState::Reserved.as_str(), turn.now));
         effects.contacts.push(contact);
         effects.units.taken = route.units;
         Ok(effects)
@@ -321,5 +327,5 @@ fn quota_objection(units: &[TakenUnit], turn: Turn<'_>) -> Option<Objection> {
     let full = units.iter().find(|taken| turn.is_exhausted(&taken.unit))?;
     let cap = full.unit.cap.split('/').next().unwrap_or_default();
     let detail = format!("the shared cap {cap} is used up by other customers");
-    Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
+    Some(Objection { until: full.unit.to, ..Objection::new(NotSentCode::Cap, detail) })
 }

@@ -7,7 +7,7 @@ use crate::effects::facts::with_origin;
 use crate::effects::regulatory::MissedMessage;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::sending::at_most_once::DOUBTFUL;
+use crate::state::NotSentCode;
 use crate::state::{
     Contact, DeferredRequest, Fact, FactFields, FactKind, JourneyInstance, OutboundContent, UnsentMessage,
     WaitingMessage,
@@ -15,11 +15,6 @@ use crate::state::{
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::{Name, Timestamp};
-
-/// The code of a contact that was cancelled so that its request could be decided again.
-pub(crate) const DECIDED_AGAIN: &str = "decided_again";
-/// The code of messages that were waiting when their customer was erased.
-const ERASED: &str = "erased";
 
 impl SendingMut<'_> {
     pub(crate) fn record_not_sent(&mut self, unsent: UnsentMessage, effects: &mut Effects) {
@@ -34,7 +29,7 @@ impl SendingMut<'_> {
     pub(crate) fn abandon_request(
         &mut self,
         request: &DecisionRequest,
-        code: &str,
+        code: NotSentCode<'_>,
         detail: &str,
         turn: Turn<'_>,
         effects: &mut Effects,
@@ -51,8 +46,13 @@ impl SendingMut<'_> {
         let Some(unsent) = self.outbox_mut().take_unsent(&contact.id) else { return };
         effects.emit(unsent.retraction(now));
         if contact.sent_at.is_none() {
-            let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
-            let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..unsent };
+            let detail = format!("it was in doubt, and then reported as {}", contact.state(now).as_str());
+            let failed = UnsentMessage {
+                code: NotSentCode::Failed.as_str().into(),
+                detail,
+                doubtful: false,
+                ..unsent
+            };
             self.record_not_sent(failed, effects);
         }
     }
@@ -86,26 +86,37 @@ impl SendingMut<'_> {
         let requests = self
             .outbox
             .deferred()
-            .map(|deferred| UnsentMessage::from_request(&deferred.request, ERASED, "", now));
+            .map(|deferred| UnsentMessage::from_request(&deferred.request, NotSentCode::Erased, "", now));
         let messages = self.outbox.waiting().filter_map(|message| {
             let contact =
                 self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
-            Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
+            Some(UnsentMessage::from_message(
+                message.clone(),
+                contact,
+                NotSentCode::Erased,
+                String::new(),
+                now,
+            ))
         });
         requests.chain(messages).for_each(|unsent| effects.emit(unsent.fact()));
         self.outbox_mut().clear_pending();
         self.count_waiting(&before, now, effects);
     }
 
-    /// Abandons the selected deferred requests.
-    pub(crate) fn abandon_requests(
+    /// Abandons these queued messages, and the selected deferred requests.
+    pub(crate) fn cancel_messages(
         &mut self,
+        contact_ids: &[String],
         is_selected: &dyn Fn(&DeferredRequest) -> bool,
-        code: &str,
+        code: NotSentCode<'_>,
         detail: &str,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
+        for contact_id in contact_ids {
+            self.end_message(contact_id, code, detail.to_owned(), turn, effects);
+        }
+
         // Taking none would still mark the outbox as written.
         if !self.outbox.deferred().any(is_selected) {
             return;
@@ -118,21 +129,21 @@ impl SendingMut<'_> {
 
 impl UnsentMessage {
     /// The code used in reports. `doubtful` takes precedence over the reason for abandoning the message.
-    pub fn counted_code(&self) -> &str {
-        if self.doubtful { DOUBTFUL } else { &self.code }
+    pub fn counted_code(&self) -> NotSentCode<'_> {
+        if self.doubtful { NotSentCode::Doubtful } else { self.code() }
     }
 
     pub(crate) fn from_message(
         message: WaitingMessage,
         contact: &Contact,
-        code: &str,
+        code: NotSentCode<'_>,
         detail: String,
         at: Timestamp,
     ) -> Self {
         UnsentMessage {
             contact_id: Some(contact.id.clone()),
             channel: Name::clone(&contact.channel),
-            code: code.into(),
+            code: code.as_str().into(),
             detail,
             at,
             attempts: message.attempts,
@@ -150,11 +161,17 @@ impl UnsentMessage {
     }
 
     /// A message that was never queued, and took no cap slot.
-    pub(crate) fn withheld(origin: Origin, channel: &Name, code: &str, detail: &str, at: Timestamp) -> Self {
+    pub(crate) fn withheld(
+        origin: Origin,
+        channel: &Name,
+        code: NotSentCode<'_>,
+        detail: &str,
+        at: Timestamp,
+    ) -> Self {
         UnsentMessage {
             contact_id: None,
             channel: Name::clone(channel),
-            code: code.into(),
+            code: code.as_str().into(),
             detail: detail.to_owned(),
             at,
             attempts: 0,
@@ -164,7 +181,7 @@ impl UnsentMessage {
         }
     }
 
-    fn from_request(request: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
+    fn from_request(request: &DecisionRequest, code: NotSentCode<'_>, detail: &str, at: Timestamp) -> Self {
         let payload = Some(Box::new(OutboundContent::Request(request.clone())));
         UnsentMessage {
             payload,
@@ -175,7 +192,7 @@ impl UnsentMessage {
     pub(super) fn fact(&self) -> Fact {
         let body = FactFields::new()
             .with("state", if self.is_withheld() { "withheld" } else { "not_sent" })
-            .with("code", self.counted_code())
+            .with("code", self.counted_code().as_str())
             .with("channel", &self.channel);
         let personal = FactFields::new().with_optional_field("contact_id", self.contact_id.as_ref());
         Fact {

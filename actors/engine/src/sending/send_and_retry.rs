@@ -15,13 +15,13 @@ use crate::policy::clearance::{arrival_deadline, check_audience, send_objections
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::policy::quiet_hours::QuietHold;
 use crate::sending::SendingMut;
-use crate::sending::at_most_once::{self, DOUBTFUL};
-use crate::sending::campaign::RUN_ENDED;
+use crate::sending::at_most_once;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::sending::deferral::{Delay, EXPIRED, deferring_quiet_hours};
+use crate::sending::deferral::{Delay, deferring_quiet_hours};
 use crate::sending::dispatch_report::truncate_error;
-use crate::sending::not_sent::DECIDED_AGAIN;
 use crate::sending::unit_reuse::unit_limits;
+use crate::state::ContactState;
+use crate::state::NotSentCode;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::sending::parking::Admission;
 use crate::state::{
@@ -72,7 +72,7 @@ impl SendingMut<'_> {
                 // The caller of the first decision expects a message, so record that none is sent.
                 let code = main_reason(&decision.withheld, decision.basis);
                 let detail = "when it was decided again after waiting, no offer could be sent";
-                self.abandon_request(pending.request, code, detail, turn, effects);
+                self.abandon_request(pending.request, code.into(), detail, turn, effects);
             }
             return;
         };
@@ -114,7 +114,13 @@ impl SendingMut<'_> {
         let deferral = match Delay::Quiet(quiet_hold).plan(pending.since, pending.give_up_at, turn) {
             Ok(deferral) => deferral,
             Err(objection) => {
-                return self.abandon_request(&request, objection.code, &objection.detail, turn, effects);
+                return self.abandon_request(
+                    &request,
+                    objection.code.into(),
+                    &objection.detail,
+                    turn,
+                    effects,
+                );
             }
         };
 
@@ -165,15 +171,15 @@ impl SendingMut<'_> {
             return;
         };
 
-        if !matches!(contact.state(turn.now), "reserved" | "expired") {
+        if !matches!(contact.state(turn.now), ContactState::Reserved | ContactState::Expired) {
             // A receipt arrived before the adapter's result.
             let contact = &contact.clone();
             if let Some(message) = self.outbox_mut().take(contact_id)
                 && contact.sent_at.is_none()
             {
-                let state = contact.state(turn.now);
+                let state = contact.state(turn.now).as_str();
                 let detail = format!("it was reported as {state} while it was queued");
-                let unsent = UnsentMessage::from_message(message, contact, state, detail, turn.now);
+                let unsent = UnsentMessage::from_message(message, contact, state.into(), detail, turn.now);
                 self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, effects);
             }
             return;
@@ -183,18 +189,24 @@ impl SendingMut<'_> {
             let detail = at_most_once::detail(message.last_error.as_deref());
             let at = turn.now;
             self.as_offers().record_maybe_presented(contact_id, at, turn);
-            return self.end_message(contact_id, DOUBTFUL, detail, turn, effects);
+            return self.end_message(contact_id, NotSentCode::Doubtful, detail, turn, effects);
         }
 
         let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
         if let Some(cancellation) = deadline.and_then(|deadline| deadline.cancellation.as_ref()) {
-            return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, effects);
+            return self.end_message(
+                contact_id,
+                NotSentCode::RunEnded,
+                cancellation.reason.to_string(),
+                turn,
+                effects,
+            );
         }
 
         if turn.now >= message.give_up_at {
             let last_error = message.description().unwrap_or("no response was received".into());
             let detail = format!("it was not sent in time; {last_error}");
-            return self.end_message(contact_id, EXPIRED, detail, turn, effects);
+            return self.end_message(contact_id, NotSentCode::Expired, detail, turn, effects);
         }
 
         let is_decided_now =
@@ -240,7 +252,7 @@ impl SendingMut<'_> {
         let Some(first) = objections.first() else {
             let Some(adapter) = playbook.adapter(&contact.channel) else {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
-                return self.end_message(contact_id, "no_adapter", detail, turn, effects);
+                return self.end_message(contact_id, NotSentCode::NoAdapter, detail, turn, effects);
             };
             // A retry of a message that may have arrived asks nothing new.
             if let Some(until) = self.question_gap_end(contact, turn).filter(|_| !message.is_doubtful()) {
@@ -256,7 +268,7 @@ impl SendingMut<'_> {
 
         match deferring_quiet_hours(&objections, contact, self, turn) {
             Some(hold) => self.defer_for_quiet_hours(contact_id, hold, turn, effects),
-            None => self.end_message(contact_id, first.code, first.detail.clone(), turn, effects),
+            None => self.end_message(contact_id, first.code.into(), first.detail.clone(), turn, effects),
         }
     }
 
@@ -279,7 +291,7 @@ impl SendingMut<'_> {
         let give_up_at = match Delay::Quiet(hold).plan(turn.now, Some(message.give_up_at), turn) {
             Ok(deferral) => deferral.give_up_at,
             Err(objection) => {
-                return self.end_message(contact_id, objection.code, objection.detail, turn, effects);
+                return self.end_message(contact_id, objection.code.into(), objection.detail, turn, effects);
             }
         };
 
@@ -303,7 +315,10 @@ impl SendingMut<'_> {
         let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
         let message = self.outbox_mut().take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
-        let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
+        let note = format!(
+            "{}: quiet hours began or the playbook changed while it waited",
+            NotSentCode::DecidedAgain.as_str()
+        );
         self.feedback_mut().trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
 
         let deferral = Deferral { since, next_at, give_up_at: message.give_up_at };
@@ -313,7 +328,7 @@ impl SendingMut<'_> {
     pub(crate) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, effects: &mut Effects) {
         let DeferredRequest { ref request, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.abandon_request(request, EXPIRED, "it waited too long", turn, effects);
+            return self.abandon_request(request, NotSentCode::Expired, "it waited too long", turn, effects);
         }
 
         let pending = PendingRequest { request, since, give_up_at: Some(give_up_at) };
@@ -321,10 +336,10 @@ impl SendingMut<'_> {
             return self.send_deferred_message(&pending, message, turn, effects);
         }
         if let Some(refusal) = self.check_delivery_channel(request, &turn.active.playbook) {
-            return self.abandon_request(request, refusal.code, &refusal.detail, turn, effects);
+            return self.abandon_request(request, refusal.code.into(), &refusal.detail, turn, effects);
         }
         if let Some((code, detail)) = check_audience(request, self, &turn.active.playbook, turn.now) {
-            return self.abandon_request(request, code, detail, turn, effects);
+            return self.abandon_request(request, code.into(), detail, turn, effects);
         }
 
         self.as_policy().free_contact_capacity(turn);

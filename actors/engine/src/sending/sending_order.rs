@@ -8,7 +8,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
-use crate::state::{Contact, Customer, DeliveryState, Retried, WaitReason, WaitingMessage};
+use crate::state::{Contact, ContactState, Customer, DeliveryState, Retried, WaitReason, WaitingMessage};
 use playbook::Timestamp;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::sort::SharedSort;
@@ -131,5 +131,5 @@ impl Customer {
 }
 
 fn is_to_be_sent(contact: &Contact, now: Timestamp) -> bool {
-    contact.state(now) == "reserved"
+    contact.state(now) == ContactState::Reserved
 }

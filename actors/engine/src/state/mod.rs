@@ -32,6 +32,7 @@ pub mod profile {
 /// The sections that [`crate::policy`] changes.
 pub mod policy {
     pub mod contact_history;
+    pub mod contact_state;
     pub mod suppression;
     pub mod overrides;
     pub mod past_responses;
@@ -58,6 +59,7 @@ pub mod measurement {
 pub mod sending {
     pub mod outbox;
     pub(crate) mod attempts;
+    pub mod not_sent_code;
     pub mod wait;
     pub mod wait_text;
     pub mod parking;
@@ -97,6 +99,7 @@ pub(crate) use orders::sales::{AcceptedTerms, OrderBound, Sale};
 pub(crate) use policy::contact_history::{
     Charge, Contact, ContactEntry, ContactHistory, ReceiptEffect, Reservation, Unit,
 };
+pub(crate) use policy::contact_state::ContactState;
 pub(crate) use policy::overrides::Override;
 pub(crate) use policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 pub(crate) use profile::derived_tags::LocalNow;
@@ -106,6 +109,7 @@ pub(crate) use revision::Revision;
 pub(crate) use section::Section;
 pub(crate) use sending::addresses::UsedAddresses;
 pub(crate) use sending::attempts::{Attempts, Retried};
+pub(crate) use sending::not_sent_code::NotSentCode;
 pub(crate) use sending::outbox::drafts::MessageStepRef;
 pub(crate) use sending::outbox::{
     Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, OutboundContent, Outbox, UnsentMessage,

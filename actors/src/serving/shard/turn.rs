@@ -153,7 +153,7 @@ impl Shard {
         match &*call.command {
             Command::Dispatched(report) => backlog.record_report(report, (self.shared.clock)()),
             Command::ReportOrder(report) => {
-                backlog.record_order_result(&report.order_id, (self.shared.clock)())
+                backlog.record_order_result(&report.order_id, (self.shared.clock)());
             }
             _ => {}
         }

@@ -6,10 +6,8 @@ use crate::results::counts::{Activity, ENTERED};
 use crate::results::rows::read_activity;
 use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
-use engine::effects::regulatory::CANCELLATION_CODES;
-use engine::sending::at_most_once::DOUBTFUL;
-use engine::sending::deferral::EXPIRED;
 use engine::state::Customer;
+use engine::state::sending::not_sent_code::NotSentCode;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
 use node_api::attention::{AttentionAnswer, AttentionItem, DEGRADED, HELD_BACK, ROUND_OVER, UNDELIVERED};
@@ -46,8 +44,6 @@ const REFUSED_PERCENT_MAX: u64 = 10;
 /// Some phones are always switched off.
 const UNDELIVERED_MIN: u64 = 10;
 const UNDELIVERED_PERCENT_MAX: u64 = 20;
-/// The code of a message that its gateway refused.
-const FAILED: &str = "failed";
 
 /// `GET /v1/attention`
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
@@ -139,8 +135,8 @@ async fn confirmed_silence(
 /// Judges the rounded counts, so that being listed reveals no more than they do.
 fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<AttentionItem> {
     let codes = week.unsent.get(&origin.to_string())?.iter();
-    let unintended =
-        codes.filter(|(code, _)| code.as_str() != "holdout" && !CANCELLATION_CODES.contains(&code.as_str()));
+    let is_intended = |code: NotSentCode<'_>| code == NotSentCode::Holdout || code.is_cancellation();
+    let unintended = codes.filter(|(code, _)| !is_intended(code.as_str().into()));
     // A count is negative if it only retracts one of an earlier week.
     let reasons = Vec::from_iter(unintended.map(|(code, count)| (u64::try_from(*count).unwrap_or(0), code)));
     let (_, reason) = reasons.iter().max_by_key(|(count, _)| rounding.apply(*count))?;
@@ -169,8 +165,8 @@ async fn lost_messages(
     let unsent =
         |code| week.unsent.get(origin).and_then(|codes| u64::try_from(*codes.get(code)?).ok()).unwrap_or(0);
     let counts = week.breakdown.get(&format!("origin:{origin}")).copied().unwrap_or_default();
-    let losses = [EXPIRED, FAILED, DOUBTFUL].map(|code| (code, unsent(code)));
-    let undelivered = counts.failed_messages.saturating_sub(unsent(FAILED));
+    let losses = NotSentCode::LOSSES.map(|code| (code.as_str(), unsent(code.as_str())));
+    let undelivered = counts.failed_messages.saturating_sub(unsent(NotSentCode::Failed.as_str()));
     if undelivered == 0 && losses.iter().all(|(_, count)| *count == 0) {
         return Ok(Vec::new());
     }
@@ -279,10 +275,13 @@ fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
 /// They count on the day on which they timed out, until their result is reported.
 fn orders_in_doubt(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let origin = Origin::Order { order: Name::clone(id), text: None };
-    let count = u64::try_from(*week.unsent.get(&origin.to_string())?.get(DOUBTFUL)?).ok()?;
+    let count =
+        u64::try_from(*week.unsent.get(&origin.to_string())?.get(NotSentCode::Doubtful.as_str())?).ok()?;
     let placed = week.breakdown.get(&format!("order:{id}")).map_or(0, |counts| counts.orders);
 
-    (count > 0).then(|| new_item("order", id, DOUBTFUL, Share { count, total: placed.max(count) }))
+    (count > 0).then(|| {
+        new_item("order", id, NotSentCode::Doubtful.as_str(), Share { count, total: placed.max(count) })
+    })
 }
 
 #[cfg(test)]

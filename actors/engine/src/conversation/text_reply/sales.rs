@@ -44,7 +44,7 @@ impl ConversationMut<'_> {
                 let withheld = UnsentMessage::withheld(
                     Origin::Inbound,
                     &offer.channel,
-                    objection.code,
+                    objection.code.into(),
                     &objection.detail,
                     turn.now,
                 );

@@ -11,14 +11,12 @@ use crate::inputs::Turn;
 use crate::policy::clearance::{Objection, quiet_hold};
 use crate::policy::quiet_hours::QuietHold;
 use crate::sending::SendingMut;
+use crate::state::NotSentCode;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::{Contact, Customer, Deferral, DeferredRequest, Retried, Wait, WaitReason};
 use playbook::Timestamp;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
-
-/// The code of a message that has waited, or would wait, for longer than it may.
-pub const EXPIRED: &str = "expired";
 
 /// What keeps a message from being sent now.
 #[derive(Clone, Copy)]
@@ -52,8 +50,7 @@ impl Delay {
         earlier_limit: Option<Timestamp>,
         turn: Turn<'_>,
     ) -> Result<Deferral, Objection> {
-        let expired =
-            |detail: &str| Objection { code: EXPIRED, detail: detail.to_owned(), until: None, on_hit: None };
+        let expired = |detail: &str| Objection::new(NotSentCode::Expired, detail);
 
         match self {
             Delay::Quiet(hold) => {

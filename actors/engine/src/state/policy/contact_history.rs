@@ -8,6 +8,7 @@ mod history;
 mod packed_contacts;
 mod summary;
 
+use crate::state::ContactState;
 use crate::state::encoding::records::{Field, Reader, Writer, as_msgpack, record, variants};
 use crate::state::offers::recommendations::PresentedPrice;
 pub use history::ContactHistory;
@@ -331,27 +332,27 @@ impl Contact {
     }
 
     /// The furthest state reached.
-    pub fn state(&self, now: Timestamp) -> &'static str {
+    pub fn state(&self, now: Timestamp) -> ContactState {
         use ResponseKind::{Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Seen, Sent};
         let any = |kinds: &[ResponseKind]| kinds.iter().any(|kind| self.receipts.has(*kind));
         if any(&[Clicked, Accepted]) {
-            "clicked"
+            ContactState::Clicked
         } else if any(&[Seen]) || self.receipts.has(ResponseKind::Rejected) {
-            "seen"
+            ContactState::Seen
         } else if any(&[Delivered]) {
-            "delivered"
+            ContactState::Delivered
         } else if any(&[Failed]) {
-            "failed"
+            ContactState::Failed
         } else if any(&[Cancelled]) {
-            "cancelled"
+            ContactState::Cancelled
         } else if any(&[Expired]) {
-            "expired"
+            ContactState::Expired
         } else if any(&[Sent, ResponseKind::Ignored]) {
-            "sent"
+            ContactState::Sent
         } else if now >= self.expires_at {
-            "expired"
+            ContactState::Expired
         } else {
-            "reserved"
+            ContactState::Reserved
         }
     }
 
@@ -370,7 +371,7 @@ impl Contact {
             channel: Name::clone(&self.channel),
             purpose: Name::clone(&self.purpose),
             line: self.line.clone(),
-            state: self.state(now),
+            state: self.state(now).as_str(),
             at: self.reserved_at,
             response: self.response(),
             title: None,
@@ -438,7 +439,7 @@ pub struct ContactView {
     pub purpose: Name,
     /// The target line, or `None` for any line.
     pub line: Option<Name>,
-    /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
+    /// A [`ContactState`], unless a later release has answered.
     #[serde(deserialize_with = "playbook::base::word::deserialize_interned")]
     pub state: InternedStr,
     /// When it was reserved.
@@ -515,7 +516,11 @@ mod tests {
             backwards.record(*kind, Timestamp::from_ms(ix as i64));
         }
         assert_eq!(forwards, backwards, "{receipts:?}: the order does not matter");
-        assert_eq!((forwards.state(now), forwards.holds_slot()), (state, holds_slot), "{receipts:?}");
+        assert_eq!(
+            (forwards.state(now).as_str(), forwards.holds_slot()),
+            (state, holds_slot),
+            "{receipts:?}"
+        );
     }
 
     #[test]
@@ -538,8 +543,8 @@ mod tests {
     fn a_contact_without_receipts_expires_but_keeps_its_slot() {
         let unconfirmed = contact();
         assert!(unconfirmed.holds_slot());
-        assert_eq!(unconfirmed.state(Timestamp::from_ms(999)), "reserved");
-        assert_eq!(unconfirmed.state(Timestamp::from_ms(1_000)), "expired");
+        assert_eq!(unconfirmed.state(Timestamp::from_ms(999)).as_str(), "reserved");
+        assert_eq!(unconfirmed.state(Timestamp::from_ms(1_000)).as_str(), "expired");
     }
 
     #[test]

@@ -8,7 +8,7 @@ pub(crate) mod drafts;
 pub(crate) mod predictions;
 
 use crate::state::section::Section;
-use crate::state::{AttemptStatus, Wait};
+use crate::state::{AttemptStatus, NotSentCode, Wait};
 use drafts::{MessageStepRef, OutboxWithDrafts};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
@@ -190,8 +190,7 @@ pub struct UnsentMessage {
     /// `None` for a deferred request, which has no contact.
     pub contact_id: Option<String>,
     pub channel: Name,
-    /// `expired`, `failed`, `doubtful`, `no_adapter`, `quiet_hours`, or an
-    /// [`Objection::code`](crate::policy::clearance::Objection::code).
+    /// A [`NotSentCode`].
     pub code: Name,
     /// A human-readable explanation.
     pub detail: String,
@@ -209,6 +208,10 @@ pub struct UnsentMessage {
 }
 
 impl UnsentMessage {
+    pub fn code(&self) -> NotSentCode<'_> {
+        NotSentCode::from(&*self.code)
+    }
+
     /// Whether a journey step withheld it, so that it was never queued.
     pub fn is_withheld(&self) -> bool {
         self.contact_id.is_none() && self.payload.is_none()
@@ -216,11 +219,7 @@ impl UnsentMessage {
 
     /// False if a step withheld it by the playbook's rules. That is routine, and too frequent for the index of unsent messages.
     pub fn needs_attention(&self) -> bool {
-        !self.is_withheld()
-            || matches!(
-                &*self.code,
-                "expired" | "no_text" | "no_address" | "no_adapter" | "outbox_full" | "contacts_full"
-            )
+        !self.is_withheld() || self.code().needs_attention()
     }
 }
 
@@ -296,13 +295,19 @@ impl Outbox {
         self.unsent.retain(|other| other != unsent);
     }
 
-    /// Removes the latest message that a journey step has withheld since this time.
+    /// The latest message that a journey step has withheld since this time.
+    pub fn withheld(&self, origin: &Origin, since: Timestamp) -> Option<&UnsentMessage> {
+        Some(&self.unsent[self.withheld_ix(origin, since)?])
+    }
+
     pub fn take_withheld(&mut self, origin: &Origin, since: Timestamp) -> Option<UnsentMessage> {
-        let is_match = |message: &UnsentMessage| {
+        Some(self.unsent.remove(self.withheld_ix(origin, since)?))
+    }
+
+    fn withheld_ix(&self, origin: &Origin, since: Timestamp) -> Option<usize> {
+        self.unsent.iter().rposition(|message| {
             message.is_withheld() && message.at >= since && message.origin.as_ref() == Some(origin)
-        };
-        let ix = self.unsent.iter().rposition(is_match)?;
-        Some(self.unsent.remove(ix))
+        })
     }
 
     pub fn abandoned(&self, contact_id: &str) -> Option<&UnsentMessage> {

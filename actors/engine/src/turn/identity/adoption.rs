@@ -4,7 +4,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::sending::campaign::MERGED_DUPLICATE;
+use crate::state::NotSentCode;
 use crate::state::journey::MERGED;
 use crate::state::profile::merges::{DisplacedInstance, MergeSide, MergedWork, Rival, SendProgress, WorkId};
 use crate::state::{
@@ -169,12 +169,15 @@ impl Customer {
         let contact_ids = Vec::from_iter(
             self.outbox.waiting().map(|message| message.contact_id.clone()).filter(is_of_round),
         );
-        for contact_id in contact_ids {
-            self.as_sending().end_message(&contact_id, MERGED_DUPLICATE, detail.to_owned(), turn, effects);
-        }
-
         let is_selected = |deferred: &DeferredRequest| deferred.request.origin() == *round;
-        self.as_sending().abandon_requests(&is_selected, MERGED_DUPLICATE, detail, turn, effects);
+        self.as_sending().cancel_messages(
+            &contact_ids,
+            &is_selected,
+            NotSentCode::Merged,
+            detail,
+            turn,
+            effects,
+        );
     }
 
     fn message_ids(&self) -> Vec<WorkId> {

@@ -5,6 +5,8 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::state::ContactState;
+use crate::state::NotSentCode;
 use crate::state::profile::merges::MERGES_MAX;
 use crate::state::{Customer, DeferredRequest, MergeStage};
 use crate::turn::Reply;
@@ -15,9 +17,6 @@ use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdentityReply, Link, LinkState};
 use playbook::base::response::ResponseKind;
 use playbook::{Name, Timestamp};
-
-/// The code of messages cancelled because they would reach the new owner.
-const CODE: &str = "id_retired";
 
 impl Customer {
     /// Starts retiring an id that was reassigned at `at`. A link created later belongs to the new owner and is kept.
@@ -130,31 +129,28 @@ impl Customer {
     /// Cancels unsent messages that could reach this line: those addressed to it, and those without a line.
     fn cancel_messages_to(&mut self, line: Option<&Name>, turn: Turn<'_>, effects: &mut Effects) {
         let may_reach_line = |target_line: Option<&Name>| target_line.is_none() || target_line == line;
-        let detail = || "it could have reached the next owner of an id that was retired".to_owned();
+        let detail = "it could have reached the next owner of an id that was retired";
         let reserved = self.contacts.iter().filter(|contact| {
             contact.direction == Direction::Outbound
-                && contact.state(turn.now) == "reserved"
+                && contact.state(turn.now) == ContactState::Reserved
                 && may_reach_line(contact.line.as_ref())
         });
-        let reserved: Vec<String> = reserved.map(|contact| contact.id.clone()).collect();
-        for contact_id in reserved {
-            effects.changed = true;
-            match self.outbox.message(&contact_id) {
-                Some(_) => self.as_sending().end_message(&contact_id, CODE, detail(), turn, effects),
-                // The caller sends this one, and learns of the cancellation from the clearance check.
-                None => {
-                    self.as_sending().record_contact_status(
-                        &contact_id,
-                        ResponseKind::Cancelled,
-                        turn.now,
-                        turn,
-                        effects,
-                    );
-                }
-            }
+        let (queued, with_caller): (Vec<String>, Vec<String>) =
+            reserved.map(|contact| contact.id.clone()).partition(|id| self.outbox.message(id).is_some());
+        effects.changed |= !queued.is_empty() || !with_caller.is_empty();
+
+        // The caller learns of the cancellation from the clearance check.
+        for contact_id in with_caller {
+            self.as_sending().record_contact_status(
+                &contact_id,
+                ResponseKind::Cancelled,
+                turn.now,
+                turn,
+                effects,
+            );
         }
         let may_reach = |deferred: &DeferredRequest| may_reach_line(deferred.request.line.as_ref());
-        self.as_sending().abandon_requests(&may_reach, CODE, &detail(), turn, effects);
+        self.as_sending().cancel_messages(&queued, &may_reach, NotSentCode::IdRetired, detail, turn, effects);
     }
 
     /// Removes a merged id and its merge record. The merged data stays.

@@ -99,6 +99,6 @@ mod tests {
         contact.record(Seen, at(5));
         assert!(contact.record_late_acceptance() && !contact.record_late_acceptance());
         assert!(!contact.progress().is_accepted() && contact.outcomes().accepted() == 0);
-        assert_eq!((contact.response(), contact.state(at(9))), (Some("accepted_late"), "seen"));
+        assert_eq!((contact.response(), contact.state(at(9)).as_str()), (Some("accepted_late"), "seen"));
     }
 }
