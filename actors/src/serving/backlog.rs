@@ -10,7 +10,8 @@ pub mod refusals;
 pub mod results;
 
 use breaker::Breaker;
-use engine::state::sending::parking::{Congestion, Lane, ProbeGroup};
+use engine::state::sending::parking::{Lane, ProbeGroup};
+use engine::state::sending::wait::WaitReason;
 use parked::ParkedQueue;
 use parking_lot::Mutex;
 use playbook::{Name, Timestamp};
@@ -88,15 +89,15 @@ impl Backlog {
         group: &ProbeGroup,
         urgency: Urgency,
         now: Timestamp,
-    ) -> Result<Room, Congestion> {
+    ) -> Result<Room, WaitReason> {
         if self.is_closed() {
-            return Err(Congestion::Busy);
+            return Err(WaitReason::QueueFull);
         }
 
         self.update(channel, |backlog| {
             if let Some(probe_at) = backlog.breaker.probe_at(group, now) {
                 let may_probe = probe_at <= now && backlog.is_idle(lane, now);
-                return may_probe.then_some(Room::Probe(probe_at)).ok_or(Congestion::Down);
+                return may_probe.then_some(Room::Probe(probe_at)).ok_or(WaitReason::GatewayDown);
             }
 
             let (limit, pause_max) = match (urgency, lane) {
@@ -105,7 +106,7 @@ impl Backlog {
                 (Urgency::Live, _) => ((2 * backlog.limit()).max(LIVE_LIMIT_MIN), 2 * WINDOW),
             };
             let has_room = backlog.ahead_of(lane) < limit && backlog.paused_for(lane) <= pause_max;
-            has_room.then_some(Room::Free).ok_or(Congestion::Busy)
+            has_room.then_some(Room::Free).ok_or(WaitReason::QueueFull)
         })
     }
 

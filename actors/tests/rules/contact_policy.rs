@@ -211,7 +211,7 @@ fn overlapping_quiet_hours_treat_offers_and_messages_alike() {
         let expected = if is_deferred { Ok(()) } else { Err("quiet_hours") };
         assert_eq!(send_message(&mut ann_under(&hours)), expected, "{earlier_rule}");
 
-        let on_hit = decide_in(&ann, Revision::R2).quiet_hold.map(|hold| hold.on_hit);
+        let on_hit = decide_in(&ann, Revision::R2).delay.map(|hold| hold.on_hit);
         assert_eq!(on_hit, Some(OnQuiet::Defer), "the earlier revision follows the rule that ends last");
     }
 }

@@ -7,7 +7,7 @@ use engine::inputs::{ChannelState, Turn};
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::sending::send_and_retry::MessageToSend;
 use engine::sending::waiting::PendingDispatch;
-use engine::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
+use engine::state::sending::parking::{Admission, Lane, ProbeGroup};
 use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
 use playbook::Name;
@@ -123,10 +123,10 @@ fn a_request_keeps_its_reason_after_quiet_hours_are_removed() {
 
 /// A channel that admits everything, or nothing.
 #[derive(Debug)]
-struct Channel(Result<bool, Congestion>);
+struct Channel(Result<bool, WaitReason>);
 
 impl ChannelState for Channel {
-    fn admit(&self, _: &Name, _: Lane, group: ProbeGroup) -> Result<Admission, Congestion> {
+    fn admit(&self, _: &Name, _: Lane, group: ProbeGroup) -> Result<Admission, WaitReason> {
         self.0.map(|is_probe| Admission { group, is_probe })
     }
 
@@ -198,7 +198,11 @@ fn a_parked_message_has_the_released_sentence_until_v5_and_leaves_under_either_v
     for (parked_under, sent_under) in [(old, old), (old, new), (new, new)] {
         let mut ann = ann();
         ann.version = Some(parked_under);
-        apply(&mut ann, &Command::Decide(Box::new(to_deliver("sms"))), &Channel(Err(Congestion::Down)));
+        apply(
+            &mut ann,
+            &Command::Decide(Box::new(to_deliver("sms"))),
+            &Channel(Err(WaitReason::GatewayDown)),
+        );
 
         let stored = ann.customer().outbox.waiting().next().expect("a message").clone();
         let is_old = parked_under == old;

@@ -82,7 +82,7 @@ pub use crate::effects::decision::{Basis, CapUse, Decision, Item, Lineage, Reaso
 use crate::effects::{TakenUnit, Trial};
 use crate::inputs::{AddressCheck, UnitsLeft};
 use crate::policy::holds;
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::quiet_hours::Delay;
 use crate::rendering::localiser::Localiser;
 pub use crate::state::offers::plans::PlanTerms;
 use crate::state::offers::recommendations::RecommendationKey;
@@ -133,7 +133,7 @@ pub struct DecisionEffects {
     /// The new top recommendation; `None`: unchanged.
     pub top_recommendation: Option<TopRecommendation>,
     /// The hold that delays or drops the delivery, if any.
-    pub quiet_hold: Option<QuietHold>,
+    pub delay: Option<Delay>,
     /// A summary of the customer's contact history, if the history is too long to log.
     pub contact_summary: Option<ContactSummary>,
     /// The randomised trial that presented or withheld an offer, under the incremental objective.
@@ -283,22 +283,14 @@ pub fn decide_with(
     let is_excluded_from_run = request.run.as_ref().is_some_and(|params| params.parts_charged == 0)
         && decision.withheld.iter().all(|withheld| &*withheld.code != "quiet_hours");
     let quiet_hours =
-        || cx.quiet_hold().filter(|hold| !is_excluded_from_run || hold.on_hit != OnQuiet::Defer);
-    let quiet_hold = match deferred_until {
-        Some(until) => Some(QuietHold::for_best_hour(until, env.now)),
-        None => may_defer.then(|| QuietHold::for_blocklist(&decision).or_else(quiet_hours)).flatten(),
+        || cx.quiet_delay().filter(|hold| !is_excluded_from_run || hold.on_hit != OnQuiet::Defer);
+    let delay = match deferred_until {
+        Some(until) => Some(Delay::for_best_hour(until, env.now)),
+        None => may_defer.then(|| Delay::for_blocklist(&decision).or_else(quiet_hours)).flatten(),
     };
 
     let trial = if deferred_until.is_none() { trial } else { None };
-    DecisionEffects {
-        decision,
-        contacts,
-        taken_units,
-        top_recommendation,
-        quiet_hold,
-        contact_summary,
-        trial,
-    }
+    DecisionEffects { decision, contacts, taken_units, top_recommendation, delay, contact_summary, trial }
 }
 
 /// Builds the list, before a randomised trial or a model withholds anything.

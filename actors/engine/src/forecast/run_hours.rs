@@ -1,7 +1,7 @@
 //! The quiet hours of a campaign run as a whole: those of a customer without attributes, in the tenant's zone.
 
 use crate::policy::candidate::{Candidate, Occasion};
-use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
+use crate::policy::quiet_hours::{Delay, QuietPeriods};
 use crate::policy::windows::quiet_until;
 use crate::state::Customer;
 use crate::state::revision::Revision;
@@ -16,7 +16,7 @@ use playbook::{Playbook, Timestamp};
 const MARGIN_MS_MAX: i64 = 10 * MINUTE_MS;
 
 /// The quiet hours that defer a run's messages. `None` for a run without a fixed channel.
-pub fn deferral_at(request: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> Option<QuietHold> {
+pub fn deferral_at(request: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> Option<Delay> {
     let zone = &playbook.tenant.zone;
     if *request.channel == *PREFERRED
         || playbook.quiet_hours.iter().all(|hours| quiet_until(hours, now, zone).is_none())
@@ -43,7 +43,7 @@ pub fn deferral_at(request: &DecisionRequest, playbook: &Playbook, now: Timestam
     };
 
     let periods = QuietPeriods::new(&anybody, zone.clone());
-    let mut holds = offers.into_iter().filter_map(|offer| periods.hold(&Candidate { offer, ..anybody }));
+    let mut holds = offers.into_iter().filter_map(|offer| periods.delay(&Candidate { offer, ..anybody }));
     holds.find(|hold| hold.on_hit == OnQuiet::Defer)
 }
 
@@ -54,7 +54,7 @@ pub fn wait_until(
     began_at: Timestamp,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    let QuietHold { until, expire_ms, .. } = deferral_at(request, playbook, now)?;
+    let Delay { until, expire_ms, .. } = deferral_at(request, playbook, now)?;
     let last_loss_at = until.plus_ms((expire_ms / 10).min(MARGIN_MS_MAX) - expire_ms);
 
     // A run that has begun to wait goes on waiting, instead of deferring messages with no time to spare.

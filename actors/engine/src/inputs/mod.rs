@@ -12,8 +12,8 @@ pub(crate) use event::{Event, EventOutcome};
 pub(crate) use response::{Response, ResponseTarget, TextReply};
 
 use crate::inputs::addresses::AddressLookups;
-use crate::state::Unit;
-use crate::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
+use crate::state::sending::parking::{Admission, Lane, ProbeGroup};
+use crate::state::{Unit, WaitReason};
 use learning::active::PlaybookState;
 use playbook::base::version::ClusterVersion;
 use playbook::{Name, OrderTemplate, Timestamp};
@@ -69,7 +69,7 @@ pub trait ChannelState: std::fmt::Debug {
     ///
     /// # Errors
     /// Why it has to wait.
-    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, Congestion>;
+    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, WaitReason>;
 
     /// Whether the node still expects the result of this attempt.
     fn is_outstanding(&self, key: &str, attempt: u32) -> bool;

@@ -14,12 +14,11 @@ use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::holds::{self, offer_hold_attributes};
-use crate::sending::deferral::Delay;
+use crate::policy::quiet_hours::Delay;
 use crate::sending::deferral::spreading::PausedWork;
 use crate::sending::send_and_retry::PendingRequest;
-use crate::state::NotSentCode;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
-use crate::state::{Deferral, JourneyInstance, UnsentMessage};
+use crate::state::{Deferral, JourneyInstance, NotSentCode, UnsentMessage};
 use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -202,7 +201,7 @@ impl JourneysMut<'_> {
         }
 
         // Decide for this offer alone, because the decision's reasons and quiet hours cover all offers.
-        let any_quiet_hold = decided.quiet_hold;
+        let any_delay = decided.delay;
         if step.arbitrates {
             let request = DecisionRequest { offer_filter, ..step_request };
             (_, decided) = self.decide_across_channels(&request, turn, &mut env);
@@ -214,16 +213,16 @@ impl JourneysMut<'_> {
             "outranked"
         };
 
-        if let Some(hold) = decided.quiet_hold
+        if let Some(hold) = decided.delay
             && (code == "quiet_hours" || retry_after_ms(code).is_some())
         {
             if hold.on_hit != OnQuiet::Defer {
                 return (NextAttempt::Never, Some(code.into()));
             }
-            return defer_attempt(instance, Delay::Quiet(hold), code, turn);
+            return defer_attempt(instance, hold, code, turn);
         }
 
-        let next = match any_quiet_hold.filter(|hold| hold.on_hit == OnQuiet::Defer) {
+        let next = match any_delay.filter(|hold| hold.on_hit == OnQuiet::Defer) {
             Some(hold) if hold.until < turn.now.plus_ms(hold.expire_ms) => NextAttempt::Delayed(hold.until),
             Some(hold) => NextAttempt::At(hold.until),
             None => retry_later,

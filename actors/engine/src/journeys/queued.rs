@@ -7,9 +7,9 @@ use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
-use crate::state::NotSentCode;
 use crate::state::{
-    Customer, DeferredRequest, DeliveryState, JourneyInstance, JourneyRef, MessageStepRef, WaitingMessage,
+    Customer, DeferredRequest, DeliveryState, JourneyInstance, JourneyRef, MessageStepRef, NotSentCode,
+    WaitingMessage,
 };
 use playbook::base::origin::Origin;
 use playbook::journeys::{Action, WaitCondition};

@@ -4,8 +4,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::at_most_once::AttemptClaim;
-use crate::state::NotSentCode;
-use crate::state::{Attempts, Order, OrderState, Retried, UnsentMessage};
+use crate::state::{Attempts, NotSentCode, Order, OrderState, Retried, UnsentMessage};
 use playbook::Name;
 use playbook::base::origin::Origin;
 

@@ -7,7 +7,7 @@ use crate::effects::TakenUnit;
 use crate::policy::candidate::{Candidate, Occasion};
 use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::checks::ContactPolicy;
-use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
+use crate::policy::quiet_hours::{Delay, QuietPeriods};
 use crate::policy::totals::required_quota_units;
 use crate::policy::windows::next_quiet_start;
 use crate::profile::segment::{CampaignSegment, compile_run_audience};
@@ -112,7 +112,7 @@ pub fn send_objections(
         let detail = format!("cap {} is used {} of {} times", usage.id, usage.used, usage.limit);
         object("cap", detail, usage.next_free_at);
     }
-    if let Some(hold) = policy.quiet.hold(candidate) {
+    if let Some(hold) = policy.quiet.delay(candidate) {
         let detail = "contacts of this kind are suppressed".to_owned();
         objections.push(Objection {
             code: "quiet_hours",
@@ -176,14 +176,14 @@ pub fn caps_matched(
 }
 
 /// The quiet hours that now stop a contact.
-pub fn quiet_hold(
+pub fn quiet_delay(
     contact: &Contact,
     customer: &Customer,
     playbook: &Playbook,
     now: Timestamp,
-) -> Option<QuietHold> {
+) -> Option<Delay> {
     let candidate = Candidate::from_contact(contact, customer, playbook, now);
-    QuietPeriods::new(&candidate, customer.zone(playbook, now)).hold(&candidate)
+    QuietPeriods::new(&candidate, customer.zone(playbook, now)).delay(&candidate)
 }
 
 /// The units of quotas that a journey's message consumes.

@@ -10,35 +10,35 @@ use playbook::Timestamp;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::contact_rules::{OnQuiet, QuietHours};
 
-/// Current quiet hours, and how a contact is handled during them.
+/// What keeps a contact from being sent now: quiet hours, a better hour, an unusable blocklist or a sending pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QuietHold {
+pub struct Delay {
     pub reason: WaitReason,
     pub on_hit: OnQuiet,
-    /// When the quiet hours end.
+    /// When it ends, or is checked again.
     pub until: Timestamp,
     /// How long a deferred contact may wait altogether.
     pub expire_ms: i64,
 }
 
-impl QuietHold {
-    /// The hold for a decision that withheld its offers because a blocklist was stale or unavailable.
+impl Delay {
+    /// The delay of a decision that withheld its offers because a blocklist was stale or unavailable.
     pub(crate) fn for_blocklist(decision: &Decision) -> Option<Self> {
         let after_ms =
             decision.withheld.iter().find_map(|withheld| blocklists::retry_after_ms(&withheld.code))?;
-        let hold = QuietHold {
+        let delay = Delay {
             reason: WaitReason::Blocklist,
             on_hit: OnQuiet::Defer,
             until: decision.at.plus_ms(after_ms),
             expire_ms: CONTACT_TTL_MS,
         };
-        decision.items.is_empty().then_some(hold)
+        decision.items.is_empty().then_some(delay)
     }
 
     /// Defers a contact to a better hour, from which it has the normal lifetime.
     pub(crate) fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
         let expire_ms = until.since_ms(now) + CONTACT_TTL_MS;
-        QuietHold { reason: WaitReason::BestHour, on_hit: OnQuiet::Defer, until, expire_ms }
+        Delay { reason: WaitReason::BestHour, on_hit: OnQuiet::Defer, until, expire_ms }
     }
 }
 
@@ -57,12 +57,12 @@ impl<'a> QuietPeriods<'a> {
     }
 
     /// The quiet hours that stop the candidate now. Of several rules, one that drops it is followed, or else the one that ends last.
-    pub fn hold(&self, candidate: &Candidate<'_>) -> Option<QuietHold> {
+    pub fn delay(&self, candidate: &Candidate<'_>) -> Option<Delay> {
         let drops = |hours: &QuietHours| hours.on_hit == OnQuiet::Drop && candidate.follows(Revision::R3);
         let matching = self.current.iter().filter(|(hours, _)| candidate.is_subject_to(&hours.matches));
         let (hours, _) = matching.max_by_key(|(hours, until)| (drops(hours), *until))?;
         let until = self.end_at(candidate, candidate.now)?;
-        Some(QuietHold {
+        Some(Delay {
             reason: WaitReason::QuietHours,
             on_hit: hours.on_hit,
             until,

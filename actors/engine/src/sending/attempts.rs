@@ -82,7 +82,7 @@ impl Attempts {
             self.next_at.max(not_before.unwrap_or(self.next_at)),
         );
 
-        match returned.and_then(WaitReason::congestion) {
+        match returned.filter(|reason| reason.is_congestion()) {
             Some(congestion) if turn.channels.is_some() => self.park(&report.contact_id, congestion, turn),
             Some(_) => {}
             None => self.last_error = Some(truncate_error(error)),

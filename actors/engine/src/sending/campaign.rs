@@ -12,8 +12,7 @@ use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::sending::SendingMut;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::state::NotSentCode;
-use crate::state::{Customer, DeferredRequest, Unit, WaitReason};
+use crate::state::{Customer, DeferredRequest, NotSentCode, Unit, WaitReason};
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
@@ -176,10 +175,9 @@ impl Customer {
 }
 
 fn deferred_until(decided: &DecisionEffects) -> Option<Timestamp> {
-    let quiet_hold = decided
-        .quiet_hold
-        .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && decided.decision.items.is_empty());
-    quiet_hold.map(|quiet_hold| quiet_hold.until)
+    let delay =
+        decided.delay.filter(|delay| delay.on_hit == OnQuiet::Defer && decided.decision.items.is_empty());
+    delay.map(|delay| delay.until)
 }
 
 fn is_unsendable(decision: &Decision, active: &PlaybookState) -> bool {

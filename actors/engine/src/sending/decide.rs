@@ -11,7 +11,7 @@ use crate::inputs::{Turn, UnitsLeft};
 use crate::measurement::outcome_counting::is_learning_channel;
 use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::quiet_hours::Delay;
 use crate::policy::totals::CONTACT_CAPACITY;
 use crate::sending::SendingMut;
 use crate::sending::send_and_retry::PendingRequest;
@@ -142,8 +142,8 @@ impl SendingMut<'_> {
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
 
         // A request that waits is recorded when it is given up.
-        let may_wait = pending.give_up_at.is_some()
-            || decided.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
+        let may_wait =
+            pending.give_up_at.is_some() || decided.delay.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
         let is_withheld = request.delivery.uses_outbox() && decision.items.is_empty() && !may_wait;
         let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
         let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
@@ -194,7 +194,7 @@ impl SendingMut<'_> {
         };
 
         if pending.request.delivery.uses_outbox() {
-            self.enqueue_decision(pending, &decision, decided.quiet_hold, turn, &mut effects);
+            self.enqueue_decision(pending, &decision, decided.delay, turn, &mut effects);
         } else if let Some(contact) =
             effects.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
         {
@@ -273,8 +273,7 @@ impl Customer {
             let is_outbound = request.direction == Direction::Outbound;
             env.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
             let decided = decide(self, playbook, &request, env);
-            let should_switch =
-                decided.quiet_hold.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
+            let should_switch = decided.delay.is_some_and(|delay| delay.on_hit == OnQuiet::SwitchChannel);
             if may_switch && should_switch {
                 channels = self.channels_instead_of(&request.channel, playbook).into_iter();
                 may_switch = false;
@@ -293,7 +292,7 @@ impl Customer {
         let rank = |decision: &Decision| {
             let is_unreachable =
                 decision.withheld.iter().any(|withheld| [NO_ADDRESS, BLOCKLISTED].contains(&&*withheld.code));
-            (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
+            (Delay::for_blocklist(decision).is_none(), is_unreachable)
         };
         let first = empty_results.into_iter().min_by_key(|(_, decided, _)| rank(&decided.decision));
         let (request, decided, address) = first.expect("a request has at least one channel");

@@ -6,9 +6,8 @@ use crate::rendering::links::{NO_LINKS_URL_DETAIL, lacks_links_url};
 use crate::sending::SendingMut;
 use crate::sending::at_most_once;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::NotSentCode;
 use crate::state::sending::wait_text;
-use crate::state::{Contact, OutboundContent, Retried, UnsentMessage, WaitReason};
+use crate::state::{Contact, NotSentCode, OutboundContent, Retried, UnsentMessage, WaitReason};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
@@ -142,8 +141,7 @@ impl SendingMut<'_> {
                 }
                 let mut env = self.decision_env(turn);
                 let (request, decided) = self.decide_across_channels(&rerouted, turn, &mut env);
-                let is_deferred =
-                    decided.quiet_hold.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+                let is_deferred = decided.delay.as_ref().is_some_and(|delay| delay.on_hit == OnQuiet::Defer);
                 if request.channel != rerouted.channel || (decided.decision.items.is_empty() && !is_deferred)
                 {
                     return None;

@@ -7,20 +7,18 @@ use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, send_objections};
 use crate::policy::holds::find_blocking_hold;
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::quiet_hours::Delay;
 use crate::sending::SendingMut;
+use crate::sending::deferral::deferring_quiet_hours;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::sending::deferral::{Delay, deferring_quiet_hours};
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::sending::unit_reuse::unit_limits;
-use crate::state::ContactState;
-use crate::state::NotSentCode;
 use crate::state::policy::contact_history::{ContactSubject, MESSAGE};
 use crate::state::sending::outbox::DeferredMessage;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::{
-    Contact, Customer, DeferredRequest, DeliveryState, MessageStepRef, Reservation, WaitReason,
-    WaitingMessage,
+    Contact, ContactState, Customer, DeferredRequest, DeliveryState, MessageStepRef, NotSentCode,
+    Reservation, WaitReason, WaitingMessage,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -35,7 +33,7 @@ pub(crate) struct MessageRoute {
     units: Vec<TakenUnit>,
     fallback_channels: Vec<Name>,
     give_up_at: Timestamp,
-    quiet_hold: Option<QuietHold>,
+    delay: Option<Delay>,
     /// When to check again, if a sending pause stops every usable channel.
     pub pause_check_at: Option<Timestamp>,
 }
@@ -93,10 +91,10 @@ impl SendingMut<'_> {
             let delay = if deferred.step.is_some() {
                 Delay::for_paused_step(check_at)
             } else {
-                Delay::Pause { check_at, wait_ms_max: 0 }
+                Delay::for_pause(check_at, 0)
             };
             let deferral = delay.plan(pending.since, pending.give_up_at, turn)?;
-            let paused = DeferredRequest::new(request.clone(), deferral).with_reason(delay.reason(), turn);
+            let paused = DeferredRequest::new(request.clone(), deferral).with_reason(delay.reason, turn);
             self.outbox_mut().defer(DeferredRequest { message: Some(deferred), ..paused });
             Ok(())
         });
@@ -158,8 +156,8 @@ impl SendingMut<'_> {
             objections.extend(address_objection.filter(|objection| retry_after_ms(objection.code).is_none()));
             let units = message_quota_units(&contact, self, playbook, turn.now);
             objections.extend(quota_objection(&units, turn));
-            let quiet_hold = deferring_quiet_hours(&objections, &contact, self, turn);
-            if !objections.is_empty() && quiet_hold.is_none() {
+            let delay = deferring_quiet_hours(&objections, &contact, self, turn);
+            if !objections.is_empty() && delay.is_none() {
                 let decisive = objections.iter().position(|objection| objection.on_hit.is_none());
                 last_objection = objections.swap_remove(decisive.unwrap_or(0));
                 continue;
@@ -174,11 +172,10 @@ impl SendingMut<'_> {
                 fallback_channels: channels[ix + 1..].to_vec(),
                 contact,
                 units,
-                quiet_hold,
+                delay,
             };
 
-            let would_expire =
-                quiet_hold.is_some_and(|hold| Delay::Quiet(hold).plan(turn.now, None, turn).is_err());
+            let would_expire = delay.is_some_and(|hold| hold.plan(turn.now, None, turn).is_err());
             if route.pause_check_at.is_none() && !would_expire {
                 return Ok(route);
             }
@@ -204,7 +201,7 @@ impl SendingMut<'_> {
             Some(Origin::Order { .. }) => route.pause_check_at.map(Delay::for_paused_step),
             _ => None,
         };
-        if let Some(delay) = route.quiet_hold.map(Delay::Quiet).or(pause) {
+        if let Some(delay) = route.delay.or(pause) {
             let request = DecisionRequest {
                 purpose: Some(Name::clone(&message.purpose)),
                 delivery: Delivery::OutboxNow,
@@ -214,7 +211,7 @@ impl SendingMut<'_> {
             let since = earlier.map_or(turn.now, |earlier| earlier.since);
             let deferral = delay.plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
 
-            let mut deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason(), turn);
+            let mut deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason, turn);
             deferred.message = Some(Box::new(DeferredMessage {
                 key: message.key.clone(),
                 journey: Name::clone(&message.subject),

@@ -2,11 +2,12 @@
 //!
 //! * Outbound messages are queued in the customer's outbox and retried from there (ADR 17):
 //!   `send_and_retry.rs`, `node/delivery/src/gateway.rs`.
+//! * One function without effects decides whether a message is sent, waits or is abandoned: `verdict.rs`.
 //! * Messages, orders and billing share one state machine of attempts: `attempts.rs`.
 //! * A record stores why it waits: `actors/engine/src/state/sending/wait.rs`.
 //! * One rule decides how long any message may wait: `deferral/mod.rs`.
 //! * Unsent and waiting messages are counted by origin; the delivery log is a view of contacts and the
-//!   outbox: `not_sent.rs`, `waiting_counts.rs`, `node/customers/src/deliveries.rs`.
+//!   outbox: `not_sent.rs`, `waiting/counts.rs`, `node/customers/src/deliveries.rs`.
 //! * A message is parked while its channel is busy or down (ADR 46): `deferral/parking.rs`,
 //!   `actors/src/serving/backlog.rs`, `actors/src/serving/region/unparking.rs`.
 //! * Addresses are looked up during a turn, and indexed before a message is sent (ADR 34): `addresses.rs`,
@@ -16,6 +17,7 @@ pub mod step_text;
 pub(crate) mod decide;
 pub mod campaign;
 pub mod send_and_retry;
+mod verdict;
 pub(crate) mod sending_order;
 pub mod deferral;
 pub(crate) mod message_refresh;
@@ -25,7 +27,6 @@ pub(crate) mod manual_resend;
 pub(crate) mod unit_reuse;
 pub(crate) mod not_sent;
 pub mod waiting;
-pub(crate) mod waiting_counts;
 pub mod at_most_once;
 pub mod attempts;
 pub mod addresses;

@@ -7,10 +7,9 @@ use crate::effects::facts::with_origin;
 use crate::effects::regulatory::MissedMessage;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::state::NotSentCode;
 use crate::state::{
-    Contact, DeferredRequest, Fact, FactFields, FactKind, JourneyInstance, OutboundContent, UnsentMessage,
-    WaitingMessage,
+    Contact, DeferredRequest, Fact, FactFields, FactKind, JourneyInstance, NotSentCode, OutboundContent,
+    UnsentMessage, WaitingMessage,
 };
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;

@@ -10,26 +10,22 @@ use crate::decision::objectives::best_hour;
 use crate::decision::reasons::main_reason::main_reason;
 use crate::effects::{Decision, Effects, OutboundMessage};
 use crate::inputs::Turn;
-use crate::policy::blocklists::retry_after_ms;
-use crate::policy::clearance::{arrival_deadline, check_audience, send_objections};
-use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::clearance::{arrival_deadline, check_audience};
+use crate::policy::holds::{contact_hold_attributes, customer_keys};
+use crate::policy::quiet_hours::Delay;
 use crate::sending::SendingMut;
-use crate::sending::at_most_once;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::sending::deferral::{Delay, deferring_quiet_hours};
 use crate::sending::dispatch_report::truncate_error;
 use crate::sending::unit_reuse::unit_limits;
-use crate::state::ContactState;
-use crate::state::NotSentCode;
+use crate::sending::verdict::Verdict;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::sending::parking::Admission;
 use crate::state::{
-    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, Retried, TraceEvent, UnsentMessage,
-    WaitReason, WaitingMessage,
+    Contact, ContactState, Deferral, DeferredRequest, DeliveryState, NotSentCode, OpenResponseWindow,
+    Retried, TraceEvent, UnsentMessage, WaitReason, WaitingMessage,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery};
-use playbook::base::hold::HoldAttributes;
+use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
@@ -59,15 +55,15 @@ impl SendingMut<'_> {
         &mut self,
         pending: &PendingRequest<'_>,
         decision: &Decision,
-        quiet_hold: Option<QuietHold>,
+        delay: Option<Delay>,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         let playbook = &turn.active.playbook;
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
-            if let Some(quiet_hold) = quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer) {
-                self.defer(pending, quiet_hold, decision, turn, effects);
+            if let Some(delay) = delay.filter(|delay| delay.on_hit == OnQuiet::Defer) {
+                self.defer(pending, delay, decision, turn, effects);
             } else if pending.give_up_at.is_some() {
                 // The caller of the first decision expects a message, so record that none is sent.
                 let code = main_reason(&decision.withheld, decision.basis);
@@ -104,14 +100,14 @@ impl SendingMut<'_> {
     fn defer(
         &mut self,
         pending: &PendingRequest<'_>,
-        quiet_hold: QuietHold,
+        delay: Delay,
         decision: &Decision,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         let delivery = Delivery::OutboxNow;
         let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
-        let deferral = match Delay::Quiet(quiet_hold).plan(pending.since, pending.give_up_at, turn) {
+        let deferral = match delay.plan(pending.since, pending.give_up_at, turn) {
             Ok(deferral) => deferral,
             Err(objection) => {
                 return self.abandon_request(
@@ -132,7 +128,7 @@ impl SendingMut<'_> {
             latest = latest.min(deferral.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
         }
 
-        let deferred = DeferredRequest::new(request, deferral).with_reason(quiet_hold.reason, turn);
+        let deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason, turn);
         self.defer_in_slot(deferred, latest, turn);
     }
 
@@ -164,111 +160,66 @@ impl SendingMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id) else {
             self.outbox_mut().take(contact_id);
             return;
         };
-
-        if !matches!(contact.state(turn.now), ContactState::Reserved | ContactState::Expired) {
-            // A receipt arrived before the adapter's result.
-            let contact = &contact.clone();
-            if let Some(message) = self.outbox_mut().take(contact_id)
-                && contact.sent_at.is_none()
-            {
-                let state = contact.state(turn.now).as_str();
-                let detail = format!("it was reported as {state} while it was queued");
-                let unsent = UnsentMessage::from_message(message, contact, state.into(), detail, turn.now);
-                self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, effects);
-            }
-            return;
-        }
-
-        if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
-            let detail = at_most_once::detail(message.last_error.as_deref());
-            let at = turn.now;
-            self.as_offers().record_maybe_presented(contact_id, at, turn);
-            return self.end_message(contact_id, NotSentCode::Doubtful, detail, turn, effects);
-        }
-
-        let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
-        if let Some(cancellation) = deadline.and_then(|deadline| deadline.cancellation.as_ref()) {
-            return self.end_message(
-                contact_id,
-                NotSentCode::RunEnded,
-                cancellation.reason.to_string(),
-                turn,
-                effects,
-            );
-        }
-
-        if turn.now >= message.give_up_at {
-            let last_error = message.description().unwrap_or("no response was received".into());
-            let detail = format!("it was not sent in time; {last_error}");
-            return self.end_message(contact_id, NotSentCode::Expired, detail, turn, effects);
-        }
-
         let is_decided_now =
             message.request.is_some() && effects.contacts.iter().any(|other| other.id == *contact_id);
-        let mut objections = Vec::new();
-        if !is_decided_now {
-            objections = send_objections(contact, self, playbook, turn.now);
-            let address_objection = self.address_objection(contact, turn);
-            match address_objection.as_ref().and_then(|objection| retry_after_ms(objection.code)) {
-                Some(after_ms) if objections.is_empty() => {
-                    return self.delay_message(
-                        contact_id,
-                        WaitReason::Blocklist,
-                        turn.now.plus_ms(after_ms),
-                        turn,
-                    );
+
+        match self.judge_message(message, contact, is_decided_now, turn) {
+            Verdict::Send(adapter) => {
+                if let Some(admission) = admission.or_else(|| self.admit_message(contact_id, turn))
+                    && self.refresh_message_text(contact_id, turn, effects)
+                {
+                    self.send_to_adapter(contact_id, admission, adapter, turn, effects);
                 }
-                Some(_) => {}
-                None => objections.extend(address_objection),
             }
+            Verdict::Wait(reason, until) => self.delay_message(contact_id, reason, until, turn),
+            Verdict::Pause(hold) => self.pause_message(contact_id, hold, turn),
+            Verdict::Defer(delay) => self.defer_for_quiet_hours(contact_id, delay, turn, effects),
+            Verdict::Abandon(code, detail) => {
+                if code == NotSentCode::Doubtful {
+                    self.as_offers().record_maybe_presented(contact_id, turn.now, turn);
+                }
+                self.end_message(contact_id, code, detail, turn, effects);
+            }
+            Verdict::Reported(state) => self.drop_reported_message(&contact.clone(), state, turn, effects),
         }
+    }
 
-        // A sending pause only delays a message that could otherwise leave.
-        if objections.is_empty()
-            && let Some(hold) = find_blocking_hold(contact, self, playbook, &turn.active.holds)
-        {
-            let paused = PausedWork {
-                key: contact_id,
-                request: message.request.as_deref(),
-                purpose: Some(&contact.purpose),
-                give_up_at: message.give_up_at,
-            };
-            let next_at = self.next_pause_check(hold, paused, turn);
-            if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-                message.update_attempts(turn.version, |attempts| {
-                    attempts.wait(WaitReason::Held, next_at);
-                    attempts.last_error = Some(truncate_error(&hold.description()));
-                });
-            }
-            return;
-        }
-
-        let Some(first) = objections.first() else {
-            let Some(adapter) = playbook.adapter(&contact.channel) else {
-                let detail = format!("channel {} has no adapter any more", contact.channel);
-                return self.end_message(contact_id, NotSentCode::NoAdapter, detail, turn, effects);
-            };
-            // A retry of a message that may have arrived asks nothing new.
-            if let Some(until) = self.question_gap_end(contact, turn).filter(|_| !message.is_doubtful()) {
-                return self.delay_message(contact_id, WaitReason::QuestionGap, until, turn);
-            }
-            if let Some(admission) = admission.or_else(|| self.admit_message(contact_id, turn))
-                && self.refresh_message_text(contact_id, turn, effects)
-            {
-                self.send_to_adapter(contact_id, admission, adapter, turn, effects);
-            }
-            return;
+    fn pause_message(&mut self, contact_id: &str, hold: &Hold, turn: Turn<'_>) {
+        let Some(message) = self.outbox.message(contact_id) else { return };
+        let paused = PausedWork {
+            key: contact_id,
+            request: message.request.as_deref(),
+            purpose: self.contacts.get(contact_id).map(|contact| &*contact.purpose),
+            give_up_at: message.give_up_at,
         };
+        let next_at = self.next_pause_check(hold, paused, turn);
 
-        match deferring_quiet_hours(&objections, contact, self, turn) {
-            Some(hold) => self.defer_for_quiet_hours(contact_id, hold, turn, effects),
-            None => self.end_message(contact_id, first.code.into(), first.detail.clone(), turn, effects),
+        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
+        message.update_attempts(turn.version, |attempts| {
+            attempts.wait(WaitReason::Held, next_at);
+            attempts.last_error = Some(truncate_error(&hold.description()));
+        });
+    }
+
+    fn drop_reported_message(
+        &mut self,
+        contact: &Contact,
+        state: ContactState,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        if let Some(message) = self.outbox_mut().take(&contact.id)
+            && contact.sent_at.is_none()
+        {
+            let detail = format!("it was reported as {} while it was queued", state.as_str());
+            let unsent =
+                UnsentMessage::from_message(message, contact, state.as_str().into(), detail, turn.now);
+            self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, effects);
         }
     }
 
@@ -277,18 +228,18 @@ impl SendingMut<'_> {
     fn defer_for_quiet_hours(
         &mut self,
         contact_id: &str,
-        hold: QuietHold,
+        delay: Delay,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.update_attempts(turn.version, |attempts| attempts.wait(hold.reason, hold.until));
-        if hold.until >= message.give_up_at {
+        message.update_attempts(turn.version, |attempts| attempts.wait(delay.reason, delay.until));
+        if delay.until >= message.give_up_at {
             // It expires at its own time, and is then listed with the gateway's last error.
             return;
         }
 
-        let give_up_at = match Delay::Quiet(hold).plan(turn.now, Some(message.give_up_at), turn) {
+        let give_up_at = match delay.plan(turn.now, Some(message.give_up_at), turn) {
             Ok(deferral) => deferral.give_up_at,
             Err(objection) => {
                 return self.end_message(contact_id, objection.code.into(), objection.detail, turn, effects);
@@ -297,9 +248,9 @@ impl SendingMut<'_> {
 
         if message.request.is_some()
             && !message.is_doubtful()
-            && let Some(deferred) = self.cancel_and_recover_request(contact_id, hold.until, turn, effects)
+            && let Some(deferred) = self.cancel_and_recover_request(contact_id, delay.until, turn, effects)
         {
-            let deferred = DeferredRequest { give_up_at, ..deferred }.with_reason(hold.reason, turn);
+            let deferred = DeferredRequest { give_up_at, ..deferred }.with_reason(delay.reason, turn);
             self.defer_in_slot(deferred, give_up_at, turn);
         }
     }
@@ -356,7 +307,7 @@ impl SendingMut<'_> {
             let deferred = DeferredRequest { next_at, ..deferred };
             return self.outbox_mut().defer(deferred.with_reason(WaitReason::Held, turn));
         }
-        if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
+        if let Some(wait) = Delay::for_blocklist(&decided.decision) {
             let deferred = DeferredRequest { next_at: wait.until.min(give_up_at), ..deferred };
             return self.outbox_mut().defer(deferred.with_reason(wait.reason, turn));
         }

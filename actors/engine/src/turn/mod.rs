@@ -24,7 +24,7 @@ pub mod decision_request;
 
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
-use crate::sending::waiting_counts::QueueState;
+use crate::sending::waiting::counts::QueueState;
 use crate::state::{Customer, Section};
 use crate::turn::identity::ownership::MergedCall;
 use crate::turn::outcome::Outcome;

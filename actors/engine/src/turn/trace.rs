@@ -54,7 +54,7 @@ impl Customer {
                     DispatchResult::NotSent { reason, .. } => {
                         // The gateway's own last error is more informative.
                         let keeps_earlier_error =
-                            report.return_reason().and_then(WaitReason::congestion).is_some()
+                            report.return_reason().is_some_and(WaitReason::is_congestion)
                                 && self.feedback.trace.steps_for(id).next().is_some();
                         (TraceEvent::NotSent, (!keeps_earlier_error).then(|| reason.clone()))
                     }

@@ -217,7 +217,7 @@ impl Results {
         result: &DispatchResult,
         returned: Option<WaitReason>,
     ) {
-        let is_parked = returned.and_then(WaitReason::congestion).is_some();
+        let is_parked = returned.is_some_and(WaitReason::is_congestion);
         let at = match result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => return,
             DispatchResult::NotSent { not_before: Some(at), .. } => retry.at.max(*at),

@@ -10,7 +10,8 @@ use crate::serving::metrics;
 use crate::serving::region::Region;
 use crate::serving::region::timers::{READ_TIMEOUT, READS_IN_FLIGHT, READS_PER_ROUND};
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::state::sending::parking::{Congestion, Lane, Place, ProbeGroup};
+use engine::state::sending::parking::{Lane, Place, ProbeGroup};
+use engine::state::sending::wait::WaitReason;
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use std::sync::Arc;
@@ -58,7 +59,7 @@ impl Region {
         parked.has_in_flight()
             || parked
                 .first_places()
-                .any(|(place, group)| self.find_room(place, group) != Err(Congestion::Down))
+                .any(|(place, group)| self.find_room(place, group) != Err(WaitReason::GatewayDown))
     }
 
     pub(super) fn take_parked(&self, now_ms: i64) -> Option<Unparking> {
@@ -91,7 +92,7 @@ impl Region {
         is_done
     }
 
-    fn find_room(&self, place: &Place, group: &ProbeGroup) -> Result<Room, Congestion> {
+    fn find_room(&self, place: &Place, group: &ProbeGroup) -> Result<Room, WaitReason> {
         let backlog = self.shared.backlog();
         backlog.find_room(&place.channel, place.lane, group, Urgency::Backlog, (self.shared.clock)())
     }

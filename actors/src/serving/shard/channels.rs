@@ -4,7 +4,8 @@ use crate::serving::backlog::{Room, Urgency};
 use crate::serving::shared::SharedState;
 use engine::forecast::run_hours;
 use engine::inputs::ChannelState;
-use engine::state::sending::parking::{Admission, Congestion, Lane, ProbeGroup};
+use engine::state::sending::parking::{Admission, Lane, ProbeGroup};
+use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::{Name, Playbook, Timestamp};
@@ -15,7 +16,7 @@ pub(super) struct TurnChannels<'a> {
     shared: &'a SharedState,
     command: &'a Command,
     now: Timestamp,
-    wait: Cell<Option<Congestion>>,
+    wait: Cell<Option<WaitReason>>,
 }
 
 impl<'a> TurnChannels<'a> {
@@ -24,11 +25,11 @@ impl<'a> TurnChannels<'a> {
     }
 
     /// Why the turn is to be discarded. That includes a run's turn that was under way when long quiet hours began.
-    pub fn find_wait(&self, outcome: &Outcome, playbook: &Playbook) -> Option<Congestion> {
+    pub fn find_wait(&self, outcome: &Outcome, playbook: &Playbook) -> Option<WaitReason> {
         let is_outlasted = outcome.has_new_unsent
             && matches!(self.command, Command::Decide(request)
                 if request.run.is_some() && run_hours::wait_until(request, playbook, self.now, self.now).is_some());
-        self.wait.get().or(is_outlasted.then_some(Congestion::Busy))
+        self.wait.get().or(is_outlasted.then_some(WaitReason::QueueFull))
     }
 
     fn is_from_scan(&self) -> bool {
@@ -46,14 +47,14 @@ impl<'a> TurnChannels<'a> {
         }
     }
 
-    fn find_room(&self, channel: &Name, lane: Lane, group: &ProbeGroup) -> Result<Room, Congestion> {
+    fn find_room(&self, channel: &Name, lane: Lane, group: &ProbeGroup) -> Result<Room, WaitReason> {
         let backlog = self.shared.backlog();
         let is_from_scan = self.is_from_scan();
         let urgency = match self.command {
             // Its room has been kept, but its group may have been unknown.
             Command::Unpark(place) if place.channel == *channel => {
                 return match backlog.with_breaker(channel, |breaker| breaker.probe_at(group, self.now)) {
-                    Some(probe_at) if self.now < probe_at => Err(Congestion::Down),
+                    Some(probe_at) if self.now < probe_at => Err(WaitReason::GatewayDown),
                     probe_at => Ok(probe_at.map_or(Room::Free, Room::Probe)),
                 };
             }
@@ -69,16 +70,18 @@ impl<'a> TurnChannels<'a> {
         let first_lane = backlog.parked.lock().first_lane(channel);
         // Behind an open breaker, what is parked can't leave either.
         if first_lane.is_some_and(yields_to) && !backlog.with_breaker(channel, |breaker| breaker.is_open()) {
-            return Err(Congestion::Busy);
+            return Err(WaitReason::QueueFull);
         }
         Ok(room)
     }
 }
 
 impl ChannelState for TurnChannels<'_> {
-    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, Congestion> {
+    fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, WaitReason> {
         let room = self.find_room(channel, lane, &group).inspect_err(|congestion| {
-            if self.is_from_scan() && (*congestion == Congestion::Busy || self.waits_for_gateway(channel)) {
+            if self.is_from_scan()
+                && (*congestion == WaitReason::QueueFull || self.waits_for_gateway(channel))
+            {
                 self.wait.set(Some(*congestion));
             }
         })?;

@@ -8,7 +8,8 @@ use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::ActiveCustomer;
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::state::sending::parking::Congestion;
+use engine::state::sending::wait::WaitReason;
+use engine::state::sending::wait_text::parked_sentence;
 use engine::turn::Command;
 use engine::turn::entry::EntryUpdate;
 use engine::turn::outcome::Outcome;
@@ -21,7 +22,7 @@ impl Shard {
         call: &CustomerCall,
         active: &ActiveCustomer,
         update: &EntryUpdate,
-        wait: Option<Congestion>,
+        wait: Option<WaitReason>,
     ) -> Result<Option<Outcome>, TurnError> {
         if let EntryUpdate::Save(snapshot) = update {
             if active.stored.is_none() && !self.may_create(call.creation)? {
@@ -31,7 +32,7 @@ impl Shard {
                 return Ok(Some(Outcome::refused("customer_too_large", too_large_message(snapshot.len()))));
             }
         }
-        Ok(wait.map(|congestion| Outcome::refused(CHANNEL_BUSY, congestion.as_str())))
+        Ok(wait.and_then(parked_sentence).map(|sentence| Outcome::refused(CHANNEL_BUSY, sentence)))
     }
 
     /// Fails if the customer may have been erased since the call began.

@@ -26,7 +26,8 @@ use actors::serving::slow_calls::SlowCalls;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
 use engine::sending::campaign::CHANNEL_BUSY;
-use engine::state::sending::parking::Congestion;
+use engine::state::sending::wait::WaitReason;
+use engine::state::sending::wait_text::parse_parked;
 use engine::turn::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
@@ -195,8 +196,8 @@ impl Router {
             match &response.reply {
                 // Owners of every release send this as a reply.
                 Reply::Refused(refusal) if refusal.code == CHANNEL_BUSY => {
-                    match Congestion::from_name(&refusal.detail) {
-                        Some(Congestion::Down) => Err(CallError::GATEWAY_DOWN),
+                    match parse_parked(&refusal.detail) {
+                        Some(WaitReason::GatewayDown) => Err(CallError::GATEWAY_DOWN),
                         _ => Err(CallError::CHANNEL_BUSY),
                     }
                 }

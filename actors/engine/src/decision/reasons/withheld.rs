@@ -85,7 +85,7 @@ impl WithheldCounts {
             let ends_at = cap_free_at.map(|at| cx.policy.quiet.end_at(candidate, at).unwrap_or(at));
             self.count("cap", Some(cap), ends_at, offers);
         }
-        if let Some(hold) = cx.policy.quiet.hold(candidate) {
+        if let Some(hold) = cx.policy.quiet.delay(candidate) {
             self.count("quiet_hours", None, Some(hold.until), offers);
         }
         self.next_free_at = [self.next_free_at, cx.policy.free_at(candidate)].into_iter().flatten().min();

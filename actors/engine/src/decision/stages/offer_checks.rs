@@ -9,7 +9,7 @@ use crate::decision::script::check_text;
 use crate::decision::stages::{extras, trigger};
 use crate::effects::CapUse;
 use crate::policy::holds::offer_hold_attributes;
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::quiet_hours::Delay;
 use crate::rendering::localiser::Localiser;
 use crate::state::Revision;
 use playbook::Name;
@@ -203,7 +203,7 @@ impl<'a> DecisionContext<'a> {
         if let Some(cap_ix) = self.policy.full_caps(candidate).next() {
             return Some(ExclusionReason::Cap(cap_ix));
         }
-        self.policy.quiet.hold(candidate).map(|hold| ExclusionReason::QuietHours(hold.until))
+        self.policy.quiet.delay(candidate).map(|hold| ExclusionReason::QuietHours(hold.until))
     }
 
     pub(crate) fn lacks_contact_capacity(&self, offer: &Offer) -> bool {
@@ -247,11 +247,11 @@ impl<'a> DecisionContext<'a> {
     }
 
     /// The quiet hours that delay this request, taken from the first valid, requested offer that is subject to any.
-    pub fn quiet_hold(&self) -> Option<QuietHold> {
+    pub fn quiet_delay(&self) -> Option<Delay> {
         if self.policy.quiet.current.is_empty() {
             return None;
         }
-        self.requested_offers().find_map(|offer| self.policy.quiet.hold(&self.candidate(offer)))
+        self.requested_offers().find_map(|offer| self.policy.quiet.delay(&self.candidate(offer)))
     }
 
     /// The valid offers that the request includes.

@@ -8,43 +8,31 @@ pub(crate) mod questions;
 pub(crate) mod spreading;
 
 use crate::inputs::Turn;
-use crate::policy::clearance::{Objection, quiet_hold};
-use crate::policy::quiet_hours::QuietHold;
+use crate::policy::clearance::{Objection, quiet_delay};
+use crate::policy::quiet_hours::Delay;
 use crate::sending::SendingMut;
-use crate::state::NotSentCode;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
-use crate::state::{Contact, Customer, Deferral, DeferredRequest, Retried, Wait, WaitReason};
+use crate::state::{Contact, Customer, Deferral, DeferredRequest, NotSentCode, Retried, Wait, WaitReason};
 use playbook::Timestamp;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 
-/// What keeps a message from being sent now.
-#[derive(Clone, Copy)]
-pub(crate) enum Delay {
-    /// Quiet hours, a better hour or an unusable blocklist.
-    Quiet(QuietHold),
-    /// A sending pause, which extends the message's limit to `wait_ms_max`.
-    Pause { check_at: Timestamp, wait_ms_max: i64 },
-}
-
 impl Delay {
-    /// A step outlasts a long pause, so that its journey keeps its order and spacing.
-    pub fn for_paused_step(check_at: Timestamp) -> Self {
-        Delay::Pause { check_at, wait_ms_max: SENDING_DELAY_MS_MAX }
+    /// A sending pause, which lets the message wait for at least `wait_ms`.
+    pub(crate) fn for_pause(check_at: Timestamp, wait_ms: i64) -> Self {
+        Delay { reason: WaitReason::Held, on_hit: OnQuiet::Defer, until: check_at, expire_ms: wait_ms }
     }
 
-    pub fn reason(self) -> WaitReason {
-        match self {
-            Delay::Quiet(hold) => hold.reason,
-            Delay::Pause { .. } => WaitReason::Held,
-        }
+    /// A step outlasts a long pause, so that its journey keeps its order and spacing.
+    pub(crate) fn for_paused_step(check_at: Timestamp) -> Self {
+        Delay::for_pause(check_at, SENDING_DELAY_MS_MAX)
     }
 
     /// Plans the wait of a message that was first due at `since`. `earlier_limit` is its expiry so far, if it has one.
     ///
     /// # Errors
     /// The message would expire first.
-    pub fn plan(
+    pub(crate) fn plan(
         self,
         since: Timestamp,
         earlier_limit: Option<Timestamp>,
@@ -52,26 +40,22 @@ impl Delay {
     ) -> Result<Deferral, Objection> {
         let expired = |detail: &str| Objection::new(NotSentCode::Expired, detail);
 
-        match self {
-            Delay::Quiet(hold) => {
-                let limit = turn.now.plus_ms(hold.expire_ms);
-                let give_up_at = limit.min(earlier_limit.unwrap_or(limit));
-
-                if hold.until >= give_up_at {
-                    return Err(expired("quiet hours last longer than it may wait"));
-                }
-                Ok(Deferral { since, next_at: hold.until, give_up_at })
+        // A pause can only extend the limit, and any other delay can only shorten it.
+        if self.reason == WaitReason::Held {
+            let limit = since.plus_ms(self.expire_ms);
+            let give_up_at = limit.max(earlier_limit.unwrap_or(limit));
+            if turn.now >= give_up_at {
+                return Err(expired("sending was paused for longer than it may wait"));
             }
-            Delay::Pause { check_at, wait_ms_max } => {
-                let limit = since.plus_ms(wait_ms_max);
-                let give_up_at = limit.max(earlier_limit.unwrap_or(limit));
-
-                if turn.now >= give_up_at {
-                    return Err(expired("sending was paused for longer than it may wait"));
-                }
-                Ok(Deferral { since, next_at: check_at.min(give_up_at), give_up_at })
-            }
+            return Ok(Deferral { since, next_at: self.until.min(give_up_at), give_up_at });
         }
+
+        let limit = turn.now.plus_ms(self.expire_ms);
+        let give_up_at = limit.min(earlier_limit.unwrap_or(limit));
+        if self.until >= give_up_at {
+            return Err(expired("quiet hours last longer than it may wait"));
+        }
+        Ok(Deferral { since, next_at: self.until, give_up_at })
     }
 }
 
@@ -103,9 +87,9 @@ pub(crate) fn deferring_quiet_hours(
     contact: &Contact,
     customer: &Customer,
     turn: Turn<'_>,
-) -> Option<QuietHold> {
+) -> Option<Delay> {
     if objections.is_empty() || objections.iter().any(|objection| objection.on_hit != Some(OnQuiet::Defer)) {
         return None;
     }
-    quiet_hold(contact, customer, &turn.active.playbook, turn.now)
+    quiet_delay(contact, customer, &turn.active.playbook, turn.now)
 }

@@ -6,8 +6,8 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::state::sending::parking::{Admission, Congestion, Lane, Place, ProbeGroup};
-use crate::state::{Attempts, Retried};
+use crate::state::sending::parking::{Admission, Lane, Place, ProbeGroup};
+use crate::state::{Attempts, Retried, Wait, WaitReason};
 use playbook::{Name, Timestamp};
 
 /// The shortest time between two polls. Jitter may double it.
@@ -45,9 +45,9 @@ impl Attempts {
         is_outstanding
     }
 
-    pub fn park(&mut self, key: &str, congestion: Congestion, turn: Turn<'_>) {
+    pub fn park(&mut self, key: &str, congestion: WaitReason, turn: Turn<'_>) {
         self.time_out();
-        self.status.wait = congestion.into();
+        self.status.wait = Wait::parked(congestion);
         self.next_at = self.give_up_at.unwrap_or_else(|| next_poll(key, turn.now));
     }
 }

@@ -28,16 +28,6 @@ impl Lane {
     }
 }
 
-playbook::string_enum! {
-    /// Why a channel takes no message now. Peers and [earlier records](crate::state::sending::wait_text) have the text, so it must never
-    /// change. Since `ClusterVersion::V4`.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub enum Congestion {
-        Busy = "it waited for room in its channel's queue",
-        Down = "it waited for its gateway to recover",
-    }
-}
-
 /// A place in a backlog. Since `ClusterVersion::V4`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {

@@ -1,6 +1,5 @@
 //! Why a message, request, order or billing instruction waits, and until when. The code that decides a wait records it.
 
-use crate::state::sending::parking::Congestion;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -38,13 +37,9 @@ impl WaitReason {
         matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InFlight)
     }
 
-    /// The congestion of the channel that it stands for.
-    pub fn congestion(self) -> Option<Congestion> {
-        match self {
-            WaitReason::QueueFull => Some(Congestion::Busy),
-            WaitReason::GatewayDown => Some(Congestion::Down),
-            _ => None,
-        }
+    /// Whether the channel takes no message now, so that one is parked.
+    pub fn is_congestion(self) -> bool {
+        matches!(self, WaitReason::QueueFull | WaitReason::GatewayDown)
     }
 }
 
@@ -71,18 +66,13 @@ impl Wait {
         Wait { reason, until: Some(until) }
     }
 
+    pub fn parked(reason: WaitReason) -> Self {
+        debug_assert!(reason.is_congestion(), "only its channel unparks a message");
+        Wait { reason, until: None }
+    }
+
     pub fn is_parked(self) -> bool {
         self.until.is_none()
-    }
-}
-
-impl From<Congestion> for Wait {
-    fn from(congestion: Congestion) -> Self {
-        let reason = match congestion {
-            Congestion::Busy => WaitReason::QueueFull,
-            Congestion::Down => WaitReason::GatewayDown,
-        };
-        Wait { reason, until: None }
     }
 }
 

@@ -4,14 +4,17 @@
 //! module reads or writes them.
 
 use crate::state::sending::attempts::Attempts;
-use crate::state::sending::parking::Congestion;
 use crate::state::{AttemptStatus, DeliveryState, Wait, WaitReason};
 use playbook::Name;
 
 /// Why the queue returns an attempt that could not start in time.
 pub const TOO_LATE: &str = "it waited too long for capacity on its channel";
 
-/// A parked record has the name of its [`Congestion`] instead.
+/// Those of a parked record. Peers of every release also get them, when a scan's turn is discarded.
+const PARKED_SENTENCES: [(WaitReason, &str); 2] = [
+    (WaitReason::QueueFull, "it waited for room in its channel's queue"),
+    (WaitReason::GatewayDown, "it waited for its gateway to recover"),
+];
 const SENTENCES: [(WaitReason, &str); 6] = [
     (WaitReason::GatewayDown, "the gateway has failed several times in a row"),
     (WaitReason::QueueFull, "too many messages wait for their gateways"),
@@ -31,11 +34,20 @@ pub(crate) fn parse(text: &str) -> Option<WaitReason> {
     SENTENCES.into_iter().find(|(_, sentence)| *sentence == text).map(|(reason, _)| reason)
 }
 
+/// `None` unless the reason [is congestion](WaitReason::is_congestion).
+pub fn parked_sentence(reason: WaitReason) -> Option<&'static str> {
+    PARKED_SENTENCES.into_iter().find(|(other, _)| *other == reason).map(|(_, sentence)| sentence)
+}
+
+pub fn parse_parked(text: &str) -> Option<WaitReason> {
+    PARKED_SENTENCES.into_iter().find(|(_, sentence)| *sentence == text).map(|(reason, _)| reason)
+}
+
 impl Attempts {
     /// The sentence of its wait, or else its last error.
     pub fn description(&self) -> Option<Name> {
         let Wait { reason, until } = self.status.wait;
-        let parked = reason.congestion().filter(|_| until.is_none()).map(Congestion::as_str);
+        let parked = parked_sentence(reason).filter(|_| until.is_none());
         parked.or(sentence(reason)).map(Name::from).or_else(|| self.last_error.clone())
     }
 }
@@ -43,12 +55,12 @@ impl Attempts {
 /// The status and the last error of a record that stores no status. All its attempts count as failures.
 pub(super) fn read_status(stored: &Attempts<Option<AttemptStatus>>) -> (AttemptStatus, Option<Name>) {
     let is_in_flight = stored.state == DeliveryState::InFlight;
-    let parked = stored.last_error.as_deref().and_then(Congestion::from_name).map(Wait::from);
+    let parked = stored.last_error.as_deref().and_then(parse_parked).map(Wait::parked);
     // Once it is unparked, its error must not mark it as parked again.
     let error = parked.and_then(|wait| sentence(wait.reason)).map(Name::from).or(stored.last_error.clone());
 
     let (reason, error) = match error.as_deref().map(parse) {
-        Some(Some(reason)) if reason.congestion().is_none() => (reason, None),
+        Some(Some(reason)) if !reason.is_congestion() => (reason, None),
         Some(reason) if !is_in_flight => (reason.unwrap_or(WaitReason::Retry), error),
         _ => (WaitReason::InFlight, error),
     };

@@ -4,11 +4,10 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::NotSentCode;
 use crate::state::journey::MERGED;
 use crate::state::profile::merges::{DisplacedInstance, MergeSide, MergedWork, Rival, SendProgress, WorkId};
 use crate::state::{
-    Customer, DeferredRequest, JourneyInstance, JourneyRef, Order, UnsentMessage, WaitingMessage,
+    Customer, DeferredRequest, JourneyInstance, JourneyRef, NotSentCode, Order, UnsentMessage, WaitingMessage,
 };
 use playbook::base::msgpack;
 use playbook::base::origin::Origin;

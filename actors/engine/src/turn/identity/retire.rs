@@ -5,10 +5,8 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::ContactState;
-use crate::state::NotSentCode;
 use crate::state::profile::merges::MERGES_MAX;
-use crate::state::{Customer, DeferredRequest, MergeStage};
+use crate::state::{ContactState, Customer, DeferredRequest, MergeStage, NotSentCode};
 use crate::turn::Reply;
 use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;

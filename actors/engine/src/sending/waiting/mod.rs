@@ -1,10 +1,12 @@
 //! Lists pending messages and why each is waiting.
 //!
-//! Reads only the stored customer, and guesses only for records from before `ClusterVersion::V5`. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
+//! Reads only the stored customer. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
+
+pub(crate) mod counts;
+mod guesses;
 
 use crate::effects::outbound::ORDER;
 use crate::policy::clearance::send_objections;
-use crate::policy::windows::quiet_until;
 use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::orders::billing::PendingInstruction;
@@ -106,23 +108,6 @@ impl Customer {
         }
     }
 
-    /// Quiet hours and pauses have no sentence.
-    fn guess_message_wait(
-        &self,
-        message: &WaitingMessage,
-        contact: &Contact,
-        playbook: &Playbook,
-        now: Timestamp,
-    ) -> WaitReason {
-        match message.wait_reason() {
-            WaitReason::InFlight if message.attempts > 0 => WaitReason::InFlight,
-            _ if self.awaits_quiet_hours_end(contact, playbook, now) => WaitReason::QuietHours,
-            WaitReason::Retry if message.attempts == 0 => WaitReason::Held,
-            _ if message.attempts == 0 => WaitReason::QuietHours,
-            reason => reason,
-        }
-    }
-
     /// Whether quiet hours are the only objection to sending the contact now.
     pub(crate) fn awaits_quiet_hours_end(
         &self,
@@ -132,23 +117,6 @@ impl Customer {
     ) -> bool {
         let objections = send_objections(contact, self, playbook, now);
         !objections.is_empty() && objections.iter().all(|objection| objection.on_hit == Some(OnQuiet::Defer))
-    }
-
-    fn guess_request_wait(
-        &self,
-        deferred: &DeferredRequest,
-        playbook: &Playbook,
-        now: Timestamp,
-    ) -> WaitReason {
-        let zone = self.zone(playbook, now);
-        let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
-        match playbook.best_hour {
-            _ if deferred.awaits_blocklist => WaitReason::Blocklist,
-            _ if is_quiet || deferred.message.is_some() => WaitReason::QuietHours,
-            Some(_) => WaitReason::BestHour,
-            None if deferred.request.run.is_some() => WaitReason::RunRate,
-            None => WaitReason::QuietHours,
-        }
     }
 
     fn pending_request(
