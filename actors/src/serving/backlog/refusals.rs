@@ -18,7 +18,7 @@ struct Entry {
     is_changed: bool,
 }
 
-/// The refusals since the gateway last accepted a message of the run from this node.
+/// The refusals since the gateway last accepted a message of the run from this node. Since `ClusterVersion::V6`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusals {
     pub accepted_at: Option<Timestamp>,

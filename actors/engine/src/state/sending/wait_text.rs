@@ -67,3 +67,14 @@ pub(super) fn read_status(stored: &Attempts<Option<AttemptStatus>>) -> (AttemptS
     let wait = parked.filter(|_| !is_in_flight).unwrap_or(Wait::new(reason, stored.next_at));
     (AttemptStatus { wait, failures: stored.count, has_failed: stored.count > 0 }, error)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_sentences_of_parked_records_are_read() {
+        let released = ["it waited for room in its channel's queue", "it waited for its gateway to recover"];
+        assert_eq!(released.map(parse_parked), [Some(WaitReason::QueueFull), Some(WaitReason::GatewayDown)]);
+    }
+}
