@@ -77,7 +77,7 @@ async fn exchange_counts(
     }
 
     let now_ms = (core.clock)().ms();
-    let partition = format!("refusals/{run}");
+    let partition = partition_of(run);
     let row = Row {
         partition: partition.clone(),
         key: core.options.node_id.clone(),
@@ -93,6 +93,11 @@ async fn exchange_counts(
     let rows = core.store.rows(RowRange::all(&partition), now_ms).await?;
     let others = rows.iter().filter(|row| row.key != core.options.node_id);
     Ok(others.map(|row| serde_json::from_slice(&row.value)).collect::<Result<_, _>>()?)
+}
+
+/// Since `ClusterVersion::V6`.
+fn partition_of(run: &str) -> String {
+    format!("refusals/{run}")
 }
 
 /// Adds the other nodes' refusals that began after the last acceptance on any node. On 200 nodes, a hundred have always just had a refusal
