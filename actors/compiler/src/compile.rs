@@ -25,6 +25,7 @@ mod extras;
 mod relations;
 mod purchases;
 mod lasts;
+mod replaces;
 pub(crate) mod orders;
 mod order_texts;
 mod messages;

@@ -55,12 +55,21 @@ pub struct Extras {
     pub is_kept_from_learning: bool,
     /// How long a sale makes an owner: 0 if it makes none, or [`FOREVER_MS`].
     pub lasts_ms: i64,
+    /// Set by `replaces: family`.
+    pub replacement: Option<Replacement>,
     /// Its entry in `catalogues`.
     pub catalogue: Option<Name>,
     /// Whether that is a table. A row's title is literal, and a cut of its price applies to open presentations.
     pub is_table_row: bool,
     /// A row's value before its price was inserted, for a sale at another price.
     pub value_by_price: Option<Formula>,
+}
+
+/// An offer takes the place of the product of its family that the customer owns.
+#[derive(Clone, Debug, Default)]
+pub struct Replacement {
+    /// The tags that the values in the family read, and on which the offer's added value may therefore depend.
+    pub family_tags: Arc<[TagNumber]>,
 }
 
 /// `lasts: forever`
@@ -127,6 +136,7 @@ impl Extras {
             accepted_by: _,
             is_kept_from_learning: _,
             lasts_ms: _,
+            replacement: _,
             catalogue: _,
             is_table_row: _,
             value_by_price: _,

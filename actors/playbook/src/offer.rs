@@ -150,6 +150,20 @@ impl Offer {
         self.extras.as_ref().map_or(0, |extras| extras.lasts_ms)
     }
 
+    /// Whether it is worth only what it adds to the product of its family that the customer owns.
+    #[inline]
+    pub fn replaces_family(&self) -> bool {
+        self.extras.as_ref().is_some_and(|extras| extras.replacement.is_some())
+    }
+
+    /// The tags that its value may reveal.
+    pub fn value_tags(&self) -> impl Iterator<Item = crate::TagNumber> {
+        let replacement = self.extras.as_ref().and_then(|extras| extras.replacement.as_ref());
+        let replaced =
+            replacement.into_iter().flat_map(|replacement| replacement.family_tags.iter().copied());
+        self.value.iter().flat_map(Formula::reads_tags).chain(replaced)
+    }
+
     /// Its entry in `catalogues`.
     pub fn catalogue(&self) -> Option<&Name> {
         self.extras.as_ref()?.catalogue.as_ref()

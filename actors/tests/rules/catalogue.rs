@@ -154,6 +154,9 @@ fn offer(rng: &mut SeededRng, n: u64, offers: u64, text: &mut String) {
             ", content: {default: {t: \"{{ t.a0 }}\", u: \"{{ t.s0 }}\"}, sms: {t: \"{{ t.a0 | 'x' }}\"}}",
         ]));
     }
+    if text[text.rfind("{id:").unwrap_or(0)..].contains("family") && apart.happens_percent(35) {
+        text.push_str(", replaces: family");
+    }
     if !rules.is_empty() {
         write!(text, ", rules: {{{}}}", rules.join(", ")).expect("text");
     }
@@ -459,6 +462,11 @@ pub fn customer(rng: &mut SeededRng, name: u64, playbook: &Arc<Playbook>) -> Sub
         if rng.happens_percent(40) {
             subject.event("bought", &[("what", Value::Text(product.into()))]);
         }
+    }
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
+    for _ in 0..apart.below(4) {
+        let owned = &playbook.offers[apart.below(playbook.offers.len() as u64) as usize];
+        subject.event("bought", &[("what", Value::Text(owned.id.to_string()))]);
     }
     subject.consent("enrichment", "any", ConsentState::Granted);
     for _ in 0..3 {

@@ -25,10 +25,10 @@ const OUTCOMES: &str = "outcomes:
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct CountEntry {
+pub struct CountEntry {
     outcome: Option<String>,
     amount: Option<f64>,
-    counts: Vec<Count>,
+    pub counts: Vec<Count>,
     segments: Vec<String>,
     experiment_arm: Option<String>,
     partner: Option<String>,
@@ -38,18 +38,18 @@ struct CountEntry {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Count {
+pub struct Count {
     kind: String,
     id: String,
     group: String,
     day: String,
-    what: String,
+    pub what: String,
     first: bool,
-    total: Option<f64>,
+    pub total: Option<f64>,
     chance: Option<f64>,
 }
 
-fn count_entries(facts: &[Fact]) -> Vec<CountEntry> {
+pub fn count_entries(facts: &[Fact]) -> Vec<CountEntry> {
     let (bodies, personal) = encode(facts);
     decode::<CountEntry>(&bodies, &personal).expect("readable").into_iter().map(|fact| fact.body).collect()
 }

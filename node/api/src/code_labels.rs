@@ -69,6 +69,7 @@ pub fn reason(code: &str) -> String {
         "best_hour" => "waits for the customer's best send time",
         "holdout" => "in the control group",
         "no_value" => "no value for the active KPI",
+        "no_upgrade" => "no upgrade of the product that the customer owns",
         "not_finite" => "its score is not a number",
         "family_max" => "outranked within its family",
         "cap_in_list" => "higher-ranked offers use the rest of a cap",

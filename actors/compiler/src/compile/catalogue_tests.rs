@@ -36,6 +36,21 @@ fn a_cell_overrides_its_default_and_an_empty_one_takes_it() {
 }
 
 #[test]
+fn a_retention_offer_inherits_no_replaces() {
+    let playbook = PLAYBOOK.replace("lasts: forever", "replaces: family");
+    let table =
+        "id,price,kind,replaces\nplan,9,,\nadd-on,3,,nothing\nstay,7,retention,\nswap,7,retention,family\n";
+    let compiled = compile_table(&playbook, table).unwrap();
+
+    for playbook in [from_canonical(&compiled.canonical, &Dictionary::default()).unwrap(), compiled.playbook]
+    {
+        let replaces =
+            ["plan", "add-on", "stay", "swap"].map(|id| playbook.offer(id).unwrap().replaces_family());
+        assert_eq!(replaces, [true, false, false, true]);
+    }
+}
+
+#[test]
 fn an_error_names_its_row_and_column() {
     for (table, expected) in [
         ("id,price\r\n\r\na,1\r\nb,cheap\r\n", "shop.csv:4: column price: `cheap` is not a number"),

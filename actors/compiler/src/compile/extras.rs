@@ -158,6 +158,7 @@ pub fn extras(
         },
         accepted_by,
         lasts_ms: raw.lasts.as_ref().and_then(|text| super::lasts::lasts_ms(text, label, cx)).unwrap_or(0),
+        replacement: super::replaces::replacement(offer, raw, label, cx),
         catalogue: raw.catalogue.as_ref().map(|catalogue| cx.intern(&catalogue.id)),
         is_table_row: offer.is_table_row(),
         value_by_price: value_by_price.and_then(|text| cx.cached_formula(&text.value)).cloned(),

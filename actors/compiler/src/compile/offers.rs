@@ -112,6 +112,7 @@ pub fn offers(
     }
 
     relations::link(source, &mut offers, cx);
+    super::replaces::link(&mut offers);
     purchases::check_affinities(source, &offers, &mut affinities, dependencies.partners, cx);
     (offers, affinities)
 }

@@ -11,6 +11,7 @@ use crate::text::{DiagnosticSink, FILE_BYTES_MAX, FilePosition, Node, NodeKind, 
 use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
 use playbook::fields::BRACE;
+use playbook::offer::OfferKind;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 
@@ -127,7 +128,14 @@ impl Catalogue {
     /// Marks an offer as one of this catalogue.
     pub(crate) fn adopt(&self, mut offer: Offer) -> Offer {
         let membership = Membership { id: self.id.value.clone(), is_table: self.from.is_none() };
-        offer.extras.get_or_insert_default().catalogue = Some(membership);
+        let is_retention =
+            offer.kind.as_ref().is_some_and(|kind| kind.value == OfferKind::Retention.as_str());
+        let extras = offer.extras.get_or_insert_default();
+
+        // A discount that keeps a customer is cheaper than their plan, so the defaults' `replaces` would withhold it from all who need it.
+        let is_own_cell = |text: &Text| membership.is_table && text.at.file != self.id.at.file;
+        extras.replaces.take_if(|text| is_retention && !is_own_cell(text));
+        extras.catalogue = Some(membership);
         offer
     }
 

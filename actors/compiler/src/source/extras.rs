@@ -5,6 +5,7 @@ use super::declare::maps;
 use super::orders::{ORDER_TEXT, OrderText};
 use super::{Located, Text};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -60,6 +61,8 @@ maps! {
         /// How long a sale [makes an owner](../holdings.md#sales): a duration, or `forever`. Owners can't buy it again.
         lasts: Option<Text> as omitted = Text, title("duration") => "0s";
         catalogue: Option<Membership> as omitted;
+        /// `family`: it [takes the place](#plans-that-replace-each-other) of the product of its family that the customer owns, and is worth only the difference.
+        replaces: Option<Text> as omitted = OneOf(&["family", "nothing"]), since(ClusterVersion::V6) => "nothing";
     }
 
     ACCEPTED_BY: AcceptedBy {

@@ -413,3 +413,32 @@ fn finite(node: &Node) -> Option<f64> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::text::{DiagnosticSink, VersionLimit, read_all};
+    use playbook::base::version::ClusterVersion;
+    use std::cell::RefCell;
+
+    fn needs_newer_version(text: &str, version: ClusterVersion) -> bool {
+        let limit = VersionLimit::PerLine { file: 0, versions: [version; 2].into() };
+        let mut sink = DiagnosticSink::default().with_limit(limit);
+        let nodes = read_all(&[("a.yaml".to_owned(), text.to_owned())], &mut sink);
+
+        let sink = RefCell::new(sink);
+        crate::source::read(&nodes, &sink);
+        sink.into_inner().reported.iter().any(|diagnostic| diagnostic.code == "needs_version")
+    }
+
+    #[test]
+    fn new_keys_and_new_lists_wait_for_their_version() {
+        for (text, is_new) in [
+            ("channels: {sms: {kind: http, retry: {status: 402}}}", false),
+            ("channels: {sms: {kind: http, retry: [{status: 402}]}}", true),
+            ("offers: [{id: plan, replaces: family}]", true),
+        ] {
+            assert_eq!(needs_newer_version(text, ClusterVersion::V5), is_new, "{text}");
+            assert!(!needs_newer_version(text, ClusterVersion::V6), "{text}");
+        }
+    }
+}

@@ -34,7 +34,7 @@ impl ConversationMut<'_> {
                 channel: Name::clone(&target.channel),
                 direction: target.direction,
                 ends_at: None,
-                shown: target.price.map(|price| vec![(Name::clone(&target.offer), price)]),
+                shown: target.price.clone().map(|price| vec![(Name::clone(&target.offer), price)]),
             }),
             ..Response::to_contact("", ResponseKind::Accepted, at.max(target.decided_at.plus_ms(1)))
         };
@@ -56,7 +56,7 @@ impl ConversationMut<'_> {
             decision_id: target.decision_id.as_str().into(),
             channel: Some(Name::clone(&target.channel)),
             line: bonus.and_then(|bonus| bonus.line.clone()),
-            price: target.price.map_or(offer.price, |price| price.amount),
+            price: target.price.as_ref().map_or(offer.price, |price| price.amount),
             plan: self.plans.presented_terms(&target.decision_id, &offer.id).cloned(),
         };
         let cause = OrderCause {

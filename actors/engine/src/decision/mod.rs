@@ -28,6 +28,7 @@ pub mod stages {
     pub mod place;
     pub(crate) mod trigger;
     pub(crate) mod fit;
+    pub(crate) mod replacement;
     pub(crate) mod purchasable;
 }
 

@@ -3,7 +3,7 @@
 //! Counts customers one at a time, then reports likely problems. A pure function of customers, playbook and time.
 
 use crate::decision::context::DecisionContext;
-use crate::decision::ranking::arbitration::value_from_inputs;
+use crate::decision::ranking::arbitration::own_value;
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{extras, relations};
@@ -221,7 +221,7 @@ impl Preflight {
             let offer = &playbook.offers[ix as usize];
             let result = results_by_formula
                 .entry(index.values.formula_of[&ix])
-                .or_insert_with(|| value_from_inputs(&inputs.with_offer(offer), offer));
+                .or_insert_with(|| own_value(&inputs.with_offer(offer), offer));
             self.counts[ix as usize].not_finite += u64::from(*result == Err(ExclusionReason::NotFinite));
         }
 

@@ -3,7 +3,6 @@
 //! They are credited to the customer's report groups in the turn's own facts, so any consumer computes exact sums. For exposure,
 //! see `command::assignment`.
 
-use crate::decision::ranking::arbitration;
 use crate::effects::Effects;
 use crate::effects::facts::{self, Occurrence};
 use crate::inputs::{Event, Response, Turn};
@@ -14,11 +13,9 @@ use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
 use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership};
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
-use crate::state::{
-    Charge, Contact, Customer, Fact, FactFields, JourneyInstance, Order, ReportOutcome, Sale,
-};
+use crate::state::{Charge, Contact, Fact, FactFields, JourneyInstance, Order, ReportOutcome, Sale};
 use playbook::base::day::Day;
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::Direction;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
@@ -79,7 +76,7 @@ impl MeasurementMut<'_> {
         response: &Response,
         (id, impression_channel): (&Name, &Name),
         contact: Option<&Contact>,
-        accepted_price: Option<f64>,
+        sale_value: Option<f64>,
         code: Option<InternedStr>,
         turn: Turn<'_>,
     ) -> Fact {
@@ -149,10 +146,7 @@ impl MeasurementMut<'_> {
         let reaction = ReportOutcome { worth: cost.map_or(0.0, |cost| -cost), ..ReportOutcome::new(&metric) };
         counts.extend(self.credit_response(context, reaction, turn));
 
-        if is_accepted
-            && let Some(amount) =
-                offer.and_then(|offer| self.offer_value(offer, channel, accepted_price, turn))
-        {
+        if let Some(amount) = sale_value.filter(|value| offer.is_some() && is_plausible(value)) {
             let metric = format!("kpi:{}", playbook.kpi).into();
             let value = ReportOutcome { amount: Some(amount), ..ReportOutcome::new(&metric) };
             counts.extend(self.credit_response(context, value, turn));
@@ -378,21 +372,6 @@ impl MeasurementMut<'_> {
     }
 }
 
-impl Customer {
-    /// The value in the active KPI of selling an offer at this price.
-    pub(crate) fn offer_value(
-        &self,
-        offer: &Offer,
-        channel: &Name,
-        price: Option<f64>,
-        turn: Turn<'_>,
-    ) -> Option<f64> {
-        let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);
-        let inputs = self.decision_rule_inputs(&request, turn).with_offer(offer);
-        arbitration::value_at_price(&inputs, offer, price).filter(is_plausible)
-    }
-}
-
 /// The stages that `kind`, just received, is the first to prove. Receipts may be missing, and come in any order.
 fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
     use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen, Sent};
@@ -431,7 +410,7 @@ fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
     [at, turn.now].map(|at| Day::from_timestamp(at, &turn.active.playbook.tenant.zone))
 }
 
-fn is_plausible(amount: &f64) -> bool {
+pub(crate) fn is_plausible(amount: &f64) -> bool {
     amount.abs() <= AMOUNT_MAX
 }
 

@@ -5,6 +5,7 @@
 use crate::effects::LoggedDecision;
 use crate::inputs::response::Presentation;
 use crate::inputs::{Response, ResponseTarget};
+use crate::state::{AddedValue, Revision};
 use crate::state::{Customer, PresentedPrice, TopRecommendation};
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
@@ -89,7 +90,10 @@ impl Customer {
             channel: Name::clone(&recommendation.channel),
             direction: Direction::Inbound,
             ends_at: None,
-            shown: recommendation.price.map(|price| vec![(Name::clone(&recommendation.offer), price)]),
+            shown: recommendation
+                .price
+                .clone()
+                .map(|price| vec![(Name::clone(&recommendation.offer), price)]),
         });
         response.presentation.clone().or(from_state)
     }
@@ -114,10 +118,11 @@ pub(crate) struct ResponseWindow {
 impl From<&LoggedDecision> for Presentation {
     fn from(logged: &LoggedDecision) -> Self {
         let decision = &logged.decision;
-        let prices = decision
-            .items
-            .iter()
-            .map(|item| (Name::clone(&item.offer), PresentedPrice { amount: item.price }));
+        let prices = decision.items.iter().map(|item| {
+            let added_value = (Revision(logged.revision) >= Revision::R6)
+                .then_some(AddedValue { amount: item.value, kpi: None });
+            (Name::clone(&item.offer), PresentedPrice { amount: item.price, added_value })
+        });
         Presentation {
             at: decision.at,
             channel: Name::clone(&decision.channel),

@@ -5,7 +5,9 @@
 use crate::effects::Effects;
 use crate::inputs::{Response, ResponseTarget, Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
+use crate::measurement::results::is_plausible;
 use crate::offers::acceptance::OrderPath;
+use crate::offers::presented_price::AcceptedPrice;
 use crate::offers::response_window::REPEATED;
 use crate::orders::{OrderCause, OrdersMut};
 use crate::state::{AcceptedTerms, Customer, JourneyRef, LedgerEntry, OrderBound, Sale, Target};
@@ -39,18 +41,13 @@ impl OrdersMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let playbook = &*turn.active.playbook;
         let mut sale = purchase.sale;
         let terms = &sale.terms;
         if self.orders().for_acceptance(&terms.decision_id, &terms.offer).is_some() {
             return;
         }
         // A purchase that has already happened keeps its value, even if its reward fails.
-        let valued_offer = playbook.offer(&terms.offer).filter(|_| reached_target.is_none());
-        let value = valued_offer.and_then(|offer| {
-            self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), terms.price, turn)
-        });
-        sale.value = value.map(|value| (Name::clone(&playbook.kpi), value));
+        sale.value = sale.value.take().filter(|_| reached_target.is_none());
         sale.stock = effects.units.taken.iter().map(|taken| taken.unit.clone()).collect();
         if let Some(LedgerEntry::Issued(plan)) = effects.plans.first() {
             sale.issued_plan = Some(Name::clone(&plan.terms.instance));
@@ -123,15 +120,20 @@ impl Customer {
         let is_from_step = origin.as_ref().is_some_and(|origin| origin.step().is_some());
         let mut path = self.find_order_path(id, presented_at, is_from_step, turn)?;
 
+        let terms = self.accepted_terms(response, target, turn)?;
+        let price = AcceptedPrice { paid: terms.price, presented: self.presented_price(response, target) };
+        let channel = terms.channel.clone().unwrap_or_default();
+        let value = playbook.offer(id).and_then(|offer| self.sale_value(offer, &channel, &price, turn));
+
         let sale = Sale {
-            terms: self.accepted_terms(response, target, turn)?,
+            terms,
             accepted_at,
             by: response.by,
             contact_id: target.contact.clone(),
             origin,
             journeys: std::mem::take(&mut path.journeys),
             order: None,
-            value: None,
+            value: value.filter(is_plausible).map(|value| (Name::clone(&playbook.kpi), value)),
             offer_cost: acceptance_cost(offer, contact).unwrap_or(0.0),
             is_void: false,
             stock: Vec::new(),
@@ -157,7 +159,7 @@ impl Customer {
         let plan = self.plans.presented_terms(decision_id, offer).cloned();
         let price = match &plan {
             Some(plan) => Some(plan.price()),
-            None => self.accepted_price(response, target, turn),
+            None => self.accepted_price(response, target, turn).paid,
         };
         Some(AcceptedTerms {
             offer: Name::clone(offer),

@@ -63,11 +63,12 @@ impl SendingMut<'_> {
         let channel =
             self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
         let position = self.funnel_position(response, offer, target.contact.as_deref());
-        let price = if response.kind == ResponseKind::Accepted {
-            self.accepted_price(response, target, turn)
-        } else {
-            None
-        };
+        let sold = (response.kind == ResponseKind::Accepted).then(|| playbook.offer(offer)).flatten();
+        let sale_value = sold.and_then(|sold| {
+            let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
+            let channel = contact.map_or(&channel, |contact| &contact.channel);
+            self.sale_value(sold, channel, &self.accepted_price(response, target, turn), turn)
+        });
 
         let update = target
             .contact
@@ -141,7 +142,7 @@ impl SendingMut<'_> {
                 response,
                 (offer, &channel),
                 contact,
-                price,
+                sale_value,
                 void_reason,
                 turn,
             );

@@ -92,7 +92,7 @@ pub(crate) use fact::{Fact, FactFields, FactKind};
 pub(crate) use journey::{JourneyInstance, Journeys};
 pub(crate) use measurement::results::ReportOutcome;
 pub(crate) use offers::plans::{LedgerEntry, PlanTerms, Plans};
-pub(crate) use offers::recommendations::{PresentedOffer, PresentedPrice, TopRecommendation};
+pub(crate) use offers::recommendations::{AddedValue, PresentedOffer, PresentedPrice, TopRecommendation};
 pub(crate) use offers::targets::Target;
 pub(crate) use orders::order::{JourneyRef, Order, OrderState};
 pub(crate) use orders::sales::{AcceptedTerms, OrderBound, Sale};

@@ -42,7 +42,7 @@ impl Revision {
     /// They lower unsold offers, and leave out the tags that follow the age of a purchase. A replay reads its decision's own table.
     /// Offerings take only live prices that charge. A replay reads its decision's own version of the catalogue.
     pub const R5: Revision = Revision(5);
-    /// Release 0.7. It decides like `R5`.
+    /// Release 0.7. It decides like `R5`, and knows offers that replace an owned product.
     pub const R6: Revision = Revision(6);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -60,6 +60,8 @@ pub struct ValueIndex {
     pub formulas: u32,
     /// The formula number of each `varying` offer.
     pub formula_of: HashMap<u32, u32>,
+    /// Whether any offer [replaces](Offer::replaces_family) others. The rows have its whole value.
+    pub has_replacements: bool,
     /// All offers, the most valuable first.
     pub rows: Rows,
     /// By offer: its row's ceiling, or infinity if it has affinities or a varying value. Empty if most offers have.
@@ -124,6 +126,7 @@ impl ValueIndex {
 
         ValueIndex {
             rows,
+            has_replacements: offers.iter().any(Offer::replaces_family),
             plain_ceilings: ceilings.into(),
             extreme,
             non_positive,

@@ -27,6 +27,7 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
     ]),
     ("Product", "Its size, and how it relates to what the customer owns", &[
         ("lasts", "A buyer owns it for", "Such as 30 days, or forever. Owners can't buy it again."),
+        ("replaces", "Replaces", "For a plan, choose its family. It is then offered only as an upgrade, and is worth the difference."),
         ("requires", "Customer owns all of", IDS_HINT),
         ("follows", "Customer owns or accepted one of", IDS_HINT),
         ("excludes", "Customer owns none of", IDS_HINT),

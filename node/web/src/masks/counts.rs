@@ -148,7 +148,7 @@ impl TagMask {
 /// The tags that decide whether a customer gets an offer.
 pub fn reads_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
     let rules = offer.rules();
-    rules.flat_map(Rule::reads_tags).chain(offer.value.iter().flat_map(|value| value.reads_tags()))
+    rules.flat_map(Rule::reads_tags).chain(offer.value_tags())
 }
 
 #[cfg(test)]

@@ -98,7 +98,7 @@ impl TagMask {
                     .exact_row(ix as u32)
                     .any(|(feature, _)| affinity.features[feature as usize].tag.is_some_and(hides)),
                 weights.flat_map(|weight| weight.when.reads_tags()).any(hides),
-                offer.value.iter().flat_map(|value| value.reads_tags()).any(hides),
+                offer.value_tags().any(hides),
             ]
         });
         let factors = [PROPENSITY, CONTEXT_WEIGHT, VALUE].into_iter();

@@ -7,6 +7,7 @@ use crate::decision::price_plan::PlanInputs;
 use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::ranking::presented::find_displaced;
 use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::stages::replacement::OwnedPlans;
 use crate::decision::stages::{place, relations};
 use crate::effects::CapUse;
 use crate::profile::context::DecisionInputs;
@@ -277,10 +278,10 @@ pub fn score(
     Ok(ScoredOffer { ix, propensity, context_weight, value, lever, priority })
 }
 
-/// V: the offer's value in units of the active KPI, or 0 if it has no value formula.
+/// V: the offer's value in units of the active KPI, less that of the product that it replaces. 0 if it has no value formula.
 ///
 /// # Errors
-/// Fails if an input of the formula is missing, or the formula divides by zero or overflows.
+/// Fails if an input of the formula is missing, the formula divides by zero or overflows, or the offer is no upgrade.
 pub fn value(cx: &DecisionContext<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     value_from_inputs(&cx.inputs.with_offer(offer), offer)
 }
@@ -294,6 +295,15 @@ pub(crate) fn check_one(cx: &DecisionContext<'_>, ix: usize) -> Result<(), Exclu
 
 /// Like [`value`], for `inputs` that already refer to the offer.
 pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
+    let value = own_value(inputs, offer)?;
+    if value > 0.0 && offer.replaces_family() {
+        return OwnedPlans::in_family(&offer.family, inputs).added_value(offer, value);
+    }
+    Ok(value)
+}
+
+/// The result of the offer's value formula, whatever the offer replaces.
+pub(crate) fn own_value(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
     let inputs = PlanInputs::new(offer, formula, inputs);
     let reason = || {
@@ -302,11 +312,11 @@ pub fn value_from_inputs(inputs: &DecisionInputs<'_>, offer: &Offer) -> Result<f
     formula.value(&inputs).ok_or_else(reason)
 }
 
-/// Like [`value_from_inputs`], for a sale. Only the value of a table's row follows the price that is paid.
+/// Like [`own_value`], for a sale. Only the value of a table's row follows the price that is paid.
 pub(crate) fn value_at_price(inputs: &DecisionInputs<'_>, offer: &Offer, price: Option<f64>) -> Option<f64> {
     match (offer.extras.as_ref().and_then(|extras| extras.value_by_price.as_ref()), price) {
         (Some(formula), Some(price)) => formula.value(&PlanInputs::with_price(inputs, price)),
-        _ => value_from_inputs(inputs, offer).ok(),
+        _ => own_value(inputs, offer).ok(),
     }
 }
 

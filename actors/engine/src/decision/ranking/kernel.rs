@@ -84,6 +84,8 @@ struct Scratch {
     marked: Bits,
     /// The cached result of each value formula.
     values: Vec<ValueBound>,
+    /// The offers that would replace an owned product. The index has no bound of their value, so each is scored exactly.
+    upgrades: Vec<u32>,
     /// Per offer: the approximate sum of the terms that were added by postings. Empty if there are none.
     posting_sums: Vec<f32>,
     /// Per offer: its approximate log-odds without affinities. Empty if these are just the priors.
@@ -261,6 +263,7 @@ impl Scratch {
         }
         self.survivors.reset(offers);
         self.held_out.reset(offers);
+        self.upgrades.clear();
         self.values.clear();
         self.values.resize(index.values.formulas as usize, ValueBound::Unevaluated);
         self.context.clear();

@@ -5,7 +5,7 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::rescore_by_effect;
-use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score};
+use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score, value};
 use crate::decision::ranking::propensity::PropensityModel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::relations;
@@ -91,6 +91,13 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
         && passes(Layer::Eligible)
         && passes(Layer::Applicable)
         && extras.is_none_or(|extras| relations::check(&extras.relations, &inputs).is_ok())
+        && !is_outgrown(cx, offer)
+}
+
+/// Whether the customer has since got a plan that the offer would not upgrade.
+fn is_outgrown(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
+    offer.replaces_family()
+        && matches!(value(cx, offer), Err(ExclusionReason::NotDearer(_) | ExclusionReason::NothingAdded(_)))
 }
 
 /// Whether the offer may be shown to a customer who has come to us. Exclusive campaigns and control groups do not hide it, and neither

@@ -9,6 +9,7 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
+use crate::decision::stages::replacement;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
 use crate::effects::{Basis, CapUse, Decision};
 use crate::rendering::localiser::Localiser;
@@ -398,7 +399,10 @@ fn describe_exclusion(
                 (Some(_), Ok(value)) => value.to_string(),
             },
         ),
-        _ => describe_extras_exclusion(cx, offer, reason),
+        _ => match replacement::describe(reason, &cx.inputs) {
+            Some((needed, actual)) => mismatch(needed, actual),
+            None => describe_extras_exclusion(cx, offer, reason),
+        },
     }
 }
 

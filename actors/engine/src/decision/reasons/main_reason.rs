@@ -18,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason for each code that a decision reports.
-const REASONS: [ExclusionReason; 50] = [
+const REASONS: [ExclusionReason; 51] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -64,6 +64,7 @@ const REASONS: [ExclusionReason; 50] = [
     ExclusionReason::QuietHours(Timestamp::MIN),
     ExclusionReason::Holdout,
     ExclusionReason::NoValue,
+    ExclusionReason::NotDearer(0),
     ExclusionReason::NotFinite,
     ExclusionReason::BestHour(Timestamp::MIN),
     ExclusionReason::BetterLater,

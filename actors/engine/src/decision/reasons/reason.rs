@@ -104,6 +104,12 @@ pub enum ExclusionReason {
     Holdout,
     /// The offer has no positive value in the active KPI.
     NoValue,
+    /// The owned product at this playbook index, which the offer would replace, costs as much or more.
+    NotDearer(usize),
+    /// That product is worth as much or more.
+    NothingAdded(usize),
+    /// That product's value is unknown.
+    ReplacedValueUnknown(usize),
     /// The offer's score is not finite.
     NotFinite,
     /// Better offers of the same family have reached `family_max`.
@@ -189,6 +195,9 @@ impl ExclusionReason {
             ExclusionReason::QuietHours(_) => (DecisionStage::QuietHours, "quiet_hours"),
             ExclusionReason::Holdout => (DecisionStage::Holdout, "holdout"),
             ExclusionReason::NoValue => (DecisionStage::Score, "no_value"),
+            ExclusionReason::NotDearer(_)
+            | ExclusionReason::NothingAdded(_)
+            | ExclusionReason::ReplacedValueUnknown(_) => (DecisionStage::Score, "no_upgrade"),
             ExclusionReason::NotFinite => (DecisionStage::Score, "not_finite"),
             ExclusionReason::FamilyMax => (DecisionStage::Diversity, "family_max"),
             ExclusionReason::Rival(_) => (DecisionStage::Diversity, "rival_in_list"),

@@ -41,10 +41,22 @@ pub struct PresentedOffer {
 }
 
 /// An offer's price in one decision.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PresentedPrice {
     /// `None` if the offer was presented without a price.
     pub amount: Option<f64>,
+    /// Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_value: Option<AddedValue>,
+}
+
+/// What an offer that replaces a product was worth when it was presented. By its acceptance, the customer may own it and not the other.
+/// Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AddedValue {
+    pub amount: f64,
+    /// `None` if it comes from the decision log, which does not name the KPI.
+    pub kpi: Option<Name>,
 }
 
 /// When and where an offer was presented.

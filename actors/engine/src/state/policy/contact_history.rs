@@ -8,6 +8,7 @@ mod history;
 mod packed_contacts;
 mod summary;
 
+use crate::state::AddedValue;
 use crate::state::ContactState;
 use crate::state::encoding::records::{Field, Reader, Writer, as_msgpack, record, variants};
 use crate::state::offers::recommendations::PresentedPrice;
@@ -97,7 +98,8 @@ record!(Contact {
     sent_at, receipts, origin, charge, price, matched_caps, response_window_ms, line, provider, units,
 });
 record!(Charge { parts, cost } optional { offer_cost });
-record!(PresentedPrice {} optional { amount });
+record!(PresentedPrice {} optional { amount, added_value });
+record!(AddedValue { amount } optional { kpi });
 variants!(Direction { Inbound = 0, Outbound = 1 });
 as_msgpack!(Origin, Unit);
 

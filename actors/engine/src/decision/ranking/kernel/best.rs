@@ -68,6 +68,7 @@ pub fn drop_not_finite(
             }
         }
     }
+    scratch.upgrades.iter().for_each(|offer| scratch.marked.insert(*offer));
     scratch.marked.intersect(&scratch.survivors);
     if scratch.marked.is_empty() {
         return;

@@ -37,10 +37,30 @@ pub struct Visit {
 }
 
 /// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.
-///
+pub fn find_candidates(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &Bits,
+    top_k: usize,
+) -> bool {
+    if scratch.upgrades.is_empty() {
+        return find_by_bounds(cx, index, scratch, remaining, top_k);
+    }
+
+    // By its whole value, an upgrade would raise the floor above offers that outrank it.
+    let mut others = remaining.clone();
+    scratch.upgrades.iter().for_each(|offer| others.remove(*offer));
+    let is_exhaustive = find_by_bounds(cx, index, scratch, &others, top_k);
+
+    let upgrades = scratch.upgrades.iter().filter(|offer| remaining.contains(**offer));
+    scratch.candidates.extend(upgrades.map(|&offer| Candidate { offer, ceiling: f32::INFINITY }));
+    is_exhaustive
+}
+
 /// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
 /// is skipped without computing its sum.
-pub fn find_candidates(
+fn find_by_bounds(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &mut Scratch,

@@ -2,15 +2,17 @@
 
 use super::{Scratch, ValueBound};
 use crate::decision::context::DecisionContext;
-use crate::decision::ranking::arbitration::value;
+use crate::decision::ranking::arbitration::own_value;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::stages::replacement::{OwnedPlans, owned_offers};
 use fearless_simd::dispatch;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::index::bits::{Bits, OfferSet};
 use playbook::layers::Layer;
 use playbook::offer::Offer;
+use std::collections::BTreeSet;
 
 /// The offers that a stage excludes, unless an earlier one has.
 #[derive(Clone, Copy)]
@@ -137,18 +139,61 @@ pub fn drop_without_value(
         for offer in scratch.marked.iter() {
             let bound = &mut scratch.values[index.values.formula_of[&offer] as usize];
             if *bound == ValueBound::Unevaluated {
-                *bound = ValueBound::from_result(value(cx, &cx.inputs.playbook.offers[offer as usize]));
+                let offer = &cx.inputs.playbook.offers[offer as usize];
+                *bound = ValueBound::from_result(own_value(&cx.inputs.with_offer(offer), offer));
             }
             if let ValueBound::Excluded(reason) = *bound {
-                if scratch.survivors.contains(offer) {
-                    withheld.record_indefinite(reason, 1);
-                }
-                observe(reason, Excluded::Offer(offer));
-                scratch.survivors.remove(offer);
-                scratch.held_out.remove(offer);
+                exclude(offer, reason, [&mut scratch.survivors, &mut scratch.held_out], withheld, observe);
             }
         }
     }
+    if index.values.has_replacements {
+        find_upgrades(cx, index, scratch, withheld, observe);
+    }
+}
+
+/// Drops the offers that would replace an owned product and add nothing, and lists the others in `upgrades`.
+fn find_upgrades(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut WithheldCounts,
+    observe: &mut impl Observer,
+) {
+    let offers = &cx.inputs.playbook.offers;
+    for family in BTreeSet::from_iter(owned_offers(&cx.inputs).map(|ix| &offers[ix].family)) {
+        let mut owned = None;
+        for &ix in index.families.find_all(offers, |offer| &offer.family, family) {
+            let offer = &offers[ix as usize];
+            if !(scratch.survivors.contains(ix) || scratch.held_out.contains(ix)) || !offer.replaces_family()
+            {
+                continue;
+            }
+
+            let owned = owned.get_or_insert_with(|| OwnedPlans::in_family(family, &cx.inputs));
+            match own_value(&cx.inputs.with_offer(offer), offer)
+                .and_then(|value| owned.added_value(offer, value))
+            {
+                Ok(_) => scratch.upgrades.push(ix),
+                Err(reason) => {
+                    exclude(ix, reason, [&mut scratch.survivors, &mut scratch.held_out], withheld, observe);
+                }
+            }
+        }
+    }
+}
+
+fn exclude(
+    offer: u32,
+    reason: ExclusionReason,
+    [survivors, held_out]: [&mut Bits; 2],
+    withheld: &mut WithheldCounts,
+    observe: &mut impl Observer,
+) {
+    withheld.record_indefinite(reason, usize::from(survivors.contains(offer)));
+    observe(reason, Excluded::Offer(offer));
+    survivors.remove(offer);
+    held_out.remove(offer);
 }
 
 /// Applies a check of caps or quiet hours to one offer of each class, and removes the classes that fail from `remaining`. `on_removed`
