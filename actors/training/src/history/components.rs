@@ -6,6 +6,8 @@ use super::neighbours::{self, Neighbour};
 use super::sample::HistorySample;
 use learning::binary_features::CUSTOMERS_MIN;
 use learning::history::{WEIGHTS_MAX, dilution, is_repeatable, recency, repeat_inputs};
+use playbook::Name;
+use std::collections::HashMap;
 
 /// The positions in [`Scores`].
 pub(super) const POPULARITY: usize = 0;
@@ -21,6 +23,8 @@ pub(super) const COMPONENTS: usize = 10;
 
 /// The neighbours that an offer's regression tries.
 const REGRESSED_NEIGHBOURS: usize = 8;
+/// The plans of its family that it tries too, if the offer replaces them.
+const REGRESSED_PLANS: usize = 12;
 /// Bounds the factor by which few remaining customers raise an offer's rate of sales.
 const OWNER_SHARE_MAX: f32 = 0.9;
 
@@ -71,11 +75,21 @@ impl<'a> Components<'a> {
         }
 
         let offer_count = buyers[..tags.len()].iter().filter(|buyers| buyers.len() >= CUSTOMERS_MIN).count();
+        let families = commonest_by_family(sample, &buyers);
         let offer = |(ix, mut neighbours): (usize, Vec<Neighbour>)| {
             let buyers: &[(u32, Bought)] = &buyers[ix];
             let causes = neighbours.iter().filter(|neighbour| neighbour.is_cause);
-            let products =
+            let mut products =
                 Vec::from_iter(causes.take(REGRESSED_NEIGHBOURS).map(|neighbour| neighbour.product));
+
+            // Plans exclude each other, so they share too few buyers to be neighbours. Yet the current plan best predicts the next.
+            let own = &sample.playbook.offers[ix];
+            if own.replaces_family() {
+                let plans = &families[&own.family];
+                products.retain(|product| !plans.contains(product));
+                products.extend(plans.iter().filter(|plan| **plan as usize != ix));
+            }
+
             let rows = Rows::draw(sample, ix as u32, buyers);
             let regression = rows
                 .map(|rows| rows.regress(&tags[ix].candidates, &products, offer_count))
@@ -212,6 +226,21 @@ fn basket(purchases: &[(u32, impl AsRef<[i32]>)], end: i32) -> Vec<Bought> {
         })
     });
     before_end.collect()
+}
+
+/// The offers of each family that have the most buyers.
+fn commonest_by_family<'a>(
+    sample: &'a HistorySample,
+    buyers: &[Vec<(u32, Bought)>],
+) -> HashMap<&'a Name, Vec<u32>> {
+    let mut families = HashMap::<_, Vec<u32>>::new();
+    for (offer, ix) in sample.playbook.offers.iter().zip(0..) {
+        let members = families.entry(&offer.family).or_default();
+        let count = buyers[ix as usize].len();
+        members.insert(members.partition_point(|other| buyers[*other as usize].len() >= count), ix);
+        members.truncate(REGRESSED_PLANS);
+    }
+    families
 }
 
 fn transpose(offers: &[OfferComponents], product_count: usize) -> Vec<Vec<(u32, f32)>> {
