@@ -135,6 +135,29 @@ pub struct HistoryReport {
     /// Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<ReportDetails>,
+    /// Since `ClusterVersion::V6`. `None` if nothing was held out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub served: Option<ServedReport>,
+}
+
+/// Since `ClusterVersion::V6`: the test on the latest purchases, of lists that follow the playbook's values, `replaces` and `family_max`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ServedReport {
+    pub model: ServedHits,
+    /// By recent revenue.
+    pub best_sellers: ServedHits,
+    /// The model's `listed_revenue` without `family_max`.
+    pub uncapped_revenue: f64,
+    /// Whether the model hits more revenue than best sellers, beyond chance.
+    pub is_better: bool,
+}
+
+/// Since `ClusterVersion::V6`. Revenue is per customer, and that of an upgrade is the difference.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ServedHits {
+    pub rates: HitRates,
+    pub first_revenue: f64,
+    pub listed_revenue: f64,
 }
 
 /// Since `ClusterVersion::V5`.
@@ -200,6 +223,17 @@ impl HistoryFeature {
         match self {
             HistoryFeature::Tag(tag, _) | HistoryFeature::Number { tag, .. } => Some(*tag),
             HistoryFeature::Bought(_) | HistoryFeature::BoughtWithin(..) => None,
+        }
+    }
+}
+
+impl ServedReport {
+    /// The share of the revenue over all places that `family_max` costs.
+    pub fn family_max_cost(&self) -> f64 {
+        if self.uncapped_revenue > 0.0 {
+            (1.0 - self.model.listed_revenue / self.uncapped_revenue).max(0.0)
+        } else {
+            0.0
         }
     }
 }

@@ -42,7 +42,7 @@ fn bought_once(n: usize) -> String {
     format!("rules: {{applicable: \"!owns('p{n}')\"}}")
 }
 
-fn train(
+pub fn train(
     playbook: &Arc<Playbook>,
     customers: u64,
     kept: &[TagNumber],
@@ -73,7 +73,7 @@ fn sequence(rng: &mut SplitMix64) -> CustomerHistory {
 }
 
 /// The table as a node gets it from the store.
-fn published(history: Option<HistoryTable>) -> Arc<InteractionTable> {
+pub fn published(history: Option<HistoryTable>) -> Arc<InteractionTable> {
     let history = history.expect("something to learn from");
     let history = Arc::new(HistoryTable::read(history.id(), history.bytes()).expect("readable"));
     let written = training::interactions::with_history(None, Arc::clone(&history));
@@ -87,7 +87,12 @@ pub fn buy(subject: &mut Subject, product: &str, day: i32) {
     subject.apply(&Command::ImportPurchases(vec![ImportedPurchase::new(product.into(), at, None)]));
 }
 
-fn owner(name: &str, playbook: &Arc<Playbook>, table: &Arc<InteractionTable>, products: &[&str]) -> Subject {
+pub fn owner(
+    name: &str,
+    playbook: &Arc<Playbook>,
+    table: &Arc<InteractionTable>,
+    products: &[&str],
+) -> Subject {
     let mut subject = Subject::named(name, Arc::clone(playbook));
     subject.consent_all();
     subject.active = subject.active.clone().with_models(Arc::clone(table));
@@ -96,7 +101,7 @@ fn owner(name: &str, playbook: &Arc<Playbook>, table: &Arc<InteractionTable>, pr
 }
 
 /// Also checks that the decision replays, and that its explanation adds up.
-fn decide(subject: &mut Subject) -> Decision {
+pub fn decide(subject: &mut Subject) -> Decision {
     let decision = subject.decide("app", Direction::Inbound);
     let active = &subject.active;
     let explanation = subject

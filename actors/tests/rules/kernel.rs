@@ -156,6 +156,7 @@ fn to_release_0_4(table: &HistoryTable) -> HistoryTable {
     let mut body: HistoryBody = msgpack::from_slice(table.bytes()).expect("readable");
     body.report.findings = None;
     body.report.details = None;
+    body.report.served = None;
     body.unsold.clear();
     body.feature_means = None;
     for offer in body.offers.values_mut() {

@@ -3,6 +3,7 @@
 //! A bounded `sample` of customers gives each offer its popularity, a few products that precede it (`neighbours`) and, with enough buyers,
 //! a regression (`first_purchases`). The latest purchases are held out to weigh these (`blend`), and priors set the `levels`. Imported
 //! `responses` add a regression on tags. Offers that nobody bought are lowered (`unsold`), and the result is compared with its predecessor (`lead`).
+//! The report also tests the lists that would be `served`.
 
 mod newton;
 mod columns;
@@ -17,6 +18,7 @@ mod weights;
 mod unsold;
 mod responses;
 mod lead;
+mod served;
 
 pub use sample::{CustomerHistory, HistorySample};
 
@@ -98,17 +100,12 @@ impl HistorySample {
         };
 
         let buyer_count = self.customers.iter().filter(|customer| !customer.purchases.is_empty()).count();
-        let sales = (buyer_count >= CUSTOMERS_MIN).then(|| self.learn_purchases(&tags, &mut body));
-        let ids = self.playbook.offers.iter().map(|offer| &offer.id);
-        body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
+        let sales = (buyer_count >= CUSTOMERS_MIN).then(|| self.learn_purchases(&tags, options, &mut body));
+        self.write_unsold(sales.as_ref(), options, &mut body);
+        drop(sales);
         if options.version >= ClusterVersion::V5 {
-            body.unsold = unsold::list(&body, options.previous);
-            if let Some(sales) = &sales {
-                unsold::lower(&self, sales, &mut body);
-            }
             self.add_details(&tags, options, &mut body.report);
         }
-        drop(sales);
 
         let purchases = HistoryModel::new(&self.playbook, &body, None);
         let responses = responses::train(&self, &purchases, &tags, options.kept_tags, &mut body.report);
@@ -120,7 +117,12 @@ impl HistorySample {
         (Some(HistoryTable::freeze(&body)), body.report)
     }
 
-    fn learn_purchases(&self, tags: &[ScreenedTags], body: &mut HistoryBody) -> Sales<'_> {
+    fn learn_purchases(
+        &self,
+        tags: &[ScreenedTags],
+        options: TrainingOptions<'_>,
+        body: &mut HistoryBody,
+    ) -> Sales<'_> {
         let purchases = self.customers.iter().flat_map(|buyer| &buyer.purchases);
         let mut days: Vec<i32> = purchases.flat_map(|(_, days)| days).copied().collect();
         days.sort_unstable();
@@ -148,6 +150,16 @@ impl HistorySample {
                     popularity,
                 });
                 coefficients = if body.report.is_fallback { blend::FALLBACK } else { fitted };
+
+                if options.version >= ClusterVersion::V6 {
+                    let days = days[..days.partition_point(|day| *day < held_out_from)].to_vec();
+                    let sales = Sales { components: earlier, coefficients, days };
+                    let mut earlier_body = body.clone();
+                    weights::write(self, &sales.components, &coefficients, &mut earlier_body);
+                    self.write_unsold(Some(&sales), options, &mut earlier_body);
+                    body.report.served =
+                        Some(served::test(self, &sales.components, &coefficients, &earlier_body, &customers));
+                }
             }
         }
 
@@ -157,6 +169,17 @@ impl HistorySample {
         }
         weights::write(self, &components, &coefficients, body);
         Sales { components, coefficients, days }
+    }
+
+    fn write_unsold(&self, sales: Option<&Sales<'_>>, options: TrainingOptions<'_>, body: &mut HistoryBody) {
+        let ids = self.playbook.offers.iter().map(|offer| &offer.id);
+        body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
+        if options.version >= ClusterVersion::V5 {
+            body.unsold = unsold::list(body, options.previous);
+            if let Some(sales) = sales {
+                unsold::lower(self, sales, body);
+            }
+        }
     }
 
     fn add_details(&self, tags: &[ScreenedTags], options: TrainingOptions<'_>, report: &mut HistoryReport) {

@@ -135,6 +135,52 @@ pub struct HeldOutAnswer {
     pub model: HitRatesAnswer,
     /// The hits of recent popularity.
     pub popularity: HitRatesAnswer,
+    /// The same test of the lists that would be served; null for a model of an earlier release.
+    pub served: Option<ServedAnswer>,
+}
+
+/// The hits of lists that follow the playbook's values, `replaces` and `family_max`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ServedAnswer {
+    /// With the model's propensities.
+    pub model: ServedHitsAnswer,
+    /// With the products that had the most revenue recently.
+    pub best_sellers: ServedHitsAnswer,
+    /// Whether the model hits more revenue than best sellers, beyond chance.
+    pub beats_best_sellers: bool,
+    /// The share of the model's revenue over all places that `family_max` costs.
+    pub family_max_cost: f64,
+}
+
+/// The listed products that were then bought.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ServedHitsAnswer {
+    /// Their shares.
+    pub hits: HitRatesAnswer,
+    /// Their revenue per customer in first place: the price, or else the value. An upgrade counts with the difference.
+    pub first_revenue: f64,
+    /// The same over all 13 places.
+    pub all_revenue: f64,
+}
+
+impl ServedAnswer {
+    /// The share of revenue above which `family_max` is worth a remark.
+    const FAMILY_MAX_COST_MAX: f64 = 0.2;
+
+    /// What a marketer should conclude, in sentences.
+    pub fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
+        if !self.beats_best_sellers {
+            remarks.push("As served, the model is no better than offering the best sellers.".to_owned());
+        }
+        if self.family_max_cost > Self::FAMILY_MAX_COST_MAX {
+            remarks.push(format!(
+                "`family_max` costs {:.0} % of the revenue that the list would hit. Raise it, or split large families.",
+                self.family_max_cost * 100.0
+            ));
+        }
+        remarks
+    }
 }
 
 /// The shares of recommended products that were then bought.

@@ -1,6 +1,7 @@
 //! The offers that could come first for a customer, and those that do under two models.
 
 use crate::decision::decide;
+use crate::decision::ranking::arbitration::own_value;
 use crate::effects::Basis;
 use crate::forecast::offer_screen::simulated_env;
 use crate::forecast::preflight::channels;
@@ -34,6 +35,22 @@ pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp)
         }
     }
     eligible
+}
+
+/// The result of each value formula that is not constant, by its number in the playbook's index.
+pub fn varying_values(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(u32, f64)> {
+    let request = DecisionRequest::new(ANY_CHANNEL, Direction::Inbound);
+    let inputs =
+        DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+
+    let index = &playbook.index.values;
+    let mut values = vec![None; index.formulas as usize];
+    for ix in index.varying.iter() {
+        let offer = &playbook.offers[ix as usize];
+        values[index.formula_of[&ix] as usize]
+            .get_or_insert_with(|| own_value(&inputs.with_offer(offer), offer));
+    }
+    (0..).zip(values).filter_map(|(formula, value)| Some((formula, value?.ok()?))).collect()
 }
 
 /// The offers whose share of these customers' first places changes most, with the shares before and after, the largest gain first.

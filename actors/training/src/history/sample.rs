@@ -37,6 +37,8 @@ pub struct CustomerHistory {
     pub responses: Vec<(Name, i32, bool)>,
     /// The indices of the offers whose rules hold, while the sample [needs them](HistorySample::needs_eligibility). `None` stands for all.
     pub eligible: Option<Bits>,
+    /// As long, too: the results of the value formulas that are not constant, by their numbers in the playbook's index.
+    pub values: Vec<(u32, f64)>,
 }
 
 /// Collects customers until it is full, and then [trains](HistorySample::train) a table.
@@ -58,6 +60,8 @@ pub struct HistorySample {
     pub(super) last_reported_day: Option<i32>,
     /// The tags in the examples of all responses.
     response_tags: usize,
+    /// The sum and the count of each formula's [results](CustomerHistory::values).
+    value_sums: HashMap<u32, (f64, f64)>,
 }
 
 pub(super) struct SampledCustomer {
@@ -91,6 +95,7 @@ impl HistorySample {
             response_count: 0,
             last_reported_day: None,
             response_tags: 0,
+            value_sums: HashMap::new(),
         }
     }
 
@@ -115,6 +120,14 @@ impl HistorySample {
         &self.customers[..self.customers.len().min(JUDGED_MAX)]
     }
 
+    /// An offer's value for the average customer, if it has one.
+    pub(super) fn mean_value(&self, offer_ix: usize) -> Option<f64> {
+        self.playbook.offers[offer_ix].value.as_ref()?.constant().or_else(|| {
+            let formula = self.playbook.index.values.formula_of.get(&(offer_ix as u32))?;
+            self.value_sums.get(formula).map(|(sum, count)| sum / count).filter(|mean| mean.is_finite())
+        })
+    }
+
     /// Keeps what may be learned from, as far as there is room.
     pub fn add(&mut self, mut customer: CustomerHistory) {
         let playbook = &self.playbook;
@@ -131,6 +144,10 @@ impl HistorySample {
             return;
         }
 
+        for (formula, value) in std::mem::take(&mut customer.values) {
+            let (sum, count) = self.value_sums.entry(formula).or_default();
+            (*sum, *count) = (*sum + value, *count + 1.0);
+        }
         self.last_reported_day = self.last_reported_day.max(customer.last_reported_day);
         self.customer_count += usize::from(!customer.purchases.is_empty() || !customer.responses.is_empty());
         if !customer.purchases.is_empty() || self.needs_everybody() {

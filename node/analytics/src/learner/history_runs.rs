@@ -9,7 +9,7 @@ use super::{learning_playbook, run_blocking};
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, notify};
 use actors::serving::tables::DeltaChain;
 use engine::decision::Revision;
-use engine::forecast::first_places::{eligible_offers, largest_shifts};
+use engine::forecast::first_places::{eligible_offers, largest_shifts, varying_values};
 use engine::state::Customer;
 use engine::turn::examples::training_tags;
 use learning::active::PlaybookState;
@@ -348,5 +348,6 @@ fn customer_history(
         last_reported_day: customer.holdings.last_reported_day(now),
         responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
         eligible: sample.needs_eligibility().then(|| eligible_offers(customer, playbook, now)),
+        values: if sample.needs_eligibility() { varying_values(customer, playbook, now) } else { Vec::new() },
     })
 }

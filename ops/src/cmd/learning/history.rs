@@ -6,6 +6,7 @@ use crate::error::Failure;
 use crate::output::{Show, Table, format_count, format_percent};
 use clap::Args;
 use indicatif::ProgressBar;
+use node_api::learning_history::ServedAnswer;
 use node_api::learning_history::{
     ClearedHistoryAnswer, HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState,
     LeakingTagAnswer,
@@ -100,6 +101,23 @@ fn clear(call: &CallArgs) -> Result<(), Failure> {
     ))
 }
 
+fn render_served(served: &ServedAnswer) -> String {
+    let mut table =
+        Table::new(&["served by", "first place>", "its revenue>", "all 13>", "their revenue>"]).indented(2);
+    for (method, list) in [("the model", served.model), ("best sellers", served.best_sellers)] {
+        let [first, all] = [list.first_revenue, list.all_revenue].map(|revenue| format!("{revenue:.2}"));
+        table.row([
+            method.to_owned(),
+            format_percent(list.hits.first),
+            first,
+            format_percent(list.hits.all),
+            all,
+        ]);
+    }
+    let heading = "What those customers would have got, with the playbook's values, `replaces` and `family_max`. Revenue is per customer:";
+    [vec![format!("{heading}\n{table}")], served.remarks()].concat().join("\n")
+}
+
 pub fn render(report: &HistoryModelAnswer) -> String {
     let [customers, purchases, responses, offers] =
         [report.customers, report.purchases, report.responses, report.offers].map(format_count);
@@ -124,6 +142,7 @@ pub fn render(report: &HistoryModelAnswer) -> String {
             format_count(held_out.customers),
             held_out.days,
         ));
+        lines.extend(held_out.served.as_ref().map(render_served));
     }
     if report.uses_popularity {
         lines.push("Recent popularity is used, because it predicted purchases better than the model.".into());

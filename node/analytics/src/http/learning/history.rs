@@ -3,11 +3,11 @@
 use crate::learner::history_runs::{self, HistoryRun, HistoryRuns, RunOutcome};
 use actix_web::web;
 use learning::active::PlaybookState;
-use learning::history::{HistoryReport, HitRates};
+use learning::history::{HistoryReport, HitRates, ServedHits};
 use node_api::learning_history::{
     ClearedHistoryAnswer, FirstPlaceShiftAnswer, HeldOutAnswer, HistoryModelAnswer, HistoryRunAnswer,
     HistoryRunRequest, HistoryRunState, HitRatesAnswer, LeakingTagAnswer, OwnershipTagAnswer,
-    PurchaseAgeTagAnswer,
+    PurchaseAgeTagAnswer, ServedAnswer, ServedHitsAnswer,
 };
 use node_api::time::Time;
 use node_web::Core;
@@ -72,12 +72,24 @@ pub(super) fn model_response(
     playbook: &Playbook,
 ) -> HistoryModelAnswer {
     let hit_rates = |rates: HitRates| HitRatesAnswer { first: rates.first, all: rates.listed };
+    let served_hits = |hits: ServedHits| ServedHitsAnswer {
+        hits: hit_rates(hits.rates),
+        first_revenue: hits.first_revenue,
+        all_revenue: hits.listed_revenue,
+    };
+    let served = report.served.map(|served| ServedAnswer {
+        model: served_hits(served.model),
+        best_sellers: served_hits(served.best_sellers),
+        beats_best_sellers: served.is_better,
+        family_max_cost: served.family_max_cost(),
+    });
     let held_out = report.held_out.as_ref().map(|test| HeldOutAnswer {
         from: Time(test.from),
         days: test.days,
         customers: test.customers,
         model: hit_rates(test.model),
         popularity: hit_rates(test.popularity),
+        served,
     });
     // A tag may have become private since.
     let tag_id =

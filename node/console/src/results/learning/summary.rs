@@ -8,6 +8,7 @@ use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::learning::LearningAnswer;
 use node_api::learning_history::HistoryModelAnswer;
+use node_api::learning_history::{ServedAnswer, ServedHitsAnswer};
 use node_api::model::{ModelCard, TagImportance};
 use node_api::report::KpisAnswer;
 
@@ -134,5 +135,20 @@ pub(super) fn hit_rates(model: &HistoryModelAnswer) -> Markup {
             "How many of " (pluralize(test.customers, "customer")) " bought it in the history's last "
             (pluralize(test.days.into(), "day")) ", which the model had not seen."
         }
+        @if let Some(served) = &test.served { (served_hits(served)) }
+    }
+}
+
+/// The same for the lists that customers get, which also weigh each offer's value.
+fn served_hits(served: &ServedAnswer) -> Markup {
+    let bar = |label: &str, list: ServedHitsAnswer| {
+        let text = format!("{}; first place {}", format_decimal(list.all_revenue, 2), rate(list.hits.first));
+        (label.to_owned(), list.all_revenue, text)
+    };
+
+    html! {
+        p { "Customers get a list that also weighs values, and limits each family. Of what they then bought, it held this revenue per customer:" }
+        (ui::bars(&[bar("The model's list", served.model), bar("The best sellers", served.best_sellers)]))
+        @for remark in served.remarks() { (ui::notice(ui::Tone::Warn, remark.replace("`family_max`", "The limit per family"))) }
     }
 }
