@@ -108,8 +108,10 @@ pub fn propose(export: &Export, given: &Mapping, kpi: &str) -> Result<ProposedMa
     // In another system's export, a column such as `kind` or `volume` means something else.
     let is_own_format = header.iter().any(|name| name.contains('.') && cell_kind(name).is_ok())
         || header.iter().all(|name| cell_kind(name).is_ok());
-    let by_own_name =
-        |name: &str| (cell_kind(name).is_ok() && (is_own_format || name == "lasts")).then(|| name.to_owned());
+    let by_own_name = |name: &str| {
+        (cell_kind(name).is_ok() && (is_own_format || ["lasts", "replaces"].contains(&name)))
+            .then(|| name.to_owned())
+    };
     proposal.assign_by_name(&by_own_name, &|field| resolve(field, kpi).ok());
     if let Some(index) = proposal.column_of(sale::PRICE).filter(|_| proposal.column_of("price").is_none()) {
         proposal.assign(index, "price");

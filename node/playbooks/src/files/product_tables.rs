@@ -17,6 +17,7 @@ use playbook::base::zones::find_zone;
 use serde_json::{Value as Json, json};
 
 const PRICE: &str = "price";
+pub(crate) const REPLACES: &str = "replaces";
 
 /// The entries of `catalogues`. The playbook need not be valid.
 pub fn catalogues(files: &PlaybookFiles) -> Vec<Catalogue> {

@@ -2,7 +2,7 @@
 //!
 //! No row is deleted. A product that is gone gets an end, so that it keeps its title, its reports and its protections.
 
-use super::{PRICE, conventions, read_table};
+use super::{PRICE, REPLACES, conventions, read_table};
 use crate::PlaybookFiles;
 use compiler::compile::compile;
 use compiler::table::{OfferTable, ROWS_MAX};
@@ -10,6 +10,7 @@ use node_tables::products::spreadsheet::is_same_cell;
 use node_tables::products::{Product, ProductFile};
 use node_tables::row::Reject;
 use playbook::base::day::TimeZone;
+use playbook::offer::OfferKind;
 use playbook::{Diagnostic, Dictionary, Severity, Timestamp};
 use serde::Serialize;
 use std::collections::{HashMap, HashSet};
@@ -237,6 +238,9 @@ fn merge(before: &OfferTable, file: &ProductFile, today: &Today) -> OfferTable {
         }
     }
 
+    if !file.columns.iter().any(|column| column == REPLACES) {
+        inherit_replaces(before, &mut table);
+    }
     if let Some(rejected) = rejected_ids(file, before) {
         for (_, row) in missing.into_iter().filter(|(id, _)| !rejected.contains(id)) {
             today.end(&mut table, row, &time);
@@ -281,4 +285,21 @@ fn reject_invalid(file: &mut ProductFile, table: &OfferTable, name: &str, errors
         error.is_none()
     });
     !by_id.is_empty()
+}
+
+/// Gives each new row the `replaces` of its family. Without it, next month's tariff would be offered to the owners of dearer ones.
+fn inherit_replaces(before: &OfferTable, table: &mut OfferTable) {
+    let is_retention = |table: &OfferTable, row| table.get(row, "kind") == OfferKind::Retention.as_str();
+    let rows = (0..before.rows.len())
+        .filter(|row| !before.get(*row, "family").is_empty() && !is_retention(before, *row));
+    let cells: HashMap<&str, &str> = rows
+        .map(|row| (before.get(row, "family"), before.get(row, REPLACES)))
+        .filter(|(_, cell)| !cell.is_empty())
+        .collect();
+
+    for row in before.rows.len()..table.rows.len() {
+        if let Some(cell) = cells.get(table.get(row, "family")).filter(|_| !is_retention(table, row)) {
+            table.set(row, REPLACES, cell);
+        }
+    }
 }

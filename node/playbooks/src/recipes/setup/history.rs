@@ -1,4 +1,6 @@
-//! Finds out from past purchases which products are not to be offered to their owners.
+//! Finds out from past purchases which products are not to be offered to their owners, and which [replace each other](plans).
+
+mod plans;
 
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
@@ -10,9 +12,10 @@ use node_tables::products::ProductFile;
 use node_tables::proposal::ProposedMapping;
 use node_tables::row::Row;
 use node_tables::table::Table;
+use plans::CurrentHoldings;
 use playbook::Timestamp;
 use serde_json::Value as Json;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Bounds the memory. Repeats of these pairs of customer and product are found in the whole file.
 const PAIRS_MAX: usize = 5_000_000;
@@ -20,6 +23,19 @@ const PAIRS_MAX: usize = 5_000_000;
 const REPEATERS_ONE_IN: u64 = 10;
 /// So many buyers, or repeaters, are evidence.
 const EVIDENCE_MIN: u64 = 5;
+/// Bounds the memory for products that the table lacks.
+const UNKNOWN_PRODUCTS_MAX: usize = 10_000;
+
+/// What the purchases say about the products.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// For each product, whether its owners have no use for another.
+    pub lasting: Vec<bool>,
+    /// The families of which a customer holds one product at a time.
+    pub plan_families: BTreeSet<String>,
+    /// The products that somebody still owns and the table lacks, each with its number of rows.
+    pub unknown_products: BTreeMap<String, u64>,
+}
 
 /// The purchases of a product, or of several.
 #[derive(Clone, Copy, Default)]
@@ -61,32 +77,48 @@ pub(super) fn check(
     export.table(&mapping, &TableSchema::plain(RowKind::Purchases))
 }
 
-/// For each product, whether its owners have no use for another. Most have too few purchases to show that, so their family decides.
-pub(super) fn find_lasting(
+/// `is_monthly` says that the products' prices recur.
+pub(super) fn examine(
     export: &Export,
     mapping: &ProposedMapping,
     file: &ProductFile,
-) -> Result<Vec<bool>, TableError> {
+    is_monthly: bool,
+    now: Timestamp,
+) -> Result<Findings, TableError> {
     // Whether two days differ does not depend on the order of day and month.
     let day_first = Mapping { dates: Some(DateStyle::default()), ..Mapping::default() };
     let table = check(export, mapping, Mapping::default()).or_else(|_| check(export, mapping, day_first))?;
-    let tallies = count(export, &table, file)?;
+    let mut holdings = CurrentHoldings::new(now, is_monthly);
+    let mut unknown_products = BTreeMap::new();
+    let tallies = count(export, &table, file, &mut holdings, &mut unknown_products)?;
 
+    let plan_families = holdings.plan_families(file);
+    Ok(Findings { lasting: find_lasting(&tallies, file), plan_families, unknown_products })
+}
+
+/// Most products have too few purchases to show whether they last, so their family decides.
+fn find_lasting(tallies: &[Tally], file: &ProductFile) -> Vec<bool> {
     let column = file.columns.iter().position(|column| column == "family");
     let families = file.products.iter().map(|product| column.map(|index| &product.cells[index]));
     let mut by_family = HashMap::<_, Tally>::new();
     let mut total = Tally::default();
-    for (family, tally) in families.clone().zip(&tallies).filter(|(_, tally)| tally.buyers > 0) {
+    for (family, tally) in families.clone().zip(tallies).filter(|(_, tally)| tally.buyers > 0) {
         by_family.entry(family).or_default().add(tally);
         total.add(tally);
     }
 
     let sums = families.map(|family| by_family.get(&family).unwrap_or(&total));
-    Ok(sums.zip(&tallies).map(|(sum, tally)| sum.is_lasting() && !tally.is_consumed()).collect())
+    sums.zip(tallies).map(|(sum, tally)| sum.is_lasting() && !tally.is_consumed()).collect()
 }
 
 /// Two rows of one day are one purchase.
-fn count(export: &Export, table: &Table, file: &ProductFile) -> Result<Vec<Tally>, TableError> {
+fn count(
+    export: &Export,
+    table: &Table,
+    file: &ProductFile,
+    holdings: &mut CurrentHoldings,
+    unknown_products: &mut BTreeMap<String, u64>,
+) -> Result<Vec<Tally>, TableError> {
     let positions: HashMap<&str, usize> =
         file.products.iter().map(|product| product.id.as_str()).zip(0..).collect();
     let mut tallies = vec![Tally::default(); positions.len()];
@@ -95,12 +127,19 @@ fn count(export: &Export, table: &Table, file: &ProductFile) -> Result<Vec<Tally
     for row in table.rows(export.reader()?) {
         let Row::Ready(row) = row? else { continue };
         let purchase: Json = serde_json::from_slice(&row.json).unwrap_or_default();
-        let Some(&product) = purchase["product"].as_str().and_then(|id| positions.get(id)) else { continue };
-        let day = purchase["at"].as_str().and_then(Timestamp::parse).map(Timestamp::utc_day);
-
-        if purchase["state"] == "undone" {
+        let Some(id) = purchase["product"].as_str().filter(|_| purchase["state"] != "undone") else {
             continue;
-        }
+        };
+        let [start, end] =
+            ["at", "ended_at"].map(|field| purchase[field].as_str().and_then(Timestamp::parse));
+        let Some(&product) = positions.get(id) else {
+            if holdings.is_current(end) && unknown_products.len() < UNKNOWN_PRODUCTS_MAX {
+                *unknown_products.entry(id.to_owned()).or_default() += 1;
+            }
+            continue;
+        };
+        let day = start.map(Timestamp::utc_day);
+        holdings.lists_contracts |= purchase.get("ends").is_some();
 
         let tally = &mut tallies[product];
         tally.has_ends |= purchase["ended_at"].is_string();
@@ -110,7 +149,10 @@ fn count(export: &Export, table: &Table, file: &ProductFile) -> Result<Vec<Tally
         } else if first_days.len() < PAIRS_MAX {
             first_days.insert(pair, (day, false));
             tally.buyers += 1;
+        } else {
+            continue;
         }
+        holdings.add(pair, start, end);
     }
     Ok(tallies)
 }

@@ -2,7 +2,7 @@
 
 use super::{CATALOGUE, Inputs, Setup, history};
 use crate::files::product_tables::refresh::Refresh;
-use crate::files::product_tables::{conventions, declaration, first_defaults};
+use crate::files::product_tables::{REPLACES, conventions, declaration, first_defaults};
 use crate::{PlaybookFiles, list_diagnostics};
 use compiler::compile::compile;
 use node_tables::TableError;
@@ -14,7 +14,8 @@ use node_tables::proposal::ProposedMapping;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Formula, Timestamp};
 use serde_json::{Value as Json, json};
-use std::collections::HashMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub(super) const KPI: &str = "clv";
 const ORDER: &str = "order-product";
@@ -22,6 +23,7 @@ const ORDER: &str = "order-product";
 const LIST_LENGTH: usize = 13;
 const FAMILY_MAX_DEFAULT: usize = 3;
 const REJECTED_SHOWN_MAX: usize = 10;
+const NAMES_SHOWN_MAX: usize = 10;
 
 /// The products, and what the other exports say about them.
 pub(super) struct Shop<'a> {
@@ -69,10 +71,19 @@ impl Setup {
             defaults["content"]["sms"] = json!({"text": "Picked for you: {{ title }}."});
         }
 
-        let lasting =
-            shop.purchases.and_then(|(export, mapping)| history::find_lasting(export, mapping, &file).ok());
+        let price_column = proposal.column_of("price").map(|index| export.columns()[index].to_lowercase());
+        let is_monthly = price_column.is_some_and(|name| name.contains("month"));
+        let examine = |(export, mapping): &(&Export, _)| {
+            history::examine(export, mapping, &file, is_monthly, inputs.now).ok()
+        };
+        let findings = shop.purchases.and_then(examine).unwrap_or_default();
+
         if !file.columns.iter().any(|column| column == "lasts") {
-            self.notes.push(set_lasts(&lasting.unwrap_or_default(), &mut file, &mut defaults));
+            self.notes.push(set_lasts(&findings.lasting, &mut file, &mut defaults));
+        }
+        if !findings.plan_families.is_empty() {
+            self.notes.extend(set_replaces(&findings.plan_families, &mut file));
+            self.warnings.extend(describe_unknown(&findings.unknown_products));
         }
 
         let sections = declaration(CATALOGUE, &inputs.table_file, &defaults) + &other_sections(&file);
@@ -114,6 +125,41 @@ fn set_lasts(lasting: &[bool], file: &mut ProductFile, defaults: &mut Json) -> S
         "{count} of {} products have `lasts: forever`, and are not offered to their current owners: their families' purchases have ends, or hardly any repeats",
         lasting.len()
     )
+}
+
+/// Returns the note that says what was decided. A column of the export's own stays as it is.
+fn set_replaces(families: &BTreeSet<String>, file: &mut ProductFile) -> Option<String> {
+    let position = |name: &str| file.columns.iter().position(|column| column == name);
+    let column = position("family").filter(|_| position(REPLACES).is_none())?;
+
+    file.columns.push(REPLACES.to_owned());
+    for product in &mut file.products {
+        let is_plan = families.contains(&product.cells[column]);
+        product.cells.push(if is_plan { "family" } else { "" }.to_owned());
+    }
+    Some(format!(
+        "the products of {} have `replaces: family`, since customers hardly ever hold two at once: each is offered only as an upgrade, \
+         and is worth the difference. Keep their old tariffs in the table",
+        list_some(families.iter().cloned().collect())
+    ))
+}
+
+fn describe_unknown(products: &BTreeMap<String, u64>) -> Option<String> {
+    let mut products = Vec::from_iter(products);
+    products.sort_by_key(|(_, count)| Reverse(**count));
+    let names = Vec::from_iter(products.iter().map(|(id, count)| format!("{id} ({count})")));
+    (!names.is_empty()).then(|| {
+        format!(
+            "customers own products that the table lacks: {}. Add each old tariff with its family, its price and a past `valid.to`, \
+             or its owners are offered cheaper plans",
+            list_some(names)
+        )
+    })
+}
+
+fn list_some(mut names: Vec<String>) -> String {
+    let more = names.split_off(names.len().min(NAMES_SHOWN_MAX)).len();
+    names.join(", ") + &if more > 0 { format!(" and {more} more") } else { String::new() }
 }
 
 fn other_sections(file: &ProductFile) -> String {

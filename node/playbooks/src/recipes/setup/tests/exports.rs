@@ -1,8 +1,11 @@
 //! Exports in the layouts of real shops and billing systems are understood, or refused with advice.
 
 use super::*;
+use crate::files::product_tables::refresh::Refresh;
 use compiler::compile::compile;
+use node_tables::products::{Product, ProductFile};
 use playbook::Dictionary;
+use playbook::base::splitmix::SplitMix64;
 use std::fmt::Write;
 
 const BUYERS: &str = "Customer ID,Email\nann,ann@home.example\nben,ben@home.example\n";
@@ -220,4 +223,75 @@ fn a_misspelled_id_is_blamed_on_the_customers_and_not_on_their_orders() {
 
     assert_eq!(kind, RowKind::Tags);
     assert_eq!(error.to_string(), "no column is called Custmer; the file has Customer ID, Email");
+}
+
+#[test]
+fn plans_replace_each_other_and_add_ons_do_not() {
+    let products = "Code,Name,Category,Monthly fee,Status\nold,Classic,Mobile,25,discontinued\ns,S,Mobile,10,active\n\
+        m,M,Mobile,20,active\nl,L,Mobile,30,active\ndsl,DSL,Internet,30,active\nfibre,Fibre,Internet,45,active\n\
+        music,Music,Extras,5,active\ncloud,Cloud,Extras,3,active\ncover,Cover,Extras,7,active\n\
+        day,Day pass,Passes,3,active\nweek,Week pass,Passes,9,active\n";
+
+    for seed in 0..20 {
+        let mut rng = SplitMix64::new(seed);
+        let mut contracts = "Customer,Code,Start,Contract end\n".to_owned();
+        for number in 0..1_000 {
+            let mut row =
+                |product: &str, dates: &str| writeln!(contracts, "c{number},{product},{dates}").unwrap();
+            row("s", "2024-01-01,2025-03-01");
+            row(["old", "s", "m", "l", "forgotten"][rng.below(5) as usize], "2025-03-01,");
+
+            let contract = if number % 2 == 0 { "2025-06-01,2027-06-01" } else { "2025-06-01," };
+            let internet = ["dsl", "fibre"][rng.below(2) as usize];
+            let pass = ["day", "week"][rng.below(2) as usize];
+            for (product, share, dates) in [
+                ("m", 0.03, contract),
+                (internet, 0.1, contract),
+                ("music", 0.1, contract),
+                ("cloud", 0.08, contract),
+                ("cover", 0.05, contract),
+                (pass, 0.2, "2027-01-01,2027-01-07"),
+            ] {
+                if rng.random_bool(share) {
+                    row(product, dates);
+                }
+            }
+        }
+
+        let setup = Setup::new(&of("", products, &contracts)).unwrap();
+        let playbook = compile(&setup.files, &Dictionary::default()).unwrap().playbook;
+        let mut plans = Vec::from_iter(
+            playbook.offers.iter().filter(|offer| offer.replaces_family()).map(|offer| &*offer.id),
+        );
+        plans.sort_unstable();
+        assert_eq!(plans, ["dsl", "fibre", "l", "m", "old", "s"], "seed {seed}");
+
+        let old = playbook.offer("old").unwrap();
+        assert_eq!((old.price, old.valid.to().is_some()), (Some(25.0), true));
+        assert!(setup.notes.concat().contains("the products of Internet, Mobile have `replaces: family`"));
+        assert!(setup.warnings.concat().contains("the table lacks: forgotten ("), "{:?}", setup.warnings);
+    }
+}
+
+#[test]
+fn a_new_tariff_replaces_like_its_family() {
+    let files = vec![
+        (
+            "all.yaml".to_owned(),
+            "catalogues: [{id: shop, file: shop.csv, defaults: {value: {clv: 1}}}]".to_owned(),
+        ),
+        ("shop.csv".to_owned(), "id,family,replaces\ns,mobile,family\nmusic,extras,\n".to_owned()),
+    ];
+    let products =
+        [("s", "mobile"), ("music", "extras"), ("xl", "mobile"), ("cloud", "extras")].map(|(id, family)| {
+            Product { line: 1, id: id.to_owned(), cells: vec![family.to_owned()], is_available: true }
+        });
+    let file = ProductFile {
+        columns: vec!["family".to_owned()],
+        products: products.into(),
+        ..ProductFile::default()
+    };
+
+    let refresh = Refresh::new(&files, "shop", file, inputs().now).unwrap();
+    assert!(refresh.files[1].1.ends_with("xl,mobile,family\ncloud,extras,\n"), "{}", refresh.files[1].1);
 }
