@@ -55,6 +55,8 @@ pub struct Customer {
     pub is_erased: bool,
     /// The partners' families of which the customer has a product.
     owned_families: Vec<usize>,
+    /// The postpaid plan that the customer has changed to.
+    new_plan: Option<Name>,
     /// A factor on all probabilities of acceptance.
     openness: f64,
     /// The day on which the contract ends without marketing, mostly far beyond the simulation.
@@ -132,6 +134,7 @@ impl Customer {
             untreated: Outcomes::default(),
             is_erased: false,
             owned_families: Vec::new(),
+            new_plan: None,
             openness: rng.between(0.4, 1.6),
             leaves_on: subscriber.joins_on.saturating_add((-(1.0 - rng.unit()).ln() / hazard) as u32),
             ports_out: subscriber.persona == Persona::Prepaid || rng.random_bool(0.5),
@@ -250,7 +253,13 @@ impl Customer {
             self.sales.push(Sale { offer: offer.id.clone(), worth: commission });
             events.push(("commission.earned", json!({"amount": commission})));
             events.push(("product.activated", json!({"product": offer.id})));
-        } else if let Some(price) = price.or(offer.price) {
+        } else if let Some(mut price) = price.or(offer.price) {
+            if offer.replaces_family() {
+                let old_plan = self.new_plan.replace(offer.id.clone());
+                let old_plan = old_plan.as_deref().or(self.subscriber.plan().map(|(plan, _)| plan));
+                price -=
+                    old_plan.and_then(|plan| world.playbook.offer(plan)?.price).unwrap_or(0.0).min(price);
+            }
             let payments =
                 if &*offer.family == "bundle" || offer.price_plan().is_some() { 1.0 } else { 12.0 };
             let category = if &*offer.family == "phone" { "phone" } else { &*offer.group };

@@ -3,50 +3,67 @@
 # Prices are per month, except in the family `bundle`. The value `clv` is the margin of the first year: a third of the revenue.
 offers:
   # Plans and options
+  - id: plan-s
+    title: "Plan S, 8 GB"
+    family: data-plan
+    group: plans
+    price: 15
+    value: {clv: 60, revenue_30d: 15}
+    valid: {to: 2020-01-01}
+    channels: [app, web, desk]
+    content:
+      default: {title: "Plan S, 8 GB"}
+
   - id: plan-m
     title: "Plan M, 20 GB"
     family: data-plan
     group: plans
-    price: 5
+    price: 20
     order: change-contract
-    value: {clv: 20, revenue_30d: 5}
+    lasts: forever
+    replaces: family
+    value: {clv: 80, revenue_30d: 20}
     prior: {default: 0.04}
     affinity: [{tag: data_gb, weight: 0.5, center: 6, scale: 3}]
-    rules: {eligible: "t.data_allowance_mb < 20000 && t.data_gb >= 6"}
+    rules: {eligible: "t.contract == 'postpaid' && t.data_gb >= 6"}
     channels: [app, web, desk]
     content:
-      default: {title: "Room to breathe: 20 GB", body: "Move up to Plan M for {{ price | money }} more a month, and stop counting megabytes."}
-      desk: {script: "You often come close to your data limit. Plan M gives you 20 GB for {{ price | money }} more a month."}
+      default: {title: "Room to breathe: 20 GB", body: "Move up to Plan M for {{ price | money }} a month, and stop counting megabytes."}
+      desk: {script: "You often come close to your data limit. Plan M gives you 20 GB for {{ price | money }} a month."}
 
   - id: plan-l
     title: "Plan L, 40 GB"
     family: data-plan
     group: plans
-    price: 8
+    price: 28
     order: change-contract
-    value: {clv: 32, revenue_30d: 8}
+    lasts: forever
+    replaces: family
+    value: {clv: 112, revenue_30d: 28}
     prior: {default: 0.04}
     affinity: [{tag: data_gb, weight: 0.5, center: 14, scale: 5}]
-    rules: {eligible: "t.data_allowance_mb == 20000 && t.data_gb >= 14"}
+    rules: {eligible: "t.contract == 'postpaid' && t.data_gb >= 14"}
     channels: [app, web, desk]
     content:
-      default: {title: "Twice the data: 40 GB", body: "Stream on the go with Plan L, for {{ price | money }} more a month."}
-      desk: {script: "Plan L doubles your data to 40 GB, for {{ price | money }} more a month. It starts today."}
+      default: {title: "Twice the data: 40 GB", body: "Stream on the go with Plan L, for {{ price | money }} a month."}
+      desk: {script: "Plan L doubles your data to 40 GB, for {{ price | money }} a month. It starts today."}
 
   - id: plan-xl
     title: "Plan XL, 80 GB"
     family: data-plan
     group: plans
-    price: 10
+    price: 38
     order: change-contract
-    value: {clv: 40, revenue_30d: 10}
+    lasts: forever
+    replaces: family
+    value: {clv: 152, revenue_30d: 38}
     prior: {default: 0.03}
     affinity: [{tag: data_gb, weight: 0.5, center: 28, scale: 8}]
-    rules: {eligible: "t.data_allowance_mb == 40000 && t.data_gb >= 28"}
+    rules: {eligible: "t.contract == 'postpaid' && t.data_gb >= 28"}
     channels: [app, web, desk]
     content:
-      default: {title: "80 GB at full 5G speed", body: "Plan XL has room for every series and every video call, for {{ price | money }} more a month."}
-      desk: {script: "With Plan XL you get 80 GB at full 5G speed, for {{ price | money }} more a month."}
+      default: {title: "80 GB at full 5G speed", body: "Plan XL has room for every series and every video call, for {{ price | money }} a month."}
+      desk: {script: "With Plan XL you get 80 GB at full 5G speed, for {{ price | money }} a month."}
 
   - id: family-line
     title: "Family line"

@@ -70,7 +70,7 @@ impl Tastes {
             0.1
         } else if offer.price_plan().is_some() {
             0.05
-        } else if offer.price.is_some_and(|price| price > 10.0) {
+        } else if offer.price.is_some_and(|price| price > 10.0) && !offer.replaces_family() {
             0.005
         } else {
             0.02
