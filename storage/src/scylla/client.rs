@@ -51,6 +51,8 @@ pub(super) struct CqlClient {
     pub datacenter: Option<String>,
     limit: RequestLimit,
     hedging: Arc<Hedging>,
+    /// A slow import must not spend the second attempts that live calls need when a server freezes.
+    bulk_hedging: Arc<Hedging>,
     /// How long a failed read or plain write is retried.
     pub retry_for_ms: Arc<AtomicU64>,
     /// Once it is set, the tables that are written are added to it.
@@ -117,7 +119,8 @@ impl CqlClient {
             hosts,
             datacenter,
             limit: RequestLimit::new(options),
-            hedging: Hedging::new(policy, options),
+            hedging: Hedging::new(Arc::clone(&policy), options),
+            bulk_hedging: Hedging::new(policy, options),
             retry_for_ms: Arc::default(),
             written_tables: OnceLock::new(),
             threads: Arc::new(threads),
@@ -126,7 +129,12 @@ impl CqlClient {
 
     /// The client for bulk requests.
     pub fn for_bulk(&self) -> CqlClient {
-        CqlClient { session: Arc::clone(&self.bulk_session), limit: self.limit.for_bulk(), ..self.clone() }
+        CqlClient {
+            session: Arc::clone(&self.bulk_session),
+            limit: self.limit.for_bulk(),
+            hedging: Arc::clone(&self.bulk_hedging),
+            ..self.clone()
+        }
     }
 
     /// All servers of the cluster.
