@@ -1,7 +1,7 @@
 //! Reads and writes the state of a purchase's order.
 
 use super::{CellValue, ColumnPlan, PlannedColumn};
-use crate::cell_values::{bare_id, clean_cell, is_null};
+use crate::cell_values::{bare_id, clean_cell, is_null, is_zero_date};
 use crate::cells::Cells;
 use crate::fields::{FieldKind, RowKind};
 use crate::order_states::{OrderLine, OrderState, StatedOrder};
@@ -35,14 +35,18 @@ impl ColumnPlan {
             let known = match column.read(cell, &self.booleans) {
                 Ok(CellValue::Empty) => return StatedOrder::Empty,
                 Ok(CellValue::Json(listed)) => listed.as_str().and_then(OrderState::from_name),
-                _ => OrderState::judge(cell),
+                _ => OrderState::from_name(cell),
             };
-            known.map_or_else(|| StatedOrder::Unknown(cell.to_owned()), StatedOrder::Known)
+            known.map(StatedOrder::Known).unwrap_or_else(|| match OrderState::judge(cell) {
+                Some(state) => StatedOrder::Guessed(state, cell.to_owned()),
+                None => StatedOrder::Unknown(cell.to_owned()),
+            })
         });
         OrderLine {
             state,
             order: cell(ORDER).map(|order| hasher.hash_one(order)),
             purchase: cell("product").zip(cell("at")).map(|purchase| hasher.hash_one((customer, purchase))),
+            has_term: cell("ended_at").is_some_and(|end| !is_zero_date(&end) && Some(end) != cell("at")),
         }
     }
 
