@@ -4,11 +4,12 @@ mod amounts;
 pub mod consents;
 pub mod links;
 mod purchases;
+pub mod shapes;
 
 use crate::TableError;
 use crate::cell_values::{clean_cell, is_non_text_null};
-use crate::column_names::{has_part, id_candidates, letters, synonyms};
 pub use crate::column_names::{has_stem, usual_attribute};
+use crate::column_names::{id_candidates, letters, synonyms};
 use crate::column_plan::TableSchema;
 use crate::column_types::ColumnType;
 use crate::dates::is_excel_day;
@@ -17,9 +18,7 @@ use crate::fields::RowKind;
 use crate::id_column::{IdColumn, has_id_suffix};
 use crate::ids::attribute_id;
 use crate::mapping::Mapping;
-use crate::order_states::OrderState;
-use crate::products::sale::WITHHELD_PARTS;
-use consents::{ConsentColumn, spellings};
+use consents::ConsentColumn;
 use playbook::TagKind;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashSet};
@@ -28,8 +27,6 @@ use std::fmt;
 /// The rows from which the meaning of a column is guessed.
 const SAMPLE_ROWS: usize = 10_000;
 const TIME_FIELDS: [&str; 7] = ["at", "ended_at", "time", "valid.from", "valid.to", "sale_from", "sale_to"];
-/// Parts of the names of columns that may decide what is for sale, at which price, or what was bought when.
-const WEIGHTY_PARTS: &str = "status availab activ discontinu stock inventory bestand price preis date datum";
 
 /// A mapping that lists every column. It is displayed as its file.
 #[derive(Clone, Debug)]
@@ -208,22 +205,6 @@ impl ProposedMapping {
                 self.rules[index]["unit"] = "excel".into();
             }
         }
-    }
-
-    /// The skipped columns that look like a status, a stock, a price or a date.
-    pub fn doubtful_columns(&self, export: &Export) -> Vec<&str> {
-        let is_doubtful = |index: &usize| {
-            let is_filtered = self.conditions.concat().contains(&format!("has({})", self.rule_name(*index)));
-            let is_state = |cell: &String| {
-                has_part(cell, WITHHELD_PARTS) || OrderState::judge(cell) == Some(OrderState::Undone)
-            };
-            let has_states = || spellings(export, *index).is_some_and(|cells| cells.iter().any(is_state));
-            !is_filtered
-                && (has_part(&self.header[*index], WEIGHTY_PARTS)
-                    || holds_times(export, *index)
-                    || has_states())
-        };
-        self.free_columns().filter(is_doubtful).map(|index| self.header[index].as_str()).collect()
     }
 
     /// Maps a field that has no column yet to the first free one that `fits`, which gets its index and its name.

@@ -137,6 +137,7 @@ impl Setup {
 
         if let Some((export, mut mapping)) = purchases {
             mapping.assign_amount(export, &setup.currency);
+            mapping.warn_of_passed_ends(export, inputs.now);
             setup.report("purchases", export, &mapping);
             let stated = Mapping { currency: Some(setup.currency.clone()), ..Mapping::default() };
             match history::check(export, &mapping, stated) {
@@ -154,8 +155,7 @@ impl Setup {
         self.notes.extend([mapping.describe()].iter().chain(&mapping.notes).map(labelled));
         self.warnings.extend(mapping.warnings.iter().map(labelled));
 
-        let doubtful = mapping.doubtful_columns(export).join(", ");
-        if !doubtful.is_empty() {
+        if let Some(doubtful) = mapping.doubtful_columns(export) {
             self.warnings
                 .push(format!("{label}: skipped, but may be a status, stock, price or date: {doubtful}"));
         }
@@ -176,6 +176,7 @@ impl Setup {
             table.skipped = self.add_consents(export, table.id_column.index, inputs.basis.is_some())?;
         }
         self.warnings.extend(table.skip_special_categories());
+        self.warnings.extend(table.warn_of_shapes(inputs.basis.is_some()));
 
         let attributes = Attributes::derive(Some(&table));
         let (mapping, warnings) = attributes.mapping(&table);

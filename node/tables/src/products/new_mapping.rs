@@ -30,7 +30,7 @@ const FALLBACKS: [(&str, &str, &str); 3] = [
     (
         "price",
         "price preis prix precio msrp mrp fee charge amount",
-        "cost buy purchase wholesale compare ship tax discount",
+        "cost buy purchase wholesale compare ship tax discount activation setup connection onetime install deposit anschluss",
     ),
     ("family", "categor family productline range genre type class", "mime tax"),
 ];

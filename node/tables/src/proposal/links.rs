@@ -32,6 +32,8 @@ pub struct Link {
     pub column: usize,
     /// Only small numbers match, and the names do not.
     pub is_doubtful: bool,
+    /// Of the first rows, those whose cell the table lacks.
+    pub unmatched_percent: usize,
 }
 
 /// The expected column is linked if any of its cells match, and another only if most of them do.
@@ -66,9 +68,13 @@ pub fn find_link(table: &Export, referring: &Export, hints: &LinkHints) -> Optio
                 continue;
             }
 
-            let is_named = is_similar || is_expected && hints.preferred.contains(&key);
+            let row_cells = || rows.iter().map(|cells| bare_id(cells.get(column)));
+            let is_named =
+                is_similar || is_expected && hints.preferred.contains(&key) && !numbers_lines(row_cells());
             let is_doubtful = !is_named && cells.intersection(ids).all(|id| is_small_number(id));
-            links.push(((!is_doubtful, is_expected, is_similar, count), Link { key, column, is_doubtful }));
+            let unmatched_percent = 100 * row_cells().filter(|cell| !ids.contains(cell)).count() / rows.len();
+            let link = Link { key, column, is_doubtful, unmatched_percent };
+            links.push(((!is_doubtful, is_expected, is_similar, count), link));
         }
     }
     links.into_iter().rev().max_by_key(|(rank, _)| *rank).map(|(_, link)| link)
@@ -83,6 +89,19 @@ fn may_be_key(table: &Export, index: usize) -> bool {
         && !has_fraction
         && !has_part(&table.columns()[index], MEASURE_PARTS)
         && !holds_times(table, index)
+}
+
+/// Whether the cells count from 1 several times, as the lines of bills do.
+fn numbers_lines<'a>(cells: impl Iterator<Item = &'a str>) -> bool {
+    let (mut previous, mut second_lines) = (0, 0);
+    for cell in cells {
+        match cell.parse::<usize>() {
+            Ok(number) if number == 1 || number == previous + 1 => previous = number,
+            _ => return false,
+        }
+        second_lines += usize::from(previous == 2);
+    }
+    second_lines > 1
 }
 
 fn is_small_number(id: &str) -> bool {

@@ -1,13 +1,16 @@
 //! Finds the columns of an export of orders that only their cells reveal: times, states, and marks of a refund.
 
 use super::consents::spellings;
-use super::{ProposedMapping, holds_times, sample};
-use crate::cell_values::{BooleanSpellings, clean_cell, is_non_text_null, is_null};
+use super::{ProposedMapping, SAMPLE_ROWS, holds_times, sample};
+use crate::cell_values::{BooleanSpellings, clean_cell, is_non_text_null, is_null, is_zero_date};
 use crate::column_names::{has_part, has_stem, is_order_name, letters};
-use crate::dates::{DateStyle, is_excel_day};
+use crate::dates::{DateOrder, DateStyle, is_excel_day};
 use crate::export::Export;
-use crate::order_states::{OrderState, is_state_name};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::order_states::{OrderState, is_cancellation, is_state_name};
+use crate::text_format::truncate_for_display;
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
+use std::collections::BTreeMap;
 
 /// A column with such a name may mean something else: `State` is often a region.
 pub(super) const FIELDS_BY_CELLS: [&str; 4] = ["state", "order", "ends", "amount"];
@@ -35,6 +38,36 @@ impl ProposedMapping {
         }
     }
 
+    /// Warns of contracts that may have outlived their minimum term: those whose end has passed, although their status is that of running ones.
+    pub fn warn_of_passed_ends(&mut self, export: &Export, now: Timestamp) {
+        let Some(end) = self.column_of("ended_at") else { return };
+        let state = self.column_of("state");
+
+        // By status: the rows that have ended, and the others.
+        let mut counts = BTreeMap::<String, [u64; 2]>::new();
+        for cells in export.cells().take(SAMPLE_ROWS) {
+            let ends = [DateOrder::DayFirst, DateOrder::MonthFirst]
+                .map(|order| DateStyle { order, short_years: true }.parse_utc(clean_cell(cells.get(end))));
+            let is_running = ends.into_iter().flatten().max().is_none_or(|end| end.plus_ms(DAY_MS) > now);
+            let status = state.map_or("", |state| clean_cell(cells.get(state)));
+            counts.entry(status.to_owned()).or_default()[usize::from(is_running)] += 1;
+        }
+
+        let commonest =
+            counts.iter().filter(|(_, [_, running])| *running > 0).max_by_key(|(_, [_, running])| *running);
+        let finding = match commonest {
+            Some((status, [ended, _])) if *ended > 0 && !status.is_empty() => {
+                format!("in {ended} rows that are {}", truncate_for_display(status))
+            }
+            None if !counts.is_empty() => "in all rows".to_owned(),
+            _ => return,
+        };
+        self.warnings.push(format!(
+            "{} has passed {finding}, so these products are not owned. If it only ends a minimum term, skip that column in the mapping",
+            self.header[end]
+        ));
+    }
+
     /// Of several columns with states, it takes the one with the most undone rows.
     fn assign_order_states(&mut self, export: &Export) {
         let named = self.free_columns().filter(|index| is_state_name(&self.header[*index]));
@@ -51,7 +84,12 @@ impl ProposedMapping {
         let mut unknown = Vec::new();
         for cell in cells.iter().map(String::as_str).filter(|cell| !is_null(cell)) {
             match OrderState::judge(cell) {
-                _ if self.is_termination(export, index, cell) => drop(states.insert(cell, OrderState::Done)),
+                Some(OrderState::Undone) if self.is_termination(export, index, cell) => {
+                    self.notes.push(format!(
+                        "rows that are {cell} end after their start, so they count as contracts until then"
+                    ));
+                    states.insert(cell, OrderState::Done);
+                }
                 Some(state) => drop(states.insert(cell, state)),
                 None => unknown.push(cell),
             }
@@ -82,14 +120,22 @@ impl ProposedMapping {
         }
     }
 
-    /// A contract that was cancelled has an end, which running ones lack. It was still bought.
+    /// A contract that was cancelled was still bought, and runs until its end. Most rows with such a state end after their start.
     fn is_termination(&self, export: &Export, index: usize, state: &str) -> bool {
-        let Some(end) = self.column_of("ended_at").filter(|_| has_part(state, "cancel")) else {
+        let Some((start, end)) =
+            self.column_of("at").zip(self.column_of("ended_at")).filter(|_| is_cancellation(state))
+        else {
             return false;
         };
-        let open = export.cells().filter(|cells| is_non_text_null(clean_cell(cells.get(end))));
-        BTreeSet::from_iter(open.map(|cells| clean_cell(cells.get(index)) == state))
-            == BTreeSet::from([false])
+
+        let mut lead = 0;
+        for cells in export.cells().filter(|cells| clean_cell(cells.get(index)) == state) {
+            let end = clean_cell(cells.get(end));
+            let has_term =
+                !is_non_text_null(end) && !is_zero_date(end) && end != clean_cell(cells.get(start));
+            lead += if has_term { 1_i64 } else { -1 };
+        }
+        lead > 0
     }
 
     /// Makes `when` skip the rows that a flag, a further state or a negative quantity marks.

@@ -8,6 +8,7 @@ use node_tables::fields::RowKind;
 use node_tables::id_column::{IdColumn, IdDoubt};
 use node_tables::mapping::Mapping;
 use node_tables::proposal::has_stem;
+use node_tables::proposal::shapes::ColumnShape;
 use std::collections::HashSet;
 
 /// Stems of the words for data that articles 9 and 10 of the GDPR protect.
@@ -43,6 +44,34 @@ impl CustomerTable {
         others
             .map(|(_, column)| column)
             .filter(move |(name, _)| !name.is_empty() && built_in.field(name) != Some("as_of"))
+    }
+
+    /// Names what the cells suggest: missing ids, closed accounts, and objections that another lawful basis would override.
+    pub fn warn_of_shapes(&self, has_basis: bool) -> Vec<String> {
+        let shapes = ColumnShape::of_all(&self.export);
+        let mut warnings = Vec::new();
+
+        let id = &shapes[self.id_column.index];
+        if id.empty_rows > 0 {
+            warnings.push(format!(
+                "customers: {} of {} rows have no id in {}, and will be rejected; `--id` names another column",
+                id.empty_rows, id.rows, id.name
+            ));
+        }
+
+        let others =
+            shapes.iter().filter(|shape| shape.index != id.index && !self.skipped.contains(&shape.index));
+        if let Some(list) = ColumnShape::list(others.clone().filter(|shape| shape.may_be_status())) {
+            warnings.push(format!(
+                "customers: all get offers, whatever these columns say: {list}. If one marks closed accounts, exclude them by the offers' rule `eligible`"
+            ));
+        }
+        if let Some(list) = ColumnShape::list(others.filter(|shape| has_basis && shape.may_be_choice())) {
+            warnings.push(format!(
+                "customers: an objection in these columns would be overridden: {list}. If one records a choice, give it a name such as SMS marketing consent"
+            ));
+        }
+        warnings
     }
 
     /// Returns a warning that names the columns.

@@ -12,6 +12,9 @@ use node_tables::products::propose;
 use node_tables::proposal::ProposedMapping;
 use node_tables::proposal::links::{Link, LinkHints, find_link};
 
+/// Some former customers and products are normal.
+const UNMATCHED_PERCENT_MAX: usize = 10;
+
 /// The names of the columns by which the purchases refer to the other files.
 pub(super) struct Keys {
     pub customer: Option<String>,
@@ -42,6 +45,7 @@ pub(super) fn link(
 
         let link = find_link(customers, purchases, &hints);
         questions.extend(link.and_then(|link| question(link, customers, purchases, "Customer ID")));
+        mapping.warnings.extend(link.and_then(|link| warn_of_unmatched(link, customers, purchases)));
         mapping.id = link.map(|link| link.column);
         keys.customer = link.map(|link| customers.columns()[link.key].clone());
     }
@@ -60,6 +64,7 @@ pub(super) fn link(
 
         let link = find_link(products, purchases, &hints);
         questions.extend(link.and_then(|link| question(link, products, purchases, "SKU")));
+        mapping.warnings.extend(link.and_then(|link| warn_of_unmatched(link, products, purchases)));
         product = link.map(|link| link.column);
         keys.product = link.map(|link| products.columns()[link.key].clone());
     }
@@ -84,6 +89,17 @@ fn question(link: Link, table: &Export, purchases: &Export, name: &str) -> Optio
         format!(
             "column {} has numbers of the other file's column {}, which may be chance. If they mean the same, call both {name}; \
             if not, join that column to the orders first.",
+            purchases.columns()[link.column],
+            table.columns()[link.key]
+        )
+    })
+}
+
+fn warn_of_unmatched(link: Link, table: &Export, purchases: &Export) -> Option<String> {
+    (link.unmatched_percent > UNMATCHED_PERCENT_MAX).then(|| {
+        format!(
+            "in {} % of the rows, {} is not in the other file's column {}. Check that the two mean the same, and that the file is complete",
+            link.unmatched_percent,
             purchases.columns()[link.column],
             table.columns()[link.key]
         )

@@ -1,4 +1,5 @@
 mod exports;
+mod warnings;
 
 use super::*;
 use crate::files::edits::find_item;

@@ -12,7 +12,7 @@ const BUYERS: &str = "Customer ID,Email\nann,ann@home.example\nben,ben@home.exam
 const LAMPS: &str = "SKU,Name,Price\nlamp,Lamp,20\n";
 
 /// An empty text stands for no file.
-fn of(customers: &str, products: &str, purchases: &str) -> Inputs {
+pub(super) fn of(customers: &str, products: &str, purchases: &str) -> Inputs {
     let open = |text: &str, kind| (!text.is_empty()).then(|| open(text, kind));
     Inputs {
         customers: open(customers, RowKind::Tags),
@@ -22,12 +22,12 @@ fn of(customers: &str, products: &str, purchases: &str) -> Inputs {
     }
 }
 
-fn refusal(inputs: &Inputs) -> String {
+pub(super) fn refusal(inputs: &Inputs) -> String {
     Setup::new(inputs).unwrap_err().1.to_string()
 }
 
 /// The title and the price of each offer that is on sale.
-fn on_sale(inputs: &Inputs) -> String {
+pub(super) fn on_sale(inputs: &Inputs) -> String {
     let files = Setup::new(inputs).unwrap().files;
     let playbook = compile(&files, &Dictionary::default()).unwrap().playbook;
     let offers = playbook.offers.iter().filter(|offer| offer.valid.to().is_none_or(|end| end > inputs.now));
