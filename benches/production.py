@@ -167,13 +167,13 @@ class Base:
         change = {"source": "crm", "set": {"age": AUDIENCE_AGE}}
         self.each(customers, lambda node, customer: node.call("PATCH", f"/v1/customers/{customer}/tags", change))
 
-    def campaign(self) -> int:
+    def campaign(self, rate: int = CAMPAIGN_RATE) -> int:
         node, name = self.cluster.nodes[0], f"r{time.time_ns()}"
-        body = {"run": name, "channel": "notice", "purpose": "service", "offers": ["notice"], "rate": CAMPAIGN_RATE}
+        body = {"run": name, "channel": "notice", "purpose": "service", "offers": ["notice"], "rate": rate}
         body["segment"] = f"t.age == {AUDIENCE_AGE}"
         sent_before = self.counter(SENT)
         node.call("POST", "/v1/campaigns", body)
-        time.sleep(len(self.audience) / CAMPAIGN_RATE)
+        time.sleep(len(self.audience) / rate)
         wait_until("the campaign has ended", lambda: node.call("GET", f"/v1/campaigns/{name}")["state"] == "ended", POLL_S)
         count = int(node.call("GET", f"/v1/campaigns/{name}")["counts"]["delivered"])
         if count < len(self.audience) // 2:

@@ -1,6 +1,7 @@
 # Values for 250 million customers: helm install rapport deploy/helm/rapport --values deploy/helm/large.yaml
 # docs/how-to/size-a-cluster.md explains them, and what the short retention costs.
 
+# Twice what the capacity model asks for.
 replicas: 12
 antiAffinity: required
 resources:
