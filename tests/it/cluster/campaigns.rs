@@ -21,6 +21,17 @@ fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
     tests::needs!("cql");
     let mut fleet = Fleet::with_failover(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
+    publish(&fleet, &gateway);
+    let mut chance = Rng::for_test("campaign_evaluates_contacts");
+    let rounds =
+        std::env::var("RAPPORT_CAMPAIGN_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
+    for round in 0..rounds {
+        play(&mut fleet, &gateway, &mut chance, round);
+    }
+}
+
+/// A playbook with the tag `round`, and one offer for the channel `sms`.
+pub fn publish(fleet: &Fleet, gateway: &Gateway) {
     let dir = fleet.home(0).path().join("campaign");
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("all.yaml"), playbook(&gateway.url("sms"))).unwrap();
@@ -31,12 +42,6 @@ fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
     until("every node to have the playbook", || {
         fleet.running().all(|node| active(node.client()) == applied).then_some(())
     });
-    let mut chance = Rng::for_test("campaign_evaluates_contacts");
-    let rounds =
-        std::env::var("RAPPORT_CAMPAIGN_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
-    for round in 0..rounds {
-        play(&mut fleet, &gateway, &mut chance, round);
-    }
 }
 
 fn playbook(sms: &str) -> String {
