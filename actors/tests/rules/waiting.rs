@@ -192,6 +192,24 @@ fn only_failures_at_the_gateway_lengthen_the_back_off_and_attempts_keep_rising()
 }
 
 #[test]
+fn a_message_that_a_hold_finds_in_the_queue_waits_for_the_hold_and_not_for_its_retry() {
+    let mut ann = ann();
+    let decide = Command::Decide(Box::new(to_deliver("sms")));
+    let message = apply(&mut ann, &decide, &Channel(Ok(false))).remove(0);
+
+    let check_at = ann.now.plus_ms(1_000);
+    let report = DispatchReport {
+        contact_id: message.contact_id,
+        attempt: message.attempt,
+        result: DispatchResult::NotSent { reason: "held".into(), not_before: Some(check_at) },
+        at: ann.now,
+        returned: Some(WaitReason::Held),
+    };
+    apply(&mut ann, &Command::Dispatched(report), &Channel(Ok(false)));
+    assert_eq!(pending(&ann)[0].next_at, check_at);
+}
+
+#[test]
 fn a_parked_message_has_the_released_sentence_until_v5_and_leaves_under_either_version() {
     const SENTENCE: &str = "it waited for its gateway to recover";
     let [old, new] = [ClusterVersion::V4, ClusterVersion::V5];

@@ -77,10 +77,12 @@ impl Attempts {
             Some(_) => self.status.failures = self.status.failures.saturating_sub(1),
             None => self.status.has_failed = true,
         }
-        self.wait(
-            returned.unwrap_or(WaitReason::Retry),
-            self.next_at.max(not_before.unwrap_or(self.next_at)),
-        );
+        let until = match (returned, not_before) {
+            // The back-off can be far longer than the pause, and the gateway has not failed.
+            (Some(WaitReason::Held), Some(check_at)) => check_at,
+            _ => self.next_at.max(not_before.unwrap_or(self.next_at)),
+        };
+        self.wait(returned.unwrap_or(WaitReason::Retry), until);
 
         match returned.filter(|reason| reason.is_congestion()) {
             Some(congestion) if turn.channels.is_some() => self.park(&report.contact_id, congestion, turn),
