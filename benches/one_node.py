@@ -12,6 +12,8 @@ from typing import Any, NoReturn, Self
 
 # The exit status of a complete measurement that missed its budget.
 OVER_BUDGET = 10
+IDLE_CPU_SHARE = 0.05
+IDLE_WAIT_MAX_S = 60
 
 
 class Node:
@@ -80,6 +82,21 @@ class Node:
         """What `rapport bench run` measures of 70 % events and 30 % decisions, by operation."""
         report = json.loads(self.command("bench", "run", "--json", "--mix", "event=70,inbound=30", *words))
         return {row["operation"]: row for row in report["operations"]}
+
+
+def await_idle(nodes: list[Node]) -> None:
+    """After its start, a node spends seconds on a large playbook in the background."""
+    for _ in range(IDLE_WAIT_MAX_S):
+        before = [node.cpu_seconds() for node in nodes]
+        time.sleep(1)
+        if all(node.cpu_seconds() - seconds < IDLE_CPU_SHARE for node, seconds in zip(nodes, before)):
+            return
+    print("the nodes did not become idle, so their background work counts too", flush=True)
+
+
+def customer_ids(count: int) -> list[str]:
+    """Those that `rapport bench fill` creates."""
+    return [f"bench-{number:09}" for number in range(count)]
 
 
 def run(*words: object) -> bytes:

@@ -27,8 +27,9 @@ class Response(NamedTuple):
 class Clients:
     """Keeps connections to the nodes open while a `with` lasts. A request that finds none free waits for one."""
 
-    def __init__(self, ports: list[int], count: int, customers: int) -> None:
-        self.ports, self.count, self.customers, self.random = ports, count, customers, random.Random(1)
+    def __init__(self, ports: list[int], count: int, customers: list[str], limit: int = 3, has_desk: bool = True) -> None:
+        self.ports, self.count, self.customers, self.limit, self.random = ports, count, customers, limit, random.Random(1)
+        self.has_desk = has_desk
         self.sockets: dict[int, socket.socket] = {}
         self.poller = select.epoll()
 
@@ -66,7 +67,7 @@ class Clients:
                 next_due += self.random.expovariate(rate)
             while backlog and free:
                 descriptor, sent_count = free.popleft(), sent_count + 1
-                pending[descriptor] = (backlog.popleft(), sent_count % DESK_EVERY == 0, b"")
+                pending[descriptor] = (backlog.popleft(), self.has_desk and sent_count % DESK_EVERY == 0, b"")
                 self.sockets[descriptor].sendall(self.request(is_desk=pending[descriptor][1]))
             # `select` waits for fractions of a millisecond, which `epoll` rounds up.
             timeout = max(0, next_due - now) if is_sending and rate else TIMEOUT_S if pending else 0
@@ -83,8 +84,8 @@ class Clients:
         return responses
 
     def request(self, is_desk: bool) -> bytes:
-        body = json.dumps({"channel": "desk" if is_desk else "app", "limit": 3})
-        path = f"/v1/customers/bench-{self.random.randrange(self.customers):09}/decisions"
+        body = json.dumps({"channel": "desk" if is_desk else "app", "limit": self.limit})
+        path = f"/v1/customers/{self.random.choice(self.customers)}/decisions"
         return f"POST {path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\ncontent-length: {len(body)}\r\n\r\n{body}".encode()
 
 

@@ -11,6 +11,7 @@ use std::path::Path;
 
 /// The maximum number of offers in a response.
 const ITEMS_MAX: usize = 13;
+const REASONS_MAX: usize = 3;
 /// A stored tag is its number (`u16`) and its value (`f32`; true is 1 and false is 0).
 const TAG_BYTES: usize = 6;
 
@@ -28,6 +29,8 @@ pub struct Catalogue {
     /// By tag: the tag's distinct curves, each with the number of its feature.
     features: Vec<Vec<(Curve, u16)>>,
     feature_count: u16,
+    /// By feature: the number and the id of its tag.
+    feature_tags: Vec<(u16, String)>,
 }
 
 /// What a decision reads from the store.
@@ -37,18 +40,34 @@ pub struct Customer {
     pub imported: Vec<u8>,
     /// The first three tags, which events update.
     pub usage: [f64; 3],
+    pub has_consent: bool,
+}
+
+/// The best offers, with what explaining them needs.
+pub struct Ranking<'a> {
+    pub best: Vec<RankedOffer<'a>>,
+    tags: Vec<f32>,
+    features: Vec<f32>,
 }
 
 /// An offer with its score.
-#[derive(serde::Serialize)]
 pub struct RankedOffer<'a> {
-    offer: &'a str,
+    pub offer: &'a Offer,
     /// Probability times value.
-    priority: f32,
+    pub priority: f32,
 }
 
-struct Offer {
-    id: String,
+/// What a tag adds to an offer's log-odds.
+pub struct Cause<'a> {
+    pub tag: &'a str,
+    pub value: f32,
+    pub contribution: f32,
+}
+
+pub struct Offer {
+    pub id: String,
+    pub title: String,
+    pub price: f32,
     /// The value of an acceptance.
     value: f32,
     prior_log_odds: f32,
@@ -108,7 +127,7 @@ impl Catalogue {
     }
 
     /// The best offers for a customer.
-    pub fn rank(&self, customer: &Customer) -> Vec<RankedOffer<'_>> {
+    pub fn rank(&self, customer: &Customer) -> Ranking<'_> {
         // A missing tag fails every comparison, and adds nothing to a score.
         let mut tags = vec![f32::NAN; self.tags.len()];
         let mut features = vec![0.0; self.feature_count.into()];
@@ -138,11 +157,28 @@ impl Catalogue {
             let priority = offer.value / (1.0 + (-log_odds).exp());
             if priority > priority_min {
                 let position = best.partition_point(|other| other.priority >= priority);
-                best.insert(position, RankedOffer { offer: &offer.id, priority });
+                best.insert(position, RankedOffer { offer, priority });
                 best.truncate(ITEMS_MAX);
             }
         }
-        best
+        Ranking { best, tags, features }
+    }
+
+    /// The tags that favour an offer most, strongest first.
+    pub fn causes(&self, offer: &Offer, ranking: &Ranking<'_>) -> impl Iterator<Item = Cause<'_>> {
+        let mut largest = [(0.0, 0); REASONS_MAX];
+        for &Weight { feature, weight } in &self.weights[offer.weights.clone()] {
+            let contribution = weight * ranking.features[usize::from(feature)];
+            if contribution > largest[REASONS_MAX - 1].0 {
+                largest[REASONS_MAX - 1] = (contribution, feature);
+                largest.sort_unstable_by(|a, b| b.0.total_cmp(&a.0));
+            }
+        }
+
+        largest.into_iter().filter(|(contribution, _)| *contribution > 0.0).map(|(contribution, feature)| {
+            let (number, tag) = &self.feature_tags[usize::from(feature)];
+            Cause { tag, value: ranking.tags[usize::from(*number)], contribution }
+        })
     }
 
     fn read_list(
@@ -173,8 +209,11 @@ impl Catalogue {
             self.weights.push(Weight { feature, weight: number(affinity, "weight")? });
         }
         let prior = number(yaml.as_mapping_get("prior")?, "default")?;
+        let app = yaml.as_mapping_get("content")?.as_mapping_get("app")?;
         self.offers.push(Offer {
             id: yaml.as_mapping_get("id")?.as_str()?.to_owned(),
+            title: app.as_mapping_get("title")?.as_str()?.to_owned(),
+            price: number(yaml, "price")?,
             value: yaml.as_mapping_get("value")?.as_mapping_get("clv")?.as_str()?.parse().ok()?,
             prior_log_odds: (prior / (1.0 - prior)).ln(),
             conditions: rule
@@ -188,7 +227,8 @@ impl Catalogue {
 
     /// Returns the number of the affinity's feature. That of a boolean tag is the tag's value.
     fn add_feature(&mut self, affinity: &Yaml<'_>) -> Option<u16> {
-        let tag = self.tags.get(affinity.as_mapping_get("tag")?.as_str()?)?;
+        let id = affinity.as_mapping_get("tag")?.as_str()?;
+        let tag = self.tags.get(id)?;
         let curve = Curve {
             center: number(affinity, "center").unwrap_or(0.0),
             scale: number(affinity, "scale").unwrap_or(1.0),
@@ -200,6 +240,7 @@ impl Catalogue {
         let feature = self.feature_count;
         self.feature_count = feature.checked_add(1)?;
         known.push((curve, feature));
+        self.feature_tags.push((*tag, id.to_owned()));
         Some(feature)
     }
 

@@ -4,6 +4,7 @@
 //! and what is left out.
 
 mod catalogue;
+mod items;
 mod service;
 mod redis_store;
 mod postgres_store;
@@ -35,6 +36,20 @@ struct Args {
     /// Threads of the service
     #[arg(long, default_value_t = 2)]
     threads: usize,
+    /// What a decision does beside ranking. PostgreSQL serves only `bare`
+    #[arg(long, value_enum, default_value_t = Duties::Bare)]
+    duties: Duties,
+}
+
+/// Each level includes the one before.
+#[derive(Clone, Copy, PartialEq, PartialOrd, ValueEnum)]
+enum Duties {
+    /// Returns ids and scores, and writes nothing
+    Bare,
+    /// Checks consent and a cap, returns titles and prices, and records the decision durably
+    Recording,
+    /// Returns reasons and scripts, and logs the customer's tags with the decision
+    Explaining,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -45,13 +60,13 @@ enum StoreKind {
 
 #[actix_web::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let Args { store, at, http, world, threads } = Args::parse();
+    let Args { store, at, http, world, threads, duties } = Args::parse();
     let catalogue = Catalogue::read(&world)?;
     match store {
-        StoreKind::Redis => service::serve::<RedisStore>(catalogue, at, &http, threads).await,
+        StoreKind::Redis => service::serve::<RedisStore>(catalogue, duties, at, &http, threads).await,
         StoreKind::Postgres => {
             postgres_store::create_tables(&at).await?;
-            service::serve::<PostgresStore>(catalogue, at, &http, threads).await
+            service::serve::<PostgresStore>(catalogue, duties, at, &http, threads).await
         }
     }
 }

@@ -102,7 +102,7 @@ impl Store for PostgresStore {
             return Ok(Customer::default());
         };
         let usage = [1, 2, 3].map(|column| row.get::<_, Option<f64>>(column).unwrap_or_default());
-        Ok(Customer { imported: row.get(0), usage })
+        Ok(Customer { imported: row.get(0), usage, ..Customer::default() })
     }
 }
 

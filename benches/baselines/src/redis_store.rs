@@ -3,7 +3,7 @@
 //! Start the server with `appendonly yes` and `appendfsync always`: then an acknowledged event is on disk, as with the others.
 
 use crate::catalogue::Customer;
-use crate::service::{Event, Failure, Store, now_s};
+use crate::service::{Event, Failure, Record, Store, now_s};
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncCommands, AsyncConnectionConfig, Client, Script};
 
@@ -25,10 +25,21 @@ for i = 1, #ARGV do
 end
 return are_new";
 
+/// Counts each decision against a cap that the load never fills, and appends it to a stream of bounded length.
+const RECORD_DECISIONS: &str = r"
+local are_allowed = {}
+for i, record in ipairs(ARGV) do
+  local customer = KEYS[i + 1]
+  are_allowed[i] = redis.call('HINCRBY', customer, 'contacts', '1') < 1000000000 and 1 or 0
+  redis.call('XADD', KEYS[1], 'MAXLEN', '~', '50000', '*', customer, record)
+end
+return are_allowed";
+
 /// One connection; commands are pipelined.
 pub struct RedisStore {
     connection: MultiplexedConnection,
     record_events: Script,
+    record_decisions: Script,
 }
 
 impl Store for RedisStore {
@@ -36,7 +47,8 @@ impl Store for RedisStore {
         // A slow flush can exceed the client's default timeout of 500 ms.
         let config = AsyncConnectionConfig::new().set_response_timeout(None);
         let connection = Client::open(address)?.get_multiplexed_async_connection_with_config(&config).await?;
-        Ok(RedisStore { connection, record_events: Script::new(RECORD_EVENTS) })
+        let [record_events, record_decisions] = [RECORD_EVENTS, RECORD_DECISIONS].map(Script::new);
+        Ok(RedisStore { connection, record_events, record_decisions })
     }
 
     async fn record_events(&self, events: &[Event]) -> Result<Vec<bool>, Failure> {
@@ -62,10 +74,22 @@ impl Store for RedisStore {
         Ok(self.connection.clone().hset(customer_key(customer), "consent", 1).await?)
     }
 
+    async fn record_decisions(&self, records: &[Record]) -> Result<Vec<bool>, Failure> {
+        let mut call = self.record_decisions.key("decisions");
+        for Record { customer, bytes } in records {
+            call.key(customer_key(customer)).arg(bytes);
+        }
+        Ok(call.invoke_async(&mut self.connection.clone()).await?)
+    }
+
     async fn load(&self, customer: &str) -> Result<Customer, Failure> {
-        let (imported, usage): (Option<Vec<u8>>, Option<Vec<u8>>) =
-            self.connection.clone().hmget(customer_key(customer), &["tags", "usage"]).await?;
-        let mut customer = Customer { imported: imported.unwrap_or_default(), ..Customer::default() };
+        let (imported, usage, consent): (Option<Vec<u8>>, Option<Vec<u8>>, Option<u8>) =
+            self.connection.clone().hmget(customer_key(customer), &["tags", "usage", "consent"]).await?;
+        let mut customer = Customer {
+            imported: imported.unwrap_or_default(),
+            usage: [0.0; 3],
+            has_consent: consent.is_some(),
+        };
         for (value, bytes) in customer.usage.iter_mut().zip(usage.unwrap_or_default().as_chunks().0) {
             *value = f64::from_le_bytes(*bytes);
         }

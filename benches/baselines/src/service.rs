@@ -1,6 +1,8 @@
 //! The HTTP service: the subset of Rapport's API that the comparison calls.
 
-use crate::catalogue::{Catalogue, Customer, RankedOffer};
+use crate::Duties;
+use crate::catalogue::{Catalogue, Customer};
+use crate::items::{Item, items};
 use actix_web::error::{ErrorBadRequest, ErrorServiceUnavailable};
 use actix_web::web::{self, Bytes, Data, Json, Path};
 use actix_web::{App, HttpResponse, HttpServer, Result};
@@ -28,6 +30,17 @@ pub trait Store: Sized + 'static {
     async fn import(&self, customers: &[&str], packed: &[Vec<u8>]) -> Result<(), Failure>;
     async fn grant_consent(&self, customer: &str) -> Result<(), Failure>;
     async fn load(&self, customer: &str) -> Result<Customer, Failure>;
+
+    /// Returns for each decision whether the customer's cap allows it.
+    async fn record_decisions(&self, _: &[Record]) -> Result<Vec<bool>, Failure> {
+        Err("this store records no decisions: use --duties bare".into())
+    }
+}
+
+/// A decision, encoded for the log.
+pub struct Record {
+    pub customer: String,
+    pub bytes: Vec<u8>,
 }
 
 /// The fields of a CloudEvent that the service reads.
@@ -66,14 +79,18 @@ struct DecisionRequest {
 struct Decision<'a> {
     decision_id: String,
     channel: &'a str,
-    items: Vec<RankedOffer<'a>>,
+    items: Vec<Item<'a>>,
 }
 
 /// The state of one thread.
 struct Worker<S> {
     store: Rc<S>,
     queue: mpsc::Sender<QueuedEvents>,
+    log: mpsc::Sender<QueuedRecord>,
 }
+
+/// The sender receives whether the cap allows the decision, and is dropped if the commit fails.
+type QueuedRecord = (Record, oneshot::Sender<bool>);
 
 struct QueuedEvents {
     events: Vec<Event>,
@@ -84,6 +101,7 @@ struct QueuedEvents {
 /// Serves until the process ends.
 pub async fn serve<S: Store>(
     catalogue: Catalogue,
+    duties: Duties,
     address: String,
     http: &str,
     threads: usize,
@@ -93,6 +111,7 @@ pub async fn serve<S: Store>(
         let address = address.clone();
         App::new()
             .app_data(Data::clone(&catalogue))
+            .app_data(Data::new(duties))
             .app_data(web::PayloadConfig::new(64 << 20))
             .data_factory(move || start_worker::<S>(address.clone()))
             .route("/v1/events", web::post().to(events::<S>))
@@ -107,7 +126,26 @@ async fn start_worker<S: Store>(address: String) -> Result<Worker<S>, Failure> {
     let store = Rc::new(S::open(&address).await.inspect_err(|error| eprintln!("can't connect: {error}"))?);
     let (queue, queued) = mpsc::channel(QUEUE_MAX);
     actix_web::rt::spawn(commit_in_groups(Rc::clone(&store), queued));
-    Ok(Worker { store, queue })
+    let (log, records) = mpsc::channel(QUEUE_MAX);
+    actix_web::rt::spawn(log_in_groups(Rc::clone(&store), records));
+    Ok(Worker { store, queue, log })
+}
+
+/// Like [`commit_in_groups`], for decisions.
+async fn log_in_groups(store: Rc<impl Store>, mut queued: mpsc::Receiver<QueuedRecord>) {
+    let mut waiting = Vec::new();
+    while queued.recv_many(&mut waiting, QUEUE_MAX).await > 0 {
+        let (records, senders): (Vec<_>, Vec<_>) = waiting.drain(..).unzip();
+        match store.record_decisions(&records).await {
+            Ok(are_allowed) => {
+                for (sender, is_allowed) in senders.into_iter().zip(are_allowed) {
+                    // The caller may have gone.
+                    let _ = sender.send(is_allowed);
+                }
+            }
+            Err(error) => eprintln!("a commit failed: {error:?}"),
+        }
+    }
 }
 
 /// Writes the events of all waiting requests in one call of the database (group commit).
@@ -146,20 +184,54 @@ async fn events<S: Store>(worker: Data<Worker<S>>, body: Bytes) -> Result<HttpRe
         .json(json!({ "accepted": accepted, "duplicate": duplicate, "rejected_count": 0, "rejected": [] })))
 }
 
-/// Loads the customer and ranks the offers. Writes nothing.
+/// Loads the customer, ranks the offers, and does what the duties add to that.
 async fn decide<S: Store>(
     worker: Data<Worker<S>>,
     catalogue: Data<Catalogue>,
+    duties: Data<Duties>,
     id: Path<String>,
     request: Json<DecisionRequest>,
 ) -> Result<HttpResponse> {
     static DECISIONS: AtomicU64 = AtomicU64::new(0);
+
+    let duties = **duties;
+    let number = DECISIONS.fetch_add(1, Ordering::Relaxed);
     let customer = worker.store.load(&id).await.map_err(ErrorServiceUnavailable)?;
+    let is_permitted = duties == Duties::Bare || customer.has_consent;
+    let mut items = if is_permitted { items(&catalogue, &customer, duties) } else { Vec::new() };
+
+    if duties >= Duties::Recording {
+        let inputs = Some(&customer).filter(|_| duties == Duties::Explaining);
+        let record = Record { customer: id.into_inner(), bytes: encode_decision(number, &items, inputs) };
+
+        let (sender, committed) = oneshot::channel();
+        worker.log.send((record, sender)).await.map_err(ErrorServiceUnavailable)?;
+        if !committed.await.map_err(ErrorServiceUnavailable)? {
+            items.clear();
+        }
+    }
+
     Ok(HttpResponse::Ok().json(Decision {
-        decision_id: DECISIONS.fetch_add(1, Ordering::Relaxed).to_string(),
+        decision_id: number.to_string(),
         channel: &request.channel,
-        items: catalogue.rank(&customer),
+        items,
     }))
+}
+
+fn encode_decision(number: u64, items: &[Item<'_>], inputs: Option<&Customer>) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(256 + inputs.map_or(0, |customer| customer.imported.len()));
+    bytes.extend(number.to_le_bytes());
+    bytes.extend(now_s().to_le_bytes());
+
+    for item in items {
+        bytes.extend_from_slice(item.offer.as_bytes());
+        bytes.extend(item.priority.to_le_bytes());
+    }
+    if let Some(customer) = inputs {
+        bytes.extend_from_slice(customer.usage.map(f64::to_le_bytes).as_flattened());
+        bytes.extend_from_slice(&customer.imported);
+    }
+    bytes
 }
 
 async fn import<S: Store>(
