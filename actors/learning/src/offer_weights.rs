@@ -9,7 +9,7 @@ use crate::sparse_weights::SparseWeights;
 use crate::supplement::Touchpoint;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, TagNumber, TagValue};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The row of an offer that has no weights of its own, or no family's.
@@ -28,8 +28,10 @@ struct WeightRow {
 pub struct OfferWeights {
     table: Arc<InteractionTable>,
     rows: Vec<WeightRow>,
-    /// By offer index: its own row and its family's.
-    rows_by_offer: Box<[[u32; 2]]>,
+    /// The distinct pairs of an offer's own row and its family's.
+    pairs: Box<[[u32; 2]]>,
+    /// By offer index. Most offers of a catalogue share their pair with many others.
+    pair_by_offer: Box<[u32]>,
     /// `None` for a table of an earlier release, whose offers' rows include the shared and the family's weights.
     shared: Option<u32>,
     /// Each channel's row, which applies to every offer.
@@ -71,7 +73,11 @@ impl OfferWeights {
         let is_sparse = shared.is_some() || body.features.len() > FEATURES_MAX;
         let sparse =
             is_sparse.then(|| SparseWeights::new(&body.features, rows.iter().map(|row| &*row.weights)));
-        OfferWeights { table: Arc::clone(table), rows, rows_by_offer, shared, touchpoints, sparse }
+
+        let pairs = Box::from_iter(BTreeSet::from_iter(rows_by_offer.iter().copied()));
+        let pair_by_offer =
+            rows_by_offer.iter().map(|pair| pairs.partition_point(|other| other < pair) as u32).collect();
+        OfferWeights { table: Arc::clone(table), rows, pairs, pair_by_offer, shared, touchpoints, sparse }
     }
 
     pub fn active<'a>(
@@ -104,7 +110,7 @@ impl OfferWeights {
 
     /// Offers with equal rows get equal weights.
     pub fn rows_of(&self, offer_ix: usize) -> [u32; 2] {
-        self.rows_by_offer[offer_ix]
+        self.pairs[self.pair_by_offer[offer_ix] as usize]
     }
 
     /// Adds the terms that read no tag to `logit`.
@@ -124,7 +130,7 @@ impl OfferWeights {
                 .summed_rows(offer_ix, customer)
                 .for_each(|row| sparse.contributions(row, &customer.bins, &mut visit)),
             None => self.dense_contributions(
-                self.rows_by_offer[offer_ix][0] as usize,
+                self.rows_of(offer_ix)[0] as usize,
                 customer.touchpoint,
                 customer,
                 visit,
@@ -142,7 +148,7 @@ impl OfferWeights {
         let (Some(sparse), Some(_)) = (&self.sparse, self.shared) else {
             return self.contributions(offer_ix, customer, visit);
         };
-        for row in self.rows_by_offer[offer_ix] {
+        for row in self.rows_of(offer_ix) {
             sparse.contributions(row as usize, &customer.bins, &mut visit);
         }
     }
@@ -170,15 +176,26 @@ impl OfferWeights {
             self.shared.into_iter().chain(customer.touchpoint).map(|row| row_sums[row as usize]).sum();
 
         let family_share = f32::from(self.shared.is_some());
-        for (sum, [own, family]) in sums.iter_mut().zip(&self.rows_by_offer) {
-            *sum += common + row_sums[*own as usize] + family_share * row_sums[*family as usize];
+        let pair_sum = |[own, family]: &[u32; 2]| {
+            common + row_sums[*own as usize] + family_share * row_sums[*family as usize]
+        };
+        let pair_sums = Vec::from_iter(self.pairs.iter().map(pair_sum));
+
+        // Eight at a time, so that the additions use vector instructions.
+        let ((chunks, rest), (pair_chunks, rest_pairs)) =
+            (sums.as_chunks_mut::<8>(), self.pair_by_offer.as_chunks::<8>());
+        for (chunk, pairs) in chunks.iter_mut().zip(pair_chunks) {
+            let added = pairs.map(|pair| pair_sums[pair as usize]);
+            chunk.iter_mut().zip(added).for_each(|(sum, added)| *sum += added);
         }
+        rest.iter_mut().zip(rest_pairs).for_each(|(sum, pair)| *sum += pair_sums[*pair as usize]);
+
         4.0 * ROUNDING_ERROR * row_sums.iter().fold(0.0, |largest, sum| sum.abs().max(largest))
     }
 
     /// The rows that apply, in the order of their addition.
     fn summed_rows(&self, offer_ix: usize, customer: &ActiveWeights) -> impl Iterator<Item = usize> {
-        let [own, family] = self.rows_by_offer[offer_ix];
+        let [own, family] = self.rows_of(offer_ix);
         let family = (family != FIRST_ROW).then_some(family);
         [Some(own), family, self.shared, customer.touchpoint].into_iter().flatten().map(|row| row as usize)
     }

@@ -47,7 +47,21 @@ impl Contents {
 
     #[inline]
     pub fn get(&self, channel: &str) -> Option<Content<'_>> {
-        self.entries().find(|(name, _)| *name == channel).map(|(_, content)| content)
+        let mut rest = PackedCursor(&self.0);
+        while !rest.0.is_empty() {
+            // Bytes, since checking that each name is UTF-8 costs more than comparing it.
+            let (name, content) = (rest.bytes(), rest.bytes());
+            if name == channel.as_bytes() {
+                return Some(Content(PackedCursor(content)));
+            }
+        }
+        None
+    }
+
+    /// For a caller that prefetches them.
+    #[inline]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
     }
 
     /// The channels and placements that have content.
@@ -126,21 +140,33 @@ impl<'a> Content<'a> {
         is_large.then(|| xxhash_rust::xxh3::xxh3_64(&msgpack::to_vec(&self.value())))
     }
 
+    /// Whether a top-level field has a text that is not blank, and the same for every customer.
+    pub fn has_literal_text(self) -> bool {
+        let is_literal = |text: &str| !text.trim().is_empty() && !has_braces(text.as_bytes());
+        self.fields().any(|(_, value)| value.text().is_some_and(is_literal))
+    }
+
     /// The text of a top-level field, if the content is a map.
     pub fn text_at(self, field: &str) -> Option<&'a str> {
+        self.fields().find(|(name, _)| *name == field.as_bytes())?.1.text()
+    }
+
+    fn text(self) -> Option<&'a str> {
         let Content(mut packed) = self;
-        if packed.byte() != kind::MAP {
-            return None;
-        }
-        for _ in 0..packed.length() {
-            let found = packed.text() == field;
-            let mut value = packed;
-            if found {
-                return (value.byte() == kind::TEXT).then(|| value.text());
-            }
+        (packed.byte() == kind::TEXT).then(|| packed.text())
+    }
+
+    /// The name and value of each top-level field.
+    fn fields(self) -> impl Iterator<Item = (&'a [u8], Content<'a>)> {
+        let Content(mut packed) = self;
+        let count = if packed.byte() == kind::MAP { packed.length() } else { 0 };
+
+        (0..count).map(move |_| {
+            let name = packed.bytes();
+            let start = packed.0;
             packed.skip();
-        }
-        None
+            (name, Content(PackedCursor(&start[..start.len() - packed.0.len()])))
+        })
     }
 }
 

@@ -7,6 +7,7 @@ pub mod bits;
 mod classes;
 pub mod slots;
 mod limits;
+pub mod columns;
 pub mod rules;
 pub mod quantised;
 pub mod affinity;

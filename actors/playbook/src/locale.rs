@@ -187,9 +187,13 @@ impl<'a> Locale<'a> {
 
     /// Writes `scaled / 10^decimals` with all decimals.
     pub fn fixed_point(&self, scaled: i64, decimals: u8) -> String {
-        let digits = format!("{:0width$}", scaled.unsigned_abs(), width = usize::from(decimals) + 1);
-        let (whole, fraction) = digits.split_at(digits.len() - usize::from(decimals));
-        let mut text = String::from(if scaled < 0 { "-" } else { "" });
+        let mut buffer = itoa::Buffer::new();
+        let digits = buffer.format(scaled.unsigned_abs());
+        let (whole, fraction) = digits.split_at(digits.len().saturating_sub(decimals.into()));
+
+        let mut text = String::with_capacity(16);
+        text.extend((scaled < 0).then_some('-'));
+        text.extend(whole.is_empty().then_some('0'));
         for (index, digit) in whole.char_indices() {
             let remaining = whole.len() - index;
             let starts_group = match self.separators.grouping {
@@ -203,7 +207,9 @@ impl<'a> Locale<'a> {
             text.push(digit);
         }
         if decimals > 0 {
-            text.extend([self.separators.decimal, fraction]);
+            text.push_str(self.separators.decimal);
+            text.extend(std::iter::repeat_n('0', usize::from(decimals) - fraction.len()));
+            text.push_str(fraction);
         }
         text
     }

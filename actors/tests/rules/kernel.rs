@@ -22,6 +22,7 @@ use playbook::base::msgpack;
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
 use playbook::index::OfferIndex;
+use playbook::index::columns::SIDES_MAX;
 use playbook::index::rows::ROW_FEATURES;
 use playbook::{Affinity, Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
@@ -58,15 +59,19 @@ fn decided(
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");
     (
         bytes,
-        format!("{:?} {:?} {:?}", decided.contacts, decided.taken_units, decided.top_recommendation),
+        format!(
+            "{:?}",
+            (&decided.contacts, &decided.taken_units, &decided.top_recommendation, decided.logit_shift)
+        ),
         decided,
     )
 }
 
-/// The first difference between the reference scan and any form of the kernel. Postings are summed alike at every vector level.
+/// The first difference between the reference scan and any form of the kernel, at any vector level.
 pub fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
     let (bytes, rest, scanned) = decided(&mut FullScan, subject, request);
     let by_rows = VectorLevel::supported().into_iter().map(|level| (SumStrategy::Rows, level));
+    // Postings are summed alike at every level.
     let others = [SumStrategy::Postings, SumStrategy::Cheaper].map(|form| (form, VectorLevel::default()));
     for form in by_rows.chain(others) {
         let mut kernel = Kernel::with_strategy(form.0, form.1);
@@ -289,7 +294,7 @@ fn the_kernel_matches_the_scan_on_a_catalogue_with_weights_and_levers() {
     }
     let playbook = playbook_of(&format!(
         "tags: [{{id: a, type: number}}]
-context_weights: [{{when: t.a > 1, family: f1, weight: 400}}, {{when: t.a > 2, family: f2, weight: -100}}]
+context_weights: [{{when: t.a > 1, family: f1, weight: 400}}, {{when: t.a > 2, family: f2, weight: -100}}, {{when: t.a == 1, family: f4, first: true}}]
 experiments: [{{id: x, salt: x, arms: [{{id: one, share: 0.5}}, {{id: two, share: 0.5, levers: [{{family: f3, lever: 900}}]}}]}}]
 offers: [{}]",
         offers.join(", ")
@@ -310,6 +315,47 @@ offers: [{}]",
         listed.iter().any(|item| item.lever > 8.0) && listed.iter().any(|item| item.context_weight > 4.0)
     );
     assert!(["liked", "varying"].iter().all(|id| listed.iter().any(|item| *item.offer == **id)));
+}
+
+/// More tags than the columns have sides, more predicates than an offer has places there, and a tag with too many distinct limits.
+#[test]
+fn the_kernel_matches_the_scan_on_range_predicates_in_and_beyond_the_columns() {
+    const TAGS: u64 = 70;
+
+    let mut rng = SeededRng::seeded(0);
+    let mut offers = Vec::new();
+    for n in 0..300 {
+        let mut predicates = Vec::from_iter((0..rng.below(7)).map(|_| {
+            let (comparison, limit) = *rng.pick(&[&(">", 0), &(">=", 0), &("<", 5), &("<=", 5)]);
+            format!("t.t{} {comparison} {}", 1 + rng.below(TAGS - 1), limit + rng.below(3) as i64 - 1)
+        }));
+        predicates.push(format!("t.t0 < {}.5", n + 2));
+
+        let (layer, rule) = (if n % 10 == 0 { "suitable" } else { "eligible" }, predicates.join(" && "));
+        offers.push(format!(
+            "{{id: o{n}, value: {{clv: {}}}, rules: {{{layer}: '{rule}'}}}}",
+            1 + rng.below(50)
+        ));
+    }
+    let tags = Vec::from_iter((0..TAGS).map(|n| format!("{{id: t{n}, type: number}}"))).join(", ");
+    let playbook = playbook_of(&format!("tags: [{tags}]\noffers: [{}]", offers.join(", ")));
+
+    let rules = &playbook.index.rules;
+    assert_eq!((rules.columns[0].side_count, rules.columns[0].columns.len()), (SIDES_MAX, 4));
+    let first_group = playbook.index.slots.get(playbook.tag("t0").unwrap().number).unwrap().groups.start;
+    assert!(rules.groups[first_group as usize].sides.is_none());
+
+    for n in 0..6 {
+        let mut subject = Subject::consenting(Arc::clone(&playbook));
+        for tag in (0..TAGS).filter(|tag| (tag + n) % 23 != 22) {
+            subject.tag(&format!("t{tag}"), Value::Number(rng.below(15) as f64 / 2.0 - 1.0));
+        }
+
+        let decided = difference(&subject, &request("app", Direction::Inbound));
+        let withheld = decided.unwrap_or_else(|text| panic!("{n}: {text}")).decision.withheld;
+        let codes = BTreeSet::from_iter(withheld.iter().map(|withheld| &*withheld.code));
+        assert_eq!(codes, ["missing_tag", "not_eligible", "not_suitable"].into());
+    }
 }
 
 /// The offers differ by less than quantised weights and `f32` sums resolve. Their rows have from one to three blocks, in different orders.
@@ -512,6 +558,28 @@ fn kernel_and_scan_agree_on_offers_with_sendable_content() {
             scanned
         );
     }
+}
+
+/// Checking an inbound text renders it only if all of it might be omitted.
+#[test]
+fn an_inbound_offer_is_withheld_only_if_none_of_its_texts_remains() {
+    let check = |content: &str, direction, is_shown: bool| {
+        let subject = Subject::consenting(playbook_of(&format!(
+            "tags: [{{id: name, type: string}}]\noffers: [{{id: o, value: {{clv: 1}}, content: {{app: {content}}}}}]"
+        )));
+        let decided =
+            difference(&subject, &request("app", direction)).unwrap_or_else(|text| panic!("{text}"));
+        assert_eq!(decided.decision.items.len(), usize::from(is_shown), "{content}");
+    };
+
+    check("{title: 'Hi {{ t.name }}', body: More data}", Direction::Inbound, true);
+    check("{title: 'Hi {{ t.name }}', body: More data}", Direction::Outbound, false);
+    check("{title: 'Hi {{ t.name }}', body: ' '}", Direction::Inbound, false);
+    check(
+        "{title: 'Hi {{ t.name }}', body: '{% if has(t.name) %}Hello{% endif %}'}",
+        Direction::Inbound,
+        false,
+    );
 }
 
 mod slow {

@@ -139,6 +139,8 @@ pub struct DecisionEffects {
     pub contact_summary: Option<ContactSummary>,
     /// The randomised trial that presented or withheld an offer, under the incremental objective.
     pub trial: Option<Trial>,
+    /// What the customer's affinities and the history add to the log-odds of the first item.
+    pub logit_shift: f64,
 }
 
 /// The result of screening and arbitration: the best [`ITEMS_MAX`] offers, even if fewer were requested.
@@ -291,7 +293,27 @@ pub fn decide_with(
     };
 
     let trial = if deferred_until.is_none() { trial } else { None };
-    DecisionEffects { decision, contacts, taken_units, top_recommendation, delay, contact_summary, trial }
+    let logit_shift = choice.list.first().map_or(0.0, |first| logit_shift(&cx, ranker, first.scored.ix));
+    DecisionEffects {
+        decision,
+        contacts,
+        taken_units,
+        top_recommendation,
+        delay,
+        contact_summary,
+        trial,
+        logit_shift,
+    }
+}
+
+/// The same sum as [`Customer::affinity_log_odds`], from the features that the decision has already computed.
+fn logit_shift(cx: &DecisionContext<'_>, ranker: &impl Ranker, offer_ix: usize) -> f64 {
+    let mut shift = 0.0;
+    ranker.affinities(cx, offer_ix, |_, contribution| shift += contribution);
+    if let Some(history) = cx.history() {
+        shift += history.model.logit(offer_ix, history.features);
+    }
+    shift
 }
 
 /// Builds the list, before a randomised trial or a model withholds anything.

@@ -43,10 +43,16 @@ pub fn reasons(
         Term::Named(_) => None,
     };
     let id = |term| subject(term).map(Subject::id);
-    contributions.sort_by(|(a, x), (b, y)| y.total_cmp(x).then_with(|| id(*a).cmp(&id(*b))));
-    let public =
-        contributions.iter().filter_map(|(term, contribution)| Some((subject(*term)?, *contribution)));
-    let strongest: Vec<(Subject<'_>, f64)> = public.take(REASONS_MAX).collect();
+    let by_strength = |(a, x): (_, f64), (b, y): (_, f64)| y.total_cmp(&x).then_with(|| id(a).cmp(&id(b)));
+
+    let mut strongest = SmallVec::<[(Subject<'_>, f64); REASONS_MAX]>::new();
+    while strongest.len() < REASONS_MAX
+        && let Some(ix) =
+            (0..contributions.len()).min_by(|a, b| by_strength(contributions[*a], contributions[*b]))
+    {
+        let (term, contribution) = contributions.remove(ix);
+        strongest.extend(subject(term).map(|subject| (subject, contribution)));
+    }
 
     let localiser = localiser.for_offer(&playbook.offers[offer_ix]);
     let mut tags = strongest.iter().filter_map(|(subject, _)| subject.tag());
@@ -129,6 +135,15 @@ pub(crate) fn check_text(
 ) -> Result<(), RenderError> {
     let request = cx.inputs.request;
     let is_sent = request.delivery.uses_outbox();
+    let content = localiser.for_offer(offer).content(&offer.content, offer.variants(), &request.channel);
+    if let Some((content, _)) = content.filter(|_| !is_sent) {
+        // Where sentences may be omitted, a content fails only if nothing is left of it.
+        let may_omit = MissingValuePolicy::for_request(request) == MissingValuePolicy::OmitSentence;
+        if may_omit && content.has_literal_text() || !content.may_have_placeholders() {
+            return Ok(());
+        }
+    }
+
     let Renderer { inputs, event, localiser, conditions, fields, on_missing, purpose } =
         renderer(cx, offer, None, offer.price, localiser);
     // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.
@@ -136,14 +151,11 @@ pub(crate) fn check_text(
         if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name, localiser) }
     };
     let renderer = Renderer { inputs, event, localiser, conditions, fields, on_missing, purpose };
-    let Some(content) = localiser.content(&offer.content, offer.variants(), &request.channel) else {
+    let Some(content) = content else {
         let title = localiser.title(offer);
         let is_id = is_sent && *title.0 == offer.id;
         return if is_id { Err(RenderError::Missing) } else { renderer.title(offer, title).map(drop) };
     };
-    if !is_sent && !content.0.may_have_placeholders() {
-        return Ok(());
-    }
     let rendered = renderer.content(content)?.content;
     if is_sent && rendered.is_blank() { Err(RenderError::Missing) } else { Ok(()) }
 }

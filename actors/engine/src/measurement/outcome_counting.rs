@@ -22,6 +22,7 @@ impl MeasurementMut<'_> {
     pub(crate) fn record_inbound_impression(
         &mut self,
         decision: &Decision,
+        logit_shift: f64,
         active: &PlaybookState,
     ) -> Option<OutcomeChange> {
         let playbook = &*active.playbook;
@@ -38,8 +39,12 @@ impl MeasurementMut<'_> {
             decision.at,
             window_ms,
         );
+        debug_assert_eq!(
+            logit_shift.to_bits(),
+            self.affinity_log_odds(&first.offer, &decision.channel, active, decision.at).to_bits()
+        );
         let impression = Impression {
-            logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, active, decision.at),
+            logit_shift,
             window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,

@@ -131,7 +131,7 @@ impl SendingMut<'_> {
         let is_shown = request.delivery != Delivery::Prefetch;
         let count_change = if is_shown {
             self.as_policy().record_first_place(&decision, playbook);
-            self.as_measurement().record_inbound_impression(&decision, turn.active)
+            self.as_measurement().record_inbound_impression(&decision, decided.logit_shift, turn.active)
         } else {
             None
         };

@@ -277,8 +277,15 @@ impl AffinityIndex {
     /// An offer's features with their exact weights, in declaration order.
     #[inline]
     pub fn exact_row(&self, offer: u32) -> impl Iterator<Item = (u32, f64)> {
+        let (features, weights) = self.exact_columns(offer);
+        features.iter().copied().zip(weights.iter().copied())
+    }
+
+    /// The features and the weights of [`AffinityIndex::exact_row`].
+    #[inline]
+    pub fn exact_columns(&self, offer: u32) -> (&[u32], &[f64]) {
         let range = self.row_starts[offer as usize] as usize..self.row_starts[offer as usize + 1] as usize;
-        self.row_features[range.clone()].iter().copied().zip(self.row_weights[range].iter().copied())
+        (&self.row_features[range.clone()], &self.row_weights[range])
     }
 
     /// Reconstructs an offer's declared affinities.

@@ -2,6 +2,8 @@
 //!
 //! What is always inlined here and in the index of rules is compiled for each level of vector instructions of the ranker that calls it.
 
+const MEMBERS_STEP: usize = 8;
+
 /// A set of offers, one bit each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bits(Vec<u64>);
@@ -116,14 +118,64 @@ impl Bits {
         set_bits(self.0.iter().zip(&other.0).map(|(word, other)| word & other))
     }
 
+    /// The same as `iter().collect()`, in a buffer that only grows. Writing eight members at a time avoids most mispredicted branches.
+    #[inline(always)]
+    pub fn members<'a>(&self, buffer: &'a mut Vec<u32>) -> &'a [u32] {
+        self.fit_buffer(buffer);
+
+        let mut count = 0;
+        for (first, mut word) in (0..).step_by(64).zip(self.0.iter().copied()) {
+            let end = count + word.count_ones() as usize;
+            while count < end {
+                for member in &mut buffer[count..count + MEMBERS_STEP] {
+                    *member = first + word.trailing_zeros();
+                    word &= word.wrapping_sub(1);
+                }
+                count += MEMBERS_STEP;
+            }
+            count = end;
+        }
+        &buffer[..count]
+    }
+
+    /// Makes room for [`Bits::members`] of any set of this size.
+    #[inline]
+    pub fn fit_buffer(&self, buffer: &mut Vec<u32>) {
+        buffer.resize(buffer.len().max(64 * self.0.len() + MEMBERS_STEP), 0);
+    }
+
+    /// The same as `iter().nth(n)`, a word at a time.
+    pub fn nth(&self, mut n: usize) -> Option<u32> {
+        for (first, word) in (0..).step_by(64).zip(&self.0) {
+            let count = word.count_ones() as usize;
+            if n < count {
+                return set_bits([*word].into_iter()).nth(n).map(|bit| first + bit);
+            }
+            n -= count;
+        }
+        None
+    }
+
+    /// Each word has 64 offers, the first in its lowest bit.
+    #[inline]
+    pub fn words(&self) -> &[u64] {
+        &self.0
+    }
+
+    #[inline]
+    pub fn words_mut(&mut self) -> &mut [u64] {
+        &mut self.0
+    }
+
     /// The allocated capacity, in words.
     pub fn capacity(&self) -> usize {
         self.0.capacity()
     }
 }
 
+/// The numbers of the bits that are set, counted across the words.
 #[inline]
-fn set_bits(mut words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
+pub fn set_bits(mut words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
     let mut word = 0;
     let mut word_end = 0;
     std::iter::from_fn(move || {
@@ -167,6 +219,14 @@ impl OfferSet {
             OfferSet::All => true,
             OfferSet::Dense(bits) => bits.contains(offer),
             OfferSet::Sparse(list) => list.binary_search(&offer).is_ok(),
+        }
+    }
+
+    pub fn for_each(&self, offer_count: usize, visit: impl FnMut(u32)) {
+        match self {
+            OfferSet::All => (0..offer_count as u32).for_each(visit),
+            OfferSet::Dense(bits) => bits.iter().for_each(visit),
+            OfferSet::Sparse(list) => list.iter().copied().for_each(visit),
         }
     }
 
@@ -229,6 +289,8 @@ mod tests {
             let mut set = Bits::empty(200);
             members.add_to(&mut set, 200);
             assert_eq!(set.iter().collect::<Vec<_>>(), list);
+            assert_eq!(set.members(&mut vec![7; 3]), list);
+            assert!((0..=200).all(|n| set.nth(n) == list.get(n).copied()));
             assert_eq!(members.remove_from(&mut set), list.len());
             assert!(set.is_empty());
         }

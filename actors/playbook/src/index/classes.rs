@@ -151,8 +151,7 @@ fn record_literals(usage: &mut FieldUse, literals: &[Literal]) {
 pub struct Scopes {
     /// By offer: its class. Empty when the playbook has neither context weights nor arms with levers.
     class_of: Box<[u32]>,
-    /// Per class: the index of a representative offer.
-    representatives: Box<[u32]>,
+    classes: Classes,
 }
 
 impl Scopes {
@@ -173,19 +172,17 @@ impl Scopes {
         let groups = referenced(|scope| scope.group.as_ref());
         let families = referenced(|scope| scope.family.as_ref());
         let ids = referenced(|scope| scope.offer.as_ref());
-        let mut numbers = HashMap::new();
-        let mut representatives = Vec::new();
-        let mut class_of = Vec::with_capacity(offers.len());
-        for (ix, offer) in offers.iter().enumerate() {
+        let classes = Classes::from_key(offers, &Bits::empty(offers.len()), |offer| {
             // An arm adds to the offer's own lever, so the factor between the two depends on it.
             let lever = of_levers.iter().any(|scope| scope.includes(offer)).then(|| offer.lever.to_bits());
-            let key = (groups.get(&offer.group), families.get(&offer.family), ids.get(&offer.id), lever);
-            class_of.push(*numbers.entry(key).or_insert_with(|| {
-                representatives.push(ix as u32);
-                representatives.len() as u32 - 1
-            }));
+            (groups.get(&offer.group), families.get(&offer.family), ids.get(&offer.id), lever)
+        });
+
+        let mut class_of = vec![0; offers.len()];
+        for (number, class) in (0..).zip(classes.iter()) {
+            class.members.for_each(offers.len(), |offer| class_of[offer as usize] = number);
         }
-        Scopes { class_of: class_of.into(), representatives: representatives.into() }
+        Scopes { class_of: class_of.into(), classes }
     }
 
     /// The class of each offer.
@@ -193,9 +190,8 @@ impl Scopes {
         &self.class_of
     }
 
-    /// One offer of each class.
-    pub fn representatives(&self) -> &[u32] {
-        &self.representatives
+    pub fn classes(&self) -> impl Iterator<Item = &Class> {
+        self.classes.iter()
     }
 }
 

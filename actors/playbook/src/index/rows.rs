@@ -15,6 +15,8 @@ pub struct Rows {
     rows: Box<[Row]>,
     /// By offer: the position of its row.
     positions: Box<[u32]>,
+    /// By position. Apart from `rows`, because a scan reads only these for most offers. A last entry marks the end.
+    spans: Box<[Span]>,
     blocks: Box<[TermBlock]>,
 }
 
@@ -23,10 +25,14 @@ pub struct Row {
     pub offer: u32,
     /// An upper bound on ln(V x L) if V is constant, and otherwise on ln(L). Includes the offer's rounding slack.
     pub ceiling: f32,
-    /// The weight of one quantisation step.
-    pub step: f32,
+}
+
+/// Where a row's terms are.
+#[derive(Clone, Copy, Debug)]
+pub struct Span {
     blocks_start: u32,
-    blocks_end: u32,
+    /// The weight of one quantisation step.
+    step: f32,
 }
 
 /// Half a cache line of terms. Unused ones have no weight.
@@ -49,6 +55,7 @@ impl Rows {
 
         let mut rows = Vec::with_capacity(order.len());
         let mut positions = vec![0; order.len()];
+        let mut spans = Vec::with_capacity(order.len() + 1);
         let mut blocks = Vec::new();
         for offer in order {
             let step = step_size(affinity.exact_row(offer).map(|(_, weight)| weight));
@@ -64,10 +71,12 @@ impl Rows {
             }
 
             positions[offer as usize] = rows.len() as u32;
-            let ceiling = ceilings[offer as usize];
-            rows.push(Row { offer, ceiling, step, blocks_start, blocks_end: blocks.len() as u32 });
+            rows.push(Row { offer, ceiling: ceilings[offer as usize] });
+            spans.push(Span { blocks_start, step });
         }
-        Rows { rows: rows.into(), positions: positions.into(), blocks: blocks.into() }
+
+        spans.push(Span { blocks_start: blocks.len() as u32, step: 0.0 });
+        Rows { rows: rows.into(), positions: positions.into(), spans: spans.into(), blocks: blocks.into() }
     }
 
     /// The offers in the order of their rows.
@@ -86,8 +95,15 @@ impl Rows {
     }
 
     #[inline]
-    pub fn blocks(&self, row: &Row) -> &[TermBlock] {
-        &self.blocks[row.blocks_start as usize..row.blocks_end as usize]
+    pub fn span(&self, position: u32) -> &Span {
+        &self.spans[position as usize]
+    }
+
+    /// A row's terms, and the weight of one step.
+    #[inline(always)]
+    pub fn terms(&self, position: u32) -> (&[TermBlock], f32) {
+        let (span, next) = (self.span(position), self.span(position + 1));
+        (&self.blocks[span.blocks_start as usize..next.blocks_start as usize], span.step)
     }
 
     /// The terms of all rows, padding included.
@@ -98,7 +114,10 @@ impl Rows {
 
     /// Bytes on the heap.
     pub fn bytes(&self) -> usize {
-        size_of_val(&*self.rows) + size_of_val(&*self.positions) + size_of_val(&*self.blocks)
+        size_of_val(&*self.rows)
+            + size_of_val(&*self.positions)
+            + size_of_val(&*self.spans)
+            + size_of_val(&*self.blocks)
     }
 }
 

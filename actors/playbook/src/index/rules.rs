@@ -5,6 +5,7 @@
 //! trigger or a volume fit.
 
 use super::bits::{Bits, OfferSet};
+use super::columns::{RuleColumns, TagSides};
 use super::limits::RangeIndex;
 use super::slots::TagSlots;
 use crate::affinity::tag_as_f64;
@@ -23,8 +24,10 @@ use std::collections::HashMap;
 pub struct RuleIndex {
     /// Predicates over one tag in one layer, by number.
     pub groups: Box<[PredicateGroup]>,
+    /// By layer: the most common range predicates.
+    pub columns: [RuleColumns; 3],
     /// Offers that fail in a layer when the customer owns the product (`!owns('x')`).
-    owned: HashMap<Name, [OfferSet; 3]>,
+    owned: HashMap<Name, [OfferSet; 3], foldhash::fast::FixedState>,
     /// Expressions that are evaluated once for all offers.
     pub shared: Box<[SharedExpr]>,
     /// By layer: whether some rule is indexed here. No offer fails in the others.
@@ -50,14 +53,16 @@ pub struct PredicateGroup {
     pub unknown_if_missing: OfferSet,
     /// Offers whose rule tests for the tag's presence.
     pub fail_if_missing: OfferSet,
-    /// The range predicates: `<`, `<=`, `>` and `>=`.
+    /// The range predicates (`<`, `<=`, `>` and `>=`) that are in the layer's columns.
+    pub sides: Option<TagSides>,
+    /// The other range predicates.
     limits: RangeIndex,
     /// All other predicates, deduplicated.
     others: Box<[(Test, OfferSet)]>,
 }
 
 impl PredicateGroup {
-    /// Adds offers whose predicates are false for this value to `fail`, and those with an unknown result to `unknown`.
+    /// Adds offers whose predicates are false for this value to `fail`, and those with an unknown result to `unknown`. Omits `sides`.
     #[inline(always)]
     pub fn apply(&self, value: &TagValue, fail: &mut Bits, unknown: &mut Bits, offers: usize) {
         if !self.limits.is_empty() {
@@ -181,7 +186,8 @@ impl RuleIndexBuilder {
         let mut builders: Vec<_> = self.groups.into_iter().collect();
         builders.shared_sort_by_key(|(key, _)| *key);
         let mut groups = Vec::with_capacity(builders.len());
-        for ((tag, layer), builder) in builders {
+        let mut columns: [RuleColumns; 3] = Default::default();
+        for ((tag, layer), mut builder) in builders {
             slots.add_group(tag, groups.len() as u32);
             let mut others: Vec<_> = builder.others.into_iter().collect();
             others.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -189,6 +195,7 @@ impl RuleIndexBuilder {
                 layer,
                 unknown_if_missing: members(builder.unknown_if_missing),
                 fail_if_missing: members(builder.fail_if_missing),
+                sides: columns[layer as usize].take([&mut builder.upper, &mut builder.lower], offers),
                 limits: RangeIndex::new(builder.upper, builder.lower, offers),
                 others: others.into_iter().map(|(_, (test, list))| (test, members(list))).collect(),
             });
@@ -209,6 +216,7 @@ impl RuleIndexBuilder {
         });
         RuleIndex {
             groups: groups.into(),
+            columns,
             used_layers,
             owned: self.owned.into_iter().map(|(product, lists)| (product, lists.map(members))).collect(),
             shared: shared.collect(),

@@ -41,16 +41,18 @@ impl CandidatePool {
             return CandidatePool::unsampled(count);
         }
 
-        let new_offers = || cx.ranking().new_offers.iter().flat_map(|offers| candidates.iter_common(offers));
-        let new_count = new_offers().count();
+        let mut new_offers = cx.ranking().new_offers.clone().unwrap_or_default();
+        new_offers.intersect(candidates);
+        let new_count = new_offers.len();
+
         let sampled = if new_count == 0 {
-            candidates.iter().nth(arms::sample_offer_index(cx.decision_id(), count))
+            candidates.nth(arms::sample_offer_index(cx.decision_id(), count))
         } else {
             let draw = arms::sample_offer_index(cx.decision_id(), 2 * count * new_count);
             if draw.is_multiple_of(2) {
-                candidates.iter().nth(draw / 2 % count)
+                candidates.nth(draw / 2 % count)
             } else {
-                new_offers().nth(draw / 2 % new_count)
+                new_offers.nth(draw / 2 % new_count)
             }
         };
         CandidatePool { count, new_count, sampled_ix: sampled.map(|offer| offer as usize) }

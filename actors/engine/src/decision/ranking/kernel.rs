@@ -1,19 +1,22 @@
 //! The indexed ranker. It gives exactly the full scan's result, at a cost that depends on what the customer matches.
 //!
-//! 1. `tag_scan`: one pass over the customer's tags finds the failing rules and each feature's strength.
+//! 1. `tag_scan`: one pass over the customer's tags finds the failing rules, with `columns`, and each feature's strength.
 //! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
 //! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
 //! 4. `learned`: approximates what priors, history and a linear tier add to them.
-//! 5. `candidates`: upper bounds leave a few dozen offers. `ties` thins out identical ones.
+//! 5. `candidates`: upper bounds from `plain_scan` and `row_scan` leave a few dozen offers. `ties` thins out identical ones.
 //! 6. `best`: scores those exactly, and arranges them.
 //!
 //! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
 
 mod tag_scan;
+mod columns;
 mod screen;
 mod sums;
 mod learned;
 mod candidates;
+mod plain_scan;
+mod row_scan;
 mod ties;
 mod best;
 mod vector_level;
@@ -29,6 +32,7 @@ use playbook::affinity::Term;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
+use playbook::index::columns::Exceeded;
 use playbook::index::rows::ROW_FEATURES;
 use playbook::index::values::Factor;
 pub(crate) use screen::Excluded;
@@ -76,12 +80,16 @@ struct Scratch {
     fail: [Bits; 3],
     /// Per layer: the offers whose rule cannot be evaluated.
     unknown: [Bits; 3],
+    /// Per layer: the limits in its columns that the customer exceeds.
+    exceeded: [Exceeded; 3],
     /// Offers that have passed the stages so far.
     survivors: Bits,
     /// Offers that only a holdout excludes.
     held_out: Bits,
     /// A temporary set.
     marked: Bits,
+    /// The buffer of [`Bits::members`].
+    members: Vec<u32>,
     /// The cached result of each value formula.
     values: Vec<ValueBound>,
     /// The offers that would replace an owned product. The index has no bound of their value, so each is scored exactly.
@@ -261,7 +269,9 @@ impl Scratch {
             self.fail[layer].reset(offers);
             self.unknown[layer].reset(offers);
         }
+        self.exceeded = Default::default();
         self.survivors.reset(offers);
+        self.survivors.fit_buffer(&mut self.members);
         self.held_out.reset(offers);
         self.upgrades.clear();
         self.values.clear();

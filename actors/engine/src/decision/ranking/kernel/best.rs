@@ -24,6 +24,8 @@ use smallvec::SmallVec;
 const SPARE_CANDIDATES: usize = 6;
 /// The factor by which the search widens when limits exhaust a round's candidates.
 const WIDENING_FACTOR: usize = 4;
+/// More would displace each other from the cache before they are read.
+const PREFETCHED_MAX: usize = 32;
 
 /// Bounds C and the arm's levers for every class of offers, if any of them applies.
 pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
@@ -31,8 +33,8 @@ pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scra
     if weights.is_empty() && cx.levers().is_empty() {
         return;
     }
-    for representative in index.scopes.representatives() {
-        let offer = &cx.inputs.playbook.offers[*representative as usize];
+    for class in index.scopes.classes() {
+        let offer = &cx.inputs.playbook.offers[class.representative as usize];
         scratch
             .context
             .push(Factor::classify(context_weight(offer, &weights)).ceiling() + lever_shift(cx, offer));
@@ -126,13 +128,12 @@ fn take_first(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &mut Bits
     let offers = &cx.inputs.playbook.offers;
     let is_in_scope =
         |offer: &u32| cx.first_scopes.iter().any(|scope| scope.includes(&offers[*offer as usize]));
-    let by_class: Vec<bool> = index.scopes.representatives().iter().map(is_in_scope).collect();
 
     let mut first = Bits::empty(index.offer_count);
-    for offer in remaining.iter().filter(|offer| by_class[index.scopes.class_of()[*offer as usize] as usize])
-    {
-        first.insert(offer);
+    for class in index.scopes.classes().filter(|class| is_in_scope(&class.representative)) {
+        class.members.add_to(&mut first, index.offer_count);
     }
+    first.intersect(remaining);
     first.subtract(&index.nothing_offers);
     remaining.subtract(&first);
     first
@@ -153,6 +154,7 @@ fn push_best<'a>(
     let mut scored = std::mem::take(&mut scratch.scored);
     while !builder.is_full() && !remaining.is_empty() {
         let is_exhaustive = find_candidates(cx, index, scratch, remaining, top_k);
+        prefetch_candidates(cx, index, scratch);
         scored.clear();
         for candidate in &scratch.candidates {
             match exact_score(cx, index, scratch, candidate.offer, &weights) {
@@ -189,6 +191,25 @@ fn push_best<'a>(
         top_k *= WIDENING_FACTOR;
     }
     scratch.scored = scored;
+}
+
+/// Starts to load what scores and texts read of the candidates, so that these cache misses overlap.
+fn prefetch_candidates(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch) {
+    let (level, offers, priors) = (scratch.level, &cx.inputs.playbook.offers, cx.priors());
+    let candidates =
+        || scratch.candidates.iter().take(PREFETCHED_MAX).map(|candidate| candidate.offer as usize);
+
+    for ix in candidates() {
+        level.prefetch(&offers[ix].lever);
+        level.prefetch(&priors[ix]);
+    }
+    for ix in candidates() {
+        let (features, weights) = index.affinity.exact_columns(ix as u32);
+        level.prefetch_start(features);
+        level.prefetch_start(weights);
+        level.prefetch_start(offers[ix].id.as_bytes());
+        level.prefetch_start(offers[ix].content.as_bytes());
+    }
 }
 
 /// Removes offers whose family or cap is full, since they can no longer be listed. Offers of `kind: nothing` stay: they need no slot, and

@@ -5,13 +5,16 @@ use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::own_value;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::script::check_text;
 use crate::decision::stages::replacement::{OwnedPlans, owned_offers};
+use crate::rendering::localiser::Localiser;
 use fearless_simd::dispatch;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::index::bits::{Bits, OfferSet};
 use playbook::layers::Layer;
 use playbook::offer::Offer;
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// The offers that a stage excludes, unless an earlier one has.
@@ -76,9 +79,12 @@ pub fn screen(
             }
         }
     }
+
+    let localiser = LazyCell::new(|| Localiser::new(&cx.inputs, cx.revision));
+    let passes_text = |offer: &Offer| check_text(cx, offer, &localiser).map_err(|_| ExclusionReason::NoText);
     if cx.inputs.request.delivery.uses_outbox() {
         for class in index.plain_texts.iter() {
-            if let Err(reason) = cx.passes_text(&offers[class.representative as usize]) {
+            if let Err(reason) = passes_text(&offers[class.representative as usize]) {
                 observe(reason, Excluded::Class(&class.members));
                 withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
             }
@@ -86,13 +92,13 @@ pub fn screen(
     }
     for class in index.shared_templates.iter() {
         let offer = &offers[class.representative as usize];
-        if let Err(reason) = cx.passes_text(offer) {
+        if let Err(reason) = passes_text(offer) {
             observe(reason, Excluded::Class(&class.members));
             withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
         }
     }
     scratch.marked.copy_from(&index.templates);
-    check_marked(cx, scratch, withheld, observe, |offer| cx.passes_text(offer).err());
+    check_marked(cx, scratch, withheld, observe, |offer| passes_text(offer).err());
     mark_refused(cx, index, scratch);
     check_marked(cx, scratch, withheld, observe, |offer| cx.find_refusal_or_block(offer));
     if cx.has_contact_limits() {

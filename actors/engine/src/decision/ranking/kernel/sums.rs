@@ -6,22 +6,19 @@
 //! The last bits of these sums depend on the processor. They only prune, within an error bound that holds for any order of the additions, so
 //! decisions do not.
 
-use super::candidates::Visit;
-use super::{ActiveFeature, Scratch, SumStrategy, VectorLevel};
+use super::{ActiveFeature, Scratch, SumStrategy};
 use fearless_simd::prelude::*;
-use fearless_simd::{dispatch, f32x8, i16x8};
+use fearless_simd::{f32x8, i16x8};
 use playbook::index::OfferIndex;
-use playbook::index::rows::{ROW_FEATURES, Rows, TermBlock};
+use playbook::index::rows::{ROW_FEATURES, TermBlock};
 
 /// The cost of a term in each form, in the same unit: benches/micro/decision.rs measures it. Only their ratio matters.
 const ROW_TERM_COST: f64 = 0.5;
 const POSTING_COST: f64 = 1.0;
 /// The cost of clearing one offer's sum before postings are added.
 const CLEAR_COST: f64 = 0.03;
-/// Rows are mostly cold in a node, so each is prefetched this many rows ahead: their sums take about as long as a read from memory.
-const PREFETCH_DISTANCE: usize = 16;
 
-/// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`add_row_sums`].
+/// Chooses the strategy. Postings are summed immediately for all offers; rows are summed on demand by [`sum_row`].
 pub fn prepare(index: &OfferIndex, scratch: &mut Scratch, strategy: SumStrategy, is_control: bool) {
     scratch.sums_rows = strategy == SumStrategy::Rows
         || strategy == SumStrategy::Cheaper && is_cheaper_by_rows(index, scratch, is_control);
@@ -48,47 +45,18 @@ fn is_cheaper_by_rows(index: &OfferIndex, scratch: &Scratch, is_control: bool) -
     })
 }
 
-/// Adds the sums of their rows to the log-odds of these offers.
-pub fn add_row_sums(rows: &Rows, scratch: &Scratch, visits: &mut [Visit]) {
-    if !scratch.sums_rows {
-        return;
-    }
-
-    let level = scratch.level;
-    let strengths = scratch.row_strengths.first_chunk().expect("sized by `reset`");
-    for visit in visits.iter().take(PREFETCH_DISTANCE) {
-        prefetch_row(level, rows, visit);
-    }
-    dispatch!(level.0, simd => {
-        for ix in 0..visits.len() {
-            if let Some(later) = visits.get(ix + PREFETCH_DISTANCE) {
-                prefetch_row(level, rows, later);
-            }
-            let row = rows.at(visits[ix].position);
-            visits[ix].logit += sum_blocks(simd, rows.blocks(row), strengths) * row.step;
-        }
-    });
-}
-
-/// The hardware prefetcher loads the rest of a long row.
-#[inline(always)]
-fn prefetch_row(level: VectorLevel, rows: &Rows, visit: &Visit) {
-    let blocks = rows.blocks(rows.at(visit.position));
-    if let Some(last) = blocks.last() {
-        level.prefetch(&blocks[0]);
-        level.prefetch(&blocks[blocks.len() / 2]);
-        level.prefetch(last);
-    }
-}
-
 /// Always inlined, so that it is compiled with the instructions of the caller's level.
 #[inline(always)]
-fn sum_blocks<S: Simd>(simd: S, blocks: &[TermBlock], strengths: &[f32; ROW_FEATURES]) -> f32 {
+pub fn sum_row<S: Simd>(
+    simd: S,
+    (blocks, step): (&[TermBlock], f32),
+    strengths: &[f32; ROW_FEATURES],
+) -> f32 {
     let mut sums = f32x8::splat(simd, 0.0);
     for block in blocks {
         let gathered = f32x8::simd_from(simd, block.features.map(|feature| strengths[usize::from(feature)]));
         let (low, high) = simd.widen_i16x8(i16x8::simd_from(simd, block.weights));
         sums = simd.cvt_f32_i32x8(simd.combine_i32x4(low, high)).mul_add(gathered, sums);
     }
-    simd.reduce_sum_f32x8(sums)
+    simd.reduce_sum_f32x8(sums) * step
 }

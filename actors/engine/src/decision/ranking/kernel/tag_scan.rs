@@ -1,6 +1,6 @@
 //! One pass over the customer's tags.
 
-use super::{ActiveFeature, Scratch};
+use super::{ActiveFeature, Scratch, columns};
 use crate::decision::context::DecisionContext;
 use crate::effects::Basis;
 use crate::state::is_stale;
@@ -30,6 +30,10 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
             }
         });
         scan_batch(cx, index, scratch, &batch);
+
+        for (layer, rules) in index.rules.columns.iter().enumerate() {
+            columns::add_failing(scratch.level, rules, &scratch.exceeded[layer], &mut scratch.fail[layer]);
+        }
     }
     if inputs.basis == Basis::Full && index.affinity.reads_purchases() {
         let purchases = inputs.customer.latest_purchases().iter();
@@ -79,7 +83,12 @@ fn scan_batch(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratc
                 scratch.has_value[number as usize] = true;
                 let group = &index.rules.groups[number as usize];
                 let layer = group.layer as usize;
-                group.apply(value, &mut scratch.fail[layer], &mut scratch.unknown[layer], index.offer_count);
+                let unknown = &mut scratch.unknown[layer];
+
+                group.apply(value, &mut scratch.fail[layer], unknown, index.offer_count);
+                if let Some(sides) = &group.sides {
+                    sides.apply(value, &mut scratch.exceeded[layer], unknown, index.offer_count);
+                }
             }
         }
     });

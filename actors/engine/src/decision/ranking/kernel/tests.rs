@@ -43,6 +43,7 @@ fn capacities() -> Vec<usize> {
             scratch.strengths.capacity(),
             scratch.row_strengths.capacity(),
             scratch.active.capacity(),
+            scratch.members.capacity(),
             scratch.values.capacity(),
             scratch.posting_sums.capacity(),
             scratch.context.capacity(),

@@ -2,6 +2,8 @@
 
 use fearless_simd::Level;
 
+const CACHE_LINE_BYTES: usize = 64;
+
 /// A set of vector instructions that this processor supports. The default is the best one.
 #[derive(Clone, Copy, Debug)]
 pub struct VectorLevel(pub(super) Level);
@@ -36,6 +38,20 @@ impl VectorLevel {
             return prefetch_x86(sse2, std::ptr::from_ref(value).cast());
         }
         std::hint::black_box(*value);
+    }
+
+    /// Starts to load the first two cache lines of a slice. The hardware prefetcher loads the rest.
+    #[inline(always)]
+    pub(super) fn prefetch_start<T: Copy>(self, values: &[T]) {
+        #[cfg(target_arch = "x86_64")]
+        if let Some(sse2) = self.0.as_sse2() {
+            prefetch_x86(sse2, values.as_ptr().cast());
+            return prefetch_x86(sse2, values.as_ptr().cast::<i8>().wrapping_add(CACHE_LINE_BYTES));
+        }
+        std::hint::black_box([
+            values.first().copied(),
+            values.get(CACHE_LINE_BYTES / size_of::<T>()).copied(),
+        ]);
     }
 }
 
