@@ -361,6 +361,12 @@ pub struct EarlierContactAnswer {
 impl DecisionAnswer {
     /// Converts a decision to its API form.
     pub fn new(customer: &CustomerId, decision: &Decision) -> Self {
+        let items = decision.items.iter().map(ItemAnswer::from_item).collect();
+        DecisionAnswer { items, ..DecisionAnswer::without_items(customer, decision) }
+    }
+
+    /// For a caller that writes the items itself.
+    pub fn without_items(customer: &CustomerId, decision: &Decision) -> Self {
         DecisionAnswer {
             decision_id: decision.decision_id.clone(),
             customer: customer.as_str().to_string(),
@@ -372,7 +378,7 @@ impl DecisionAnswer {
             arm: decision.arm.as_str().into(),
             experiment: decision.experiment.as_ref().map(TreatmentAnswer::from_treatment),
             basis: decision.basis.as_str().into(),
-            items: decision.items.iter().map(ItemAnswer::from_item).collect(),
+            items: Vec::new(),
             withheld: decision
                 .withheld
                 .iter()

@@ -1,5 +1,7 @@
 //! Routes for channels: decision requests, responses and external contacts.
 
+mod json;
+
 use crate::dry_runs::dry_run;
 use crate::fallback::{check_stored_decision_id, decide_or_fall_back};
 use actix_web::http::header::HeaderValue;
@@ -98,11 +100,23 @@ impl DecisionReply {
             });
         }
 
-        let normalised_names = self.normalised_names.clone();
-        let body = with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));
-        let body = DecisionAnswer { understood: normalised_names, ..body };
+        let understood = self.normalised_names.clone();
+        let mut response = if mask.masks_scores() {
+            let body =
+                with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));
+            reply::json(&DecisionAnswer { understood, ..body })
+        } else {
+            let frame = DecisionAnswer::without_items(&self.customer, &self.decision);
+            let active = core.node.playbook();
+            let playbook = active.as_ref().map(|active| &*active.playbook);
+            reply::json_bytes(json::to_json(
+                &DecisionAnswer { understood, ..frame },
+                &self.decision.items,
+                playbook,
+            ))
+        };
 
-        let mut response = reply::customer_json(self.origin, &body);
+        response.http = reply::with_origin(self.origin, response.http);
         if self.is_repeated {
             response.http.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
         }

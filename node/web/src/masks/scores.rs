@@ -62,7 +62,7 @@ impl TagMask {
     }
 
     /// Channels need the real scores, and can't read the playbook.
-    fn masks_scores(&self) -> bool {
+    pub fn masks_scores(&self) -> bool {
         !self.caller.has_right(Right::SeePrivate) && self.caller.has_right(Right::SeePlaybooks)
     }
 
