@@ -2,8 +2,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-# With yes, the build uses profile-guided optimisation and takes hours.
-ARG GUIDED=no
+# With no, the build omits profile-guided optimisation, and takes half the time.
+ARG GUIDED=yes
 # For `rapport --version`: the build context has no .git.
 ARG RAPPORT_COMMIT
 RUN if [ "$GUIDED" = yes ]; then rustup component add llvm-tools && deploy/build --pgo --locked; \

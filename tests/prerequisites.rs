@@ -72,7 +72,9 @@ fn is_met(prerequisite: &str) -> bool {
         "browser" => is_met("chromedriver") && is_met("npm"),
         "/proc" => Path::new("/proc/self/status").exists(),
         "root" => succeeds("unshare --mount --pid --fork --mount-proc true"),
-        "llvm-tools" => succeeds(r#"test -x "$(rustc --print target-libdir)/../bin/llvm-profdata""#),
+        "llvm-tools" => {
+            succeeds(r#"command -v "${LLVM_PROFDATA:-$(rustc --print target-libdir)/../bin/llvm-profdata}""#)
+        }
         name if name.starts_with("RAPPORT_") => variable(name).is_some(),
         program => succeeds(&format!("command -v {program}")),
     }

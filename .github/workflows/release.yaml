@@ -28,7 +28,7 @@ jobs:
           grep -qxF "version = \"$version\"" Cargo.toml || { echo "Cargo.toml has another version than $version" >&2 && exit 1; }
           echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}:$version" >>"$GITHUB_ENV"
 
-      - name: Build the image
+      - name: Build the image, with profile-guided optimisation
         run: docker build --file deploy/Dockerfile --build-arg RAPPORT_COMMIT="$GITHUB_SHA" --tag "$IMAGE" .
 
       # One build serves all three, and its binary runs on Debian 12, which is older than the runner.

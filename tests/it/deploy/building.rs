@@ -13,25 +13,39 @@ const MANIFEST: &str = r#"
 [package]
 name = "small"
 edition = "2024"
+[dependencies]
+hot.path = "hot"
 [features]
 loud = []
 [profile.dist]
 inherits = "release"
 "#;
-const MAIN: &str = r#"fn main() { print!("{} {}", cfg!(feature = "loud"), cfg!(debug_assertions)); }"#;
+const MAIN: &str = r#"fn main() { print!("{} {}", cfg!(feature = "loud"), hot::has_assertions()); }"#;
+const HOT: &str =
+    "#[inline(never)] pub fn has_assertions() -> bool { std::hint::black_box(cfg!(debug_assertions)) }";
 
-/// Builds the small crate, trained by this line of shell.
+/// Builds the small program with its package `hot` guided, trained by this line of shell.
 fn build_small(training: &str) -> (TempDir, Output) {
     let dir = tempfile::Builder::new().prefix("with a space").tempdir().unwrap();
-    fs::create_dir(dir.path().join("src")).unwrap();
-    fs::write(dir.path().join("Cargo.toml"), MANIFEST).unwrap();
-    fs::write(dir.path().join("src/main.rs"), MAIN).unwrap();
+    let hot_manifest = "package = { name = 'hot', edition = '2024' }";
+    for (path, text) in [
+        ("Cargo.toml", MANIFEST),
+        ("src/main.rs", MAIN),
+        ("hot/Cargo.toml", hot_manifest),
+        ("hot/src/lib.rs", HOT),
+    ] {
+        let path = dir.path().join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
     let trainer = dir.path().join("train");
     fs::write(&trainer, format!("#!/bin/sh\n{training}\n")).unwrap();
     fs::set_permissions(&trainer, fs::Permissions::from_mode(0o755)).unwrap();
     let built = Command::new(deploy("guided-build"))
-        .args(["small", "./train", "--verbose", "--features", "loud"])
-        .env("RUSTFLAGS", "-C debug-assertions")
+        .args(["small", "hot", "./train", "--features", "loud"])
+        .env_remove("CARGO_TARGET_DIR")
+        .env("RUSTFLAGS", "-C debug-assertions --emit=llvm-ir")
         .current_dir(dir.path())
         .output()
         .unwrap();
@@ -51,11 +65,17 @@ fn is_empty(dir: &Path) -> bool {
 fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
     tests::needs!("llvm-tools");
     let (dir, built) = build_small(r#""$1" > trained"#);
+    assert!(built.status.success(), "{}", output_text(&built));
+
+    let files = fs::read_dir(dir.path().join("target/dist/deps")).unwrap().map(|entry| entry.unwrap().path());
+    let code = files
+        .filter(|path| path.extension() == Some("ll".as_ref()))
+        .map(|path| fs::read_to_string(path).unwrap());
     assert!(
-        built.status.success() && output_text(&built).contains("-Cprofile-use="),
-        "{}",
-        output_text(&built)
+        String::from_iter(code).contains(r#""function_entry_count", i64 1"#),
+        "the training called it once"
     );
+
     assert_eq!(fs::read_to_string(dir.path().join("trained")).unwrap(), "true true");
     let elsewhere = tempfile::tempdir().unwrap();
     let ran = Command::new(dir.path().join("target/dist/small")).current_dir(&elsewhere).output().unwrap();
@@ -70,7 +90,7 @@ fn a_training_that_fails_or_runs_nothing_leaves_no_program() {
     for training in [r#""$1"; exit 3"#, "true"] {
         let (dir, built) = build_small(training);
         assert!(!built.status.success(), "{training}");
-        assert!(!dir.path().join("target/dist").exists(), "{training}");
+        assert!(!dir.path().join("target/dist/small").exists(), "{training}");
     }
 }
 
