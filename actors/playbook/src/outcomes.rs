@@ -63,13 +63,15 @@ pub enum OutcomeSource {
     Event(Name),
     /// The rows of imported purchases.
     Purchases,
+    /// The rows that undo a purchase which an outcome has counted.
+    Refunds,
 }
 
 impl OutcomeDefinition {
     pub fn event_type(&self) -> Option<&Name> {
         match &self.source {
             OutcomeSource::Event(kind) => Some(kind),
-            OutcomeSource::Purchases => None,
+            OutcomeSource::Purchases | OutcomeSource::Refunds => None,
         }
     }
 }
@@ -100,8 +102,13 @@ impl ResultRules {
         self.outcomes.iter().find(|outcome| *outcome.id == *id)
     }
 
-    pub fn of_purchases(&self) -> impl Iterator<Item = &OutcomeDefinition> {
-        self.outcomes.iter().filter(|outcome| outcome.source == OutcomeSource::Purchases)
+    pub fn with_source(&self, source: OutcomeSource) -> impl Iterator<Item = &OutcomeDefinition> {
+        self.outcomes.iter().filter(move |outcome| outcome.source == source)
+    }
+
+    /// The longest window of an outcome that counts imported purchases.
+    pub fn purchase_window_ms(&self) -> Option<i64> {
+        self.with_source(OutcomeSource::Purchases).map(|outcome| outcome.within_ms).max()
     }
 
     /// The cost of a contact. Inbound impressions are free.
@@ -119,6 +126,10 @@ impl ResultRules {
         self.outcomes.iter().map(|outcome| outcome.within_ms).fold(DEFAULT_OUTCOME_WINDOW_MS, i64::max)
     }
 }
+
+/// A purchase or its refund counts until this long after a window that contains it could have closed. Older rows are history, of which a file
+/// has millions.
+pub const LATE_PURCHASE_MS: i64 = 35 * crate::base::timestamp::DAY_MS;
 
 /// The outcome window if the playbook sets none.
 pub const DEFAULT_OUTCOME_WINDOW_MS: i64 = 30 * crate::base::timestamp::DAY_MS;

@@ -50,6 +50,9 @@ pub struct ResultsAnswer {
     /// The day of the latest exposure, from which the last outcome windows run. Absent if the figures are rounded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_exposure: Option<String>,
+    /// The last day on which a refund may change the figures. Absent without an outcome of refunds, or if the figures are rounded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refunds_until: Option<String>,
     /// The goal of an offer, a journey or a campaign run. Absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub goal: Option<GoalAnswer>,

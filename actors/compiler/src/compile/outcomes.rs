@@ -6,6 +6,7 @@ use crate::source::{Channel, Outcome as Raw, Segment, Source, Text};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::goals::{ACCEPTED, Goal};
 use playbook::outcomes::{
     DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, OutcomeSource, ReportedSegment, ResultRules, SEGMENTS_MAX,
@@ -32,7 +33,8 @@ pub fn results(
         cx.error(first_excess.id.at, message, format!("use at most {OUTCOMES_MAX}"));
         return ResultRules::default();
     }
-    let outcomes = source.outcomes.iter().filter_map(|raw| outcome(raw, events, cx)).collect();
+    let mut outcomes = Vec::from_iter(source.outcomes.iter().filter_map(|raw| outcome(raw, events, cx)));
+    link_refunds(source, &mut outcomes, cx);
     let name = |text: &Text| Name::from(text.value.as_str());
     let offers = source.offers.iter().filter_map(|offer| {
         let use_case = offer.extras.as_ref()?.use_case.as_ref()?;
@@ -52,6 +54,32 @@ pub fn results(
         use_case_of_journey: journeys.collect(),
         contact_costs,
         segments,
+    }
+}
+
+/// A refund counts where its purchase did, so it has the window of the purchases.
+fn link_refunds(source: &Source, outcomes: &mut [OutcomeDefinition], cx: &mut CompileContext<'_>) {
+    let purchases = outcomes.iter().filter(|outcome| outcome.source == OutcomeSource::Purchases);
+    let window_ms = purchases.map(|outcome| outcome.within_ms).max();
+
+    for outcome in outcomes.iter_mut().filter(|outcome| outcome.source == OutcomeSource::Refunds) {
+        let Some(raw) = source.outcomes.iter().find(|raw| *raw.id.value == *outcome.id) else { continue };
+        let label = cx.enter("outcomes", &raw.id.value);
+        if let Some(within) = &raw.within {
+            cx.error(
+                within.at,
+                format!("{label}: refunds have the window of their purchases"),
+                "remove within",
+            );
+        }
+
+        match window_ms {
+            Some(window_ms) => outcome.within_ms = window_ms,
+            None => {
+                let message = format!("{label} counts refunds, but no outcome counts their purchases");
+                cx.error(raw.id.at, message, "add an outcome with from: purchases");
+            }
+        }
     }
 }
 
@@ -140,8 +168,9 @@ fn outcome(
         cx.error(text.at, format!("{label}: within is {}", text.value), "give at most 366d");
     }
     let directions = [("more", DesiredDirection::More), ("less", DesiredDirection::Less)];
-    let direction = optional(&raw.better, |text| cx.keyword(text, &label, &directions))?
-        .unwrap_or(DesiredDirection::More);
+    let direction = optional(&raw.better, |text| cx.keyword(text, &label, &directions))?.unwrap_or(
+        if source == OutcomeSource::Refunds { DesiredDirection::Less } else { DesiredDirection::More },
+    );
     let scores = [("nps", SurveyScore::Nps), ("csat", SurveyScore::Csat)];
     let score = optional(&raw.score, |text| cx.keyword(text, &label, &scores))?;
     if let Some(text) = raw.score.as_ref().filter(|_| amount.is_none()) {
@@ -173,12 +202,16 @@ fn source_and_data(
             Some((OutcomeSource::Event(Name::clone(on)), kind.data.clone()))
         }
         (None, Some(from)) => {
-            cx.keyword(from, label, &[("purchases", ())])?;
+            let is_refunds = cx.keyword(from, label, &[("purchases", false), ("refunds", true)])?;
+            if is_refunds {
+                cx.require_version(from.at, "from: refunds", ClusterVersion::V6);
+            }
+
             let data = [
                 ("product".into(), DataField { kind: TagKind::Text, optional: false }),
                 ("amount".into(), DataField { kind: TagKind::Number, optional: true }),
             ];
-            Some((OutcomeSource::Purchases, data.into()))
+            Some((if is_refunds { OutcomeSource::Refunds } else { OutcomeSource::Purchases }, data.into()))
         }
         (Some(_), Some(from)) => cx.fail(
             from.at,

@@ -149,8 +149,8 @@ maps! {
         score: Option<Text> = OneOf(&["nps", "csat"]);
         /// What it gains, or loses if negative, in the tenant's currency. Reports add it to the net incremental value. May read `data`.
         worth: Option<Text> as omitted = Expression, title("formula");
-        /// Counts imported purchases in place of an event. Their `data` has `product`, and `amount` if the row has one.
-        from: Option<Text> as omitted = OneOf(&["purchases"]), since(ClusterVersion::V5);
+        /// Counts imported purchases, or their refunds, in place of an event. Their `data` has `product`, and `amount` if the purchase has one.
+        from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]), since(ClusterVersion::V5);
     }
 
     /// A segment.

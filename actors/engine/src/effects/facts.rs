@@ -236,7 +236,9 @@ pub(crate) fn from_outcome(
         Occurrence::Event(event) => {
             FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source)
         }
-        Occurrence::Purchase { product, .. } => FactFields::new().with("product", product),
+        Occurrence::Purchase { product, .. } | Occurrence::Refund { product, .. } => {
+            FactFields::new().with("product", product)
+        }
     };
     Fact { kind: FactKind::Outcome, at, body, personal }
 }
@@ -245,7 +247,15 @@ pub(crate) fn from_outcome(
 #[derive(Clone, Copy)]
 pub(crate) enum Occurrence<'a> {
     Event(&'a Event),
-    Purchase { product: &'a Name, start: Timestamp },
+    Purchase {
+        product: &'a Name,
+        start: Timestamp,
+    },
+    /// `reports` are the keys of the memberships that have counted the purchase.
+    Refund {
+        product: &'a Name,
+        reports: &'a [u32],
+    },
 }
 
 /// An order's state after a change.

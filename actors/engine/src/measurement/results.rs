@@ -21,7 +21,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
 use playbook::experiments::step_key;
 use playbook::offer::Offer;
-use playbook::outcomes::OutcomeDefinition;
+use playbook::outcomes::{OutcomeDefinition, OutcomeSource};
 use playbook::phases::parse_report_id;
 use playbook::{Formula, Name, Timestamp};
 
@@ -299,7 +299,7 @@ impl MeasurementMut<'_> {
         }
     }
 
-    /// An outcome is emitted as a fact regardless of attribution.
+    /// An outcome is emitted as a fact regardless of attribution. Returns the keys of the credited memberships, or `None` if it is no outcome.
     pub(super) fn attribute_outcome(
         &mut self,
         rule: &OutcomeDefinition,
@@ -307,35 +307,49 @@ impl MeasurementMut<'_> {
         applied_event: &AppliedEvent<'_>,
         turn: Turn<'_>,
         effects: &mut Effects,
-    ) {
+    ) -> Option<Vec<u32>> {
         let playbook = &*turn.active.playbook;
         let inputs = applied_event.rule_inputs(self);
         if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
-            return;
+            return None;
         }
         let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
         let amount =
             value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
         let worth = value(&rule.worth);
         let dedupe_key = match occurrence {
-            Occurrence::Event(event) => format!("{}\n{}\n{}", rule.id, event.source, event.id),
-            Occurrence::Purchase { product, start } => format!("{}\n{product}\n{}", rule.id, start.ms()),
+            Occurrence::Event(event) => Some(format!("{}\n{}\n{}", rule.id, event.source, event.id)),
+            Occurrence::Purchase { product, start } => {
+                Some(format!("{}\n{product}\n{}", rule.id, start.ms()))
+            }
+            // Its purchase remembers it.
+            Occurrence::Refund { .. } => None,
         };
-        if !self.experiments_mut().results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
-            return;
+        let hash = dedupe_key.map(|key| xxhash_rust::xxh3::xxh3_64(key.as_bytes()));
+        if hash.is_some_and(|hash| !self.experiments_mut().results.record_event(hash)) {
+            return None;
         }
+
         let metric = format!("outcome:{}", rule.id).into();
         let is_score = rule.score.is_some();
         let report_outcome = ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
         let mut counts = self.assign_universal_holdouts(turn);
+        let mut credited = Vec::new();
         // A survey without an answer has no respondent.
         if !is_score || amount.is_some() {
-            let is_observing = |membership: &ReportMembership| {
-                membership.is_in_window(applied_event.at, rule.within_ms)
-                    && is_in_phase(membership, applied_event.at, turn)
+            let is_observing = |membership: &ReportMembership| match occurrence {
+                Occurrence::Refund { reports, .. } => {
+                    reports.contains(&membership.key()) && has_unrefunded_purchase(membership, &metric, turn)
+                }
+                _ => {
+                    membership.is_in_window(applied_event.at, rule.within_ms)
+                        && is_in_phase(membership, applied_event.at, turn)
+                }
             };
-            let mut credit =
-                |membership: &mut ReportMembership| counts.push(membership.credit(report_outcome));
+            let mut credit = |membership: &mut ReportMembership| {
+                credited.extend(matches!(occurrence, Occurrence::Purchase { .. }).then(|| membership.key()));
+                counts.push(membership.credit(report_outcome));
+            };
             self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
             counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
         }
@@ -351,6 +365,7 @@ impl MeasurementMut<'_> {
             }
         }
         effects.emit(fact.with_counts(counts));
+        Some(credited)
     }
 
     /// Credits a reached goal to the journey's report, and to that of the run that entered the customer.
@@ -370,6 +385,13 @@ impl MeasurementMut<'_> {
         let of_journey = results.membership_mut(ReportKind::Journey, &instance.journey);
         of_journey.map(credit).into_iter().chain(of_run).collect()
     }
+}
+
+/// A membership that has replaced another, by a move to a compared group or by a merge, has its key but may lack its purchases.
+fn has_unrefunded_purchase(membership: &ReportMembership, refunds: &str, turn: Turn<'_>) -> bool {
+    let purchases = turn.active.playbook.results.with_source(OutcomeSource::Purchases);
+    purchases.map(|rule| membership.count(&format!("outcome:{}", rule.id))).sum::<u32>()
+        > membership.count(refunds)
 }
 
 /// The stages that `kind`, just received, is the first to prove. Receipts may be missing, and come in any order.

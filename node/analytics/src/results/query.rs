@@ -17,6 +17,7 @@ use node_web::masks::counts::Rounding;
 use node_web::masks::runs::RunSelection;
 use playbook::base::day::{Day, Period};
 use playbook::base::timestamp::DAY_MS;
+use playbook::outcomes::{LATE_PURCHASE_MS, OutcomeSource};
 use playbook::phases::report_id;
 use playbook::statistics::difference::Analysis;
 use playbook::{Name, Playbook};
@@ -103,6 +104,15 @@ pub async fn build_report(
         summary.push(format!("The differences are adjusted by {tag}, as it was before the first treatment."));
     }
     summary.extend(design_caveats(&subject, &groups, against.as_deref()));
+    let last_day = period.map(Period::last).or_else(|| Day::parse(daily_groups.keys().next_back()?));
+    let refunds_until =
+        playbook.zip(last_day).and_then(|(playbook, day)| last_refund_day(playbook, day, period));
+    // The day would reveal the last exposure of a private audience.
+    let refunds_until =
+        refunds_until.filter(|_| !rounding.is_rounded() && (period.is_some() || !is_programme));
+    summary.extend(
+        playbook.and_then(|playbook| refund_note(playbook, refunds_until.filter(|day| *day >= today))),
+    );
     if progress.has_gap {
         summary.push(Caveat::MissingFacts.as_str().to_owned());
     }
@@ -115,6 +125,7 @@ pub async fn build_report(
         to: span.to,
         counted_until: progress.counted_until(store).await?,
         last_exposure: daily_groups.keys().next_back().filter(|_| !rounding.is_rounded()).cloned(),
+        refunds_until: refunds_until.map(|day| day.to_string()),
         goal: summarize_goal(store, (kind, id), playbook, &compared).await?,
         hypothesis: experiment.and_then(|experiment| experiment.hypothesis.clone()),
         decided_by: experiment.and_then(|experiment| experiment.kpi.clone()),
@@ -237,6 +248,28 @@ kind.as_str().replace('_', " ")
         caveats.push(caveat.to_owned());
     }
     caveats
+}
+
+/// The last day on which a refund may change the figures, given the last day of exposure.
+fn last_refund_day(playbook: &Playbook, last_day: Day, period: Option<Period>) -> Option<Day> {
+    let window_ms = playbook.results.with_source(OutcomeSource::Refunds).next()?.within_ms;
+    // The last purchase comes a window after the exposure, and is then kept for another.
+    let days = (2 * window_ms + LATE_PURCHASE_MS + DAY_MS - 1) / DAY_MS;
+    Some(period.map_or(last_day.plus(days as i32), |period| final_test_day(period).plus(-1)))
+}
+
+fn refund_note(playbook: &Playbook, open_until: Option<Day>) -> Option<String> {
+    playbook.results.purchase_window_ms()?;
+    let Some(refunds) = playbook.results.with_source(OutcomeSource::Refunds).next() else {
+        return Some("Refunds are not deducted. An outcome with `from: refunds` counts them.".to_owned());
+    };
+
+    let effect = if refunds.worth.is_some() { ", and deducted from the net value" } else { "" };
+    let until = open_until.map(|day| format!(" They may arrive until {day}.")).unwrap_or_default();
+    Some(format!(
+        "Purchases include those that were refunded. Refunds are counted as {}{effect}.{until}",
+        refunds.id
+    ))
 }
 
 /// Whether `id` is a holdout from all marketing.

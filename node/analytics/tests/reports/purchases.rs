@@ -1,5 +1,7 @@
 //! Outcomes from imported purchases: which rows count, and whether a late file with dates only measures a campaign.
 
+mod refunds;
+
 use crate::tenant::{Person, Tenant, day, group, long_runs};
 use engine::profile::products::correction::Correction;
 use engine::profile::products::{ImportedPurchase, RowMeaning};

@@ -67,6 +67,7 @@ pub struct Person {
 pub struct Tenant {
     pub active: PlaybookState,
     pub now: Timestamp,
+    pub version: ClusterVersion,
     pub store: Arc<dyn Store>,
     /// Whether the gateway reports that it has sent a message.
     pub has_receipts: bool,
@@ -81,6 +82,7 @@ impl Tenant {
         Tenant {
             active: active(playbook),
             now: day(0.5),
+            version: ClusterVersion::active(),
             store,
             has_receipts: true,
             uncounted: Vec::new(),
@@ -129,7 +131,7 @@ impl Tenant {
         };
         let mut outcome = customer.apply(
             command,
-            Turn { before: &person.snapshot, ..Turn::new(&self.active, self.now, ClusterVersion::active()) },
+            Turn { before: &person.snapshot, ..Turn::new(&self.active, self.now, self.version) },
         );
         assert!(!matches!(outcome.reply, Reply::Refused(_)), "{command:?}: {:?}", outcome.reply);
         if outcome.effects.changed {

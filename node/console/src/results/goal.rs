@@ -21,6 +21,7 @@ use node_api::report::{GoalAnswer, GoalKind, GroupAnswer, ResultWord, ShareAnswe
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::goals::Goal;
+use playbook::outcomes::OutcomeSource;
 use std::collections::BTreeMap;
 
 /// The footnote of a list with a choice of period.
@@ -200,6 +201,7 @@ pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Markup)
             @if let Some(control) = control { (side(control_title, control, None)) }
         }
         (reached.comparison())
+        (reached.refunds(context))
         (reached.notes(context))
     };
     ui::card_with(&format!("Goal: {}", id_label(&reached.goal.id)), actions, body)
@@ -249,7 +251,38 @@ impl<'a> Reached<'a> {
         let is_revenue = revenue::outcomes(context).iter().any(|outcome| *outcome.id == *self.goal.id);
         let amounts = counted::treated_groups(&self.uplift.report)
             .filter_map(|group| self.goal.result_in(group)?.amount);
-        (is_revenue && self.goal.kind == GoalKind::Outcome && self.goal.count > 0).then(|| amounts.sum())
+        // Purchases without amounts have no revenue, which is not the same as one of zero.
+        Some(amounts.sum()).filter(|sum| is_revenue && self.goal.kind == GoalKind::Outcome && *sum != 0.0)
+    }
+
+    /// What a goal of imported purchases leaves out.
+    fn refunds(&self, context: &PageContext) -> Markup {
+        let Some(results) = context.formatter.playbook().map(|playbook| &playbook.results) else {
+            return html! {};
+        };
+        let mut purchases = results.with_source(OutcomeSource::Purchases);
+        if self.goal.kind != GoalKind::Outcome || !purchases.any(|outcome| *outcome.id == *self.goal.id) {
+            return html! {};
+        }
+        let Some(refunds) = results.with_source(OutcomeSource::Refunds).next() else {
+            return html! { p.quiet.small { "Refunds are not deducted." } };
+        };
+
+        let report = &self.uplift.report;
+        let count = |group: &GroupAnswer| group.outcomes.get(&*refunds.id).map_or(0, |outcome| outcome.count);
+        let treated: u64 = counted::treated_groups(report).map(count).sum();
+        let control = report.against.as_deref().and_then(|id| self.group(id)).map(count);
+        let today = context.formatter.now().date().to_string();
+        html! {
+            p {
+                "Of these, " (pluralize(treated, "customer")) " had a refund"
+                @if let Some(control) = control { ", and " (format_count(control)) " in the control group" } "."
+                @if refunds.worth.is_some() { " The net value deducts refunds." }
+                @if let Some(day) = report.refunds_until.as_ref().filter(|day| **day >= today) {
+                    " More may arrive until " (format_day(day, "%-d %b %Y")) "."
+                }
+            }
+        }
     }
 
     /// What a reader must know to judge the counts.

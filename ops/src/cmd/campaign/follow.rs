@@ -8,7 +8,7 @@ use super::{CampaignRunArgs, approval, run_path};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::Failure;
-use crate::output::{OutputFormat, Show, format_count, print, print_json, print_status};
+use crate::output::{OutputFormat, Show, ask, format_count, print, print_json, print_status};
 use node_api::campaign::{CampaignAnswer, CampaignCounts, CampaignQuery, CampaignRejects};
 use node_api::url::with_query;
 use serde::de::IgnoredAny;
@@ -205,14 +205,7 @@ fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure
     if !is_unmeasured || args.yes || !stdin().is_terminal() {
         return Ok(());
     }
-    print_status(&"start it anyway? [y/N]");
-    let mut input = String::new();
-    let read_result = stdin().read_line(&mut input);
-    if read_result.is_ok() && matches!(input.trim().to_lowercase().as_str(), "y" | "yes") {
-        Ok(())
-    } else {
-        Err(Failure::Failed("not started".to_owned()))
-    }
+    if ask("start it anyway?") { Ok(()) } else { Err(Failure::Failed("not started".to_owned())) }
 }
 
 /// Prints and saves the run's progress until it ends.

@@ -23,7 +23,7 @@ pub struct ImportedPurchase {
     /// Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "RowMeaning::is_partial")]
     pub meaning: RowMeaning,
-    /// Outcomes read it, and it is not stored. Since `ClusterVersion::V5`.
+    /// Outcomes read it, and holdings do not store it. Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<f64>,
 }

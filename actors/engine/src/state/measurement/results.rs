@@ -4,12 +4,14 @@
 //! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
 //! exposure, see `command::assignment`; for attribution, see [`crate::measurement::results`].
 
+mod counted_purchases;
 mod covariates;
 mod open_trials;
 mod membership;
 mod programme;
 mod rounds;
 
+pub use counted_purchases::{COUNTED_PURCHASES_MAX, CountedPurchase};
 pub use covariates::{Covariate, FrozenValue};
 pub(crate) use membership::ReportMembership;
 pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
@@ -108,6 +110,9 @@ pub struct ReportMemberships {
     /// A merge keeps the survivor's, whose id determines the groups.
     #[serde(rename = "a", default, skip_serializing_if = "Vec::is_empty")]
     frozen: Vec<FrozenValue>,
+    /// Oldest first. Since `ClusterVersion::V6`.
+    #[serde(rename = "c", default, skip_serializing_if = "Vec::is_empty")]
+    purchases: Vec<CountedPurchase>,
 }
 
 /// When and where a customer is exposed.
@@ -344,6 +349,11 @@ impl ReportMemberships {
         for event in &other.events {
             self.record_event(*event);
         }
+        for purchase in &other.purchases {
+            if self.counted_purchase(purchase.key).is_none() {
+                self.keep_purchase(purchase.clone(), now);
+            }
+        }
         for holdout in &other.diverged {
             self.record_divergence(holdout, other.baseline_products.iter());
         }
@@ -363,6 +373,7 @@ impl ReportMemberships {
             && self.diverged.is_empty()
             && self.open_trials.is_empty()
             && self.frozen.is_empty()
+            && self.purchases.is_empty()
     }
 }
 
@@ -379,7 +390,7 @@ pub struct ExperimentsWithResults {
 
 record!(ExperimentsWithResults {} optional { experiments, results });
 record!(ReportMemberships {} optional {
-    memberships, events, programme, diverged, baseline_products, open_trials, frozen,
+    memberships, events, programme, diverged, baseline_products, open_trials, frozen, purchases,
 });
 record!(Covariate { owner, value } optional {});
 record!(FrozenValue { owner, tag } optional { value });

@@ -1,0 +1,54 @@
+//! The imported purchases that outcomes have counted. They are kept also once they are undone, so that a refund can be set against the same
+//! reports, and no later file counts either again.
+
+use super::ReportMembership;
+use crate::state::encoding::records::record;
+use playbook::Timestamp;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// About 40 bytes each. Beyond it the oldest is forgotten, and its refund does not count.
+pub const COUNTED_PURCHASES_MAX: usize = 1_000;
+
+/// Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CountedPurchase {
+    /// From [`CountedPurchase::key`].
+    pub key: u64,
+    /// The time at which outcomes have counted it.
+    pub at: Timestamp,
+    /// From then on its row is history, which counts nowhere.
+    pub expires_at: Timestamp,
+    pub amount: Option<f64>,
+    /// The [keys](ReportMembership::key) of the memberships that were credited, apart from those of universal holdouts.
+    pub reports: Vec<u32>,
+    pub is_refunded: bool,
+}
+
+record!(CountedPurchase { key, at, expires_at } optional { amount, reports, is_refunded });
+
+impl CountedPurchase {
+    pub fn key(product: &str, start: Timestamp) -> u64 {
+        xxh3_64(format!("{product}\n{}", start.ms()).as_bytes())
+    }
+}
+
+impl ReportMembership {
+    /// Identifies it among its customer's memberships. It is stored, so it must not change.
+    pub fn key(&self) -> u32 {
+        xxh3_64(format!("{}\n{}\n{}", self.kind.as_str(), self.id, self.round).as_bytes()) as u32
+    }
+}
+
+impl super::ReportMemberships {
+    pub fn counted_purchase(&self, key: u64) -> Option<&CountedPurchase> {
+        self.purchases.iter().find(|purchase| purchase.key == key)
+    }
+
+    /// Replaces one with the same key, and forgets those that have expired.
+    pub(crate) fn keep_purchase(&mut self, purchase: CountedPurchase, now: Timestamp) {
+        self.purchases.retain(|other| other.key != purchase.key && now <= other.expires_at);
+        self.purchases.insert(self.purchases.partition_point(|other| other.at <= purchase.at), purchase);
+        self.purchases.drain(..self.purchases.len().saturating_sub(COUNTED_PURCHASES_MAX));
+    }
+}
