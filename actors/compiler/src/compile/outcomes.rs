@@ -6,7 +6,6 @@ use crate::source::{Channel, Outcome as Raw, Segment, Source, Text};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::goals::{ACCEPTED, Goal};
 use playbook::outcomes::{
     DEFAULT_OUTCOME_WINDOW_MS, OutcomeDefinition, OutcomeSource, ReportedSegment, ResultRules, SEGMENTS_MAX,
@@ -203,10 +202,6 @@ fn source_and_data(
         }
         (None, Some(from)) => {
             let is_refunds = cx.keyword(from, label, &[("purchases", false), ("refunds", true)])?;
-            if is_refunds {
-                cx.require_version(from.at, "from: refunds", ClusterVersion::V6);
-            }
-
             let data = [
                 ("product".into(), DataField { kind: TagKind::Text, optional: false }),
                 ("amount".into(), DataField { kind: TagKind::Number, optional: true }),

@@ -150,7 +150,8 @@ maps! {
         /// What it gains, or loses if negative, in the tenant's currency. Reports add it to the net incremental value. May read `data`.
         worth: Option<Text> as omitted = Expression, title("formula");
         /// Counts imported purchases, or their refunds, in place of an event. Their `data` has `product`, and `amount` if the purchase has one.
-        from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]), since(ClusterVersion::V5);
+        from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]), since(ClusterVersion::V5),
+            values_since(&[("refunds", ClusterVersion::V6)]);
     }
 
     /// A segment.
