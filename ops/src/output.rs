@@ -223,6 +223,14 @@ pub fn format_count(count: u64) -> String {
     text
 }
 
+/// Asks on the terminal. Anything but a yes is a no.
+pub fn ask(question: &str) -> bool {
+    print_status(&format_args!("{question} [y/N]"));
+    let mut input = String::new();
+    std::io::stdin().read_line(&mut input).is_ok()
+        && matches!(input.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
 /// An argument of a command that the user is meant to copy into a shell.
 pub fn shell_quote(arg: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+:,./-_".contains(c);

@@ -24,3 +24,4 @@ mod settings;
 mod strategy;
 mod uploads;
 mod visitors;
+mod week_two;

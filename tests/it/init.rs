@@ -163,6 +163,34 @@ fn nothing_is_written_for_an_unusable_table_or_over_a_playbook() {
     assert_eq!(playbook(), before);
 }
 
+#[test]
+fn the_printed_command_follows_an_edited_mapping_and_loses_no_edit() {
+    let home = tempfile::tempdir().unwrap();
+    let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap();
+    let edit = |name: &str, from: &str, to: &str| {
+        fs::write(home.path().join(name), read(name).replace(from, to)).unwrap()
+    };
+    let run = |script: &str| {
+        let output = shell_with(&binary::path(), home.path(), script).output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+
+    fs::write(home.path().join("Ann's plans.csv"), "SKU,Name,Price,Abo\ns,Small,20,5\n").unwrap();
+    let printed = run("rapport init shop --products \"Ann's plans.csv\"");
+    edit("shop/products.mapping.yaml", r#""Price": {field: "price"}"#, "Price: skip");
+    edit("shop/products.mapping.yaml", r#""Abo": skip"#, "Abo: {field: price}");
+    edit("shop/playbook.yaml", "Europe/Berlin", "Asia/Tokyo");
+    edit("shop/playbook.yaml", "limit: 2", "limit: 5");
+
+    run(printed.split('`').find(|part| part.contains("--update")).expect("a command"));
+    assert!(
+        read("shop/products.csv").contains("s,Small,5") && read("shop/playbook.yaml").contains("Asia/Tokyo")
+    );
+    assert!(read("shop/.replaced/1-playbook.yaml").contains("limit: 5"));
+    run("rapport playbook test shop");
+}
+
 /// Runs the commands as a shell would, with a copy of the program outside the checkout.
 fn follow_printed_commands(table: &[u8], dir: &str, customer: &str, expected_tags: &Json) {
     let [installed, home] = [(); 2].map(|()| tempfile::tempdir().unwrap());

@@ -1,20 +1,22 @@
-//! Imports an uploaded table of attributes or consents: choose the file, map its columns, check a dry run, and read the result.
+//! Imports an uploaded table of attributes, consents or purchases: choose the file, map its columns, check a dry run, and read the result.
 
-mod columns;
-mod meanings;
+pub mod columns;
+pub mod meanings;
+pub mod kept;
 mod dry_run;
 
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{format_count, pluralize};
+use crate::formatting::{capitalize, format_count, pluralize, with_code_spans};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::ui::{self, Header, Tone};
-use crate::upload::{Upload, run_blocking};
+use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use columns::{Columns, NewAttribute};
 use dry_run::DryRun;
+use kept::Kept;
 use maud::{Markup, html};
 use meanings::Meanings;
 use node_api::import::ImportAnswer;
@@ -22,21 +24,28 @@ use node_api::url::encode;
 use node_tables::cell_values::bare_id;
 use node_tables::cells::quoted;
 use node_tables::column_plan::TableSchema;
+use node_tables::consent_column::ConsentGuess;
 use node_tables::fields::{FieldKind, RowKind};
 use node_tables::proposal::ProposedMapping;
+use node_tables::proposal::consents::ConsentColumn;
 use node_tables::table_layout::TableRecord;
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use ring::digest::{SHA256, digest};
 use std::collections::HashSet;
 
-const PATH: &str = "/console/import";
+pub const PATH: &str = "/console/import";
 /// Maximum rejected rows shown in the result.
 const REJECTED_ROWS_MAX: usize = 20;
 /// The hidden field with the hash of the mapping whose dry run the page has shown.
 const PREVIEWED: &str = "previewed";
-const KINDS: [(&str, &str, Right); 2] =
-    [("tags", "Attributes", Right::Ingest), ("consents", "Consents", Right::LoadConsents)];
+/// The hidden field with the column of consents that the purpose and the channel are about.
+const STATE_COLUMN: &str = "state-column";
+const KINDS: [(RowKind, &str, &str, Right); 3] = [
+    (RowKind::Tags, "tags", "Attributes", Right::Ingest),
+    (RowKind::Consents, "consents", "Consents", Right::LoadConsents),
+    (RowKind::Purchases, "purchases", "Purchases", Right::Ingest),
+];
 
 /// The link to the page, for those who may use it.
 pub fn link(context: &PageContext) -> Markup {
@@ -45,14 +54,15 @@ pub fn link(context: &PageContext) -> Markup {
 
 /// The file upload form, which is the first step.
 pub fn file_card(context: &PageContext, form: &Form) -> Markup {
-    let kinds = KINDS.into_iter().filter(|kind| context.may(kind.2)).map(|kind| (kind.0, kind.1));
+    let kinds = KINDS.into_iter().filter(|kind| context.may(kind.3)).map(|kind| (kind.1, kind.2));
     html! {
         form.card.narrow method="post" action=(PATH) enctype="multipart/form-data" {
             h2 { "Many customers" }
             p { "A file of attributes has a column with the customer ID, and one for each attribute. A file of consents has the columns "
                 code { "customer,purpose,channel,state,at" } ", as in " code { "c-1,marketing,any,granted,2026-01-31" }
                 " and " code { "c-1,profiling,any,granted,2026-01-31" }
-                ". Offers need consent to marketing, and rules and audiences that read attributes also need consent to profiling. You can check and map the columns before anything is imported." }
+                ". Offers need consent to marketing, and rules and audiences that read attributes also need consent to profiling. A file of purchases has the customer, the product and the date." }
+            p { "A file with the columns of an earlier one is read in the same way. You can check that before anything is imported." }
             (context.form_fields())
             (form.field("kind", "The file contains").select(kinds))
             (form.field("file", "CSV file").hint("Or a workbook (.xlsx). Up to 8 MB. Load larger files with `rapport import`.").required().input("file"))
@@ -65,45 +75,58 @@ pub fn file_card(context: &PageContext, form: &Form) -> Markup {
 /// `GET /console/import`
 pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     require(&context)?;
-    Ok(page(&context, &Form::default(), &file_card(&context, &Form::default())))
+    let form = Form::from_pairs(&[("kind", context.query().text("kind"))]);
+    Ok(page(&context, &form, &file_card(&context, &form)))
 }
 
 /// `POST /console/import`
 pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     require(&context)?;
     let mut form = context.read_form(payload).await?;
-    context.require(KINDS[usize::from(is_consents(&form))].2)?;
-    let Some(upload) = Upload::read(&context.core, &form, subject(&context, &form, &[])).await else {
+    let (kind, .., right) = kind_of(&form);
+    context.require(right)?;
+    let schema = subject(&context, &form, &[]);
+    let Some(upload) = Upload::read(&context.core, &form, schema.clone()).await else {
         return Ok(page(&context, &form, &file_card(&context, &form)));
     };
-    let schema = subject(&context, &form, &[]);
+
+    let kept = kept::find(&context.core, kind, &upload).await?;
+    let is_kept = kept.is_some();
+    let Kept { mapping: base, consents, new_columns } = match kept {
+        Some(kept) => kept,
+        None => Kept {
+            mapping: guess(&upload, &schema, &form).await,
+            consents: Vec::new(),
+            new_columns: Vec::new(),
+        },
+    };
     let is_new = form.file("file").is_some();
-    if is_new {
-        let export = upload.export.clone();
-        let owned_schema = schema.clone();
-        if let Some(proposal) =
-            run_blocking(&form, "", move || Ok(ProposedMapping::new(&export, &owned_schema))).await
-        {
-            columns::prefill(&context, &upload, &schema, proposal, &mut form);
-        }
+    if is_new && is_kept {
+        columns::prefill_kept(&context, &upload, &base, &new_columns, &mut form);
+    } else if is_new {
+        columns::prefill(&context, &upload, &schema, base.clone(), &mut form);
     }
-    let meanings = if is_consents(&form) { Some(Meanings::read(&upload, &mut form).await) } else { None };
 
     // What a proposal leaves open is no error of the user's.
-    let discarded = is_new.then(|| form.clone());
-    let checked = check(&context, &upload, meanings.as_ref(), discarded.as_ref().unwrap_or(&form)).await;
+    let mut checked_form = form.clone();
+    let mut columns = columns::read(&upload, &schema, base, &checked_form);
+    let meanings = read_meanings(&upload, &mut columns.mapping, &mut checked_form).await;
+    let dry_run = check(&context, &upload, &columns, &checked_form).await;
+    form = if is_new { Form::from_pairs(&as_pairs(&checked_form)) } else { checked_form };
 
     let mut preview = None;
-    if let Some((mut columns, dry_run)) = checked {
+    if let Some(dry_run) = dry_run {
         let hash = hex::encode(digest(&SHA256, columns.mapping_text().as_bytes()));
         if change::is_submitted(&form) {
             if form.has(PREVIEWED) && form.text(PREVIEWED) != hash {
                 form.fail("", "Your choices have changed. Check the new dry run, and import again.");
-            } else if let Some(response) = Box::pin(apply(&context, &upload, &columns, &mut form)).await? {
+            } else if let Some(response) =
+                Box::pin(apply(&context, &upload, (&columns, &dry_run), &consents, &mut form)).await?
+            {
                 return Ok(response);
             }
         }
-        columns.mapping.settings.extend(dry_run.settled_formats.iter().cloned());
+        columns.mapping.add_settings(dry_run.settled_formats.iter().cloned());
         preview = Some(
             html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) },
         );
@@ -112,12 +135,14 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
     let body = html! {
         form method="post" action=(PATH) {
             (context.form_fields())
-            @for name in ["kind", "sheet"] { input type="hidden" name=(name) value=(form.text(name)); }
+            @for name in ["kind", "sheet", STATE_COLUMN] { input type="hidden" name=(name) value=(form.text(name)); }
+            @if is_kept { (kept_notice(&context, &upload, &consents)) }
+            @for warning in &columns.mapping.warnings { (ui::notice(Tone::Warn, html! { (with_code_spans(&capitalize(warning))) "." })) }
             (upload.preview())
             (columns::fields(&context, &upload, &subject(&context, &form, &[]), &form))
-            @if let Some(meanings) = &meanings { (meanings.fields(&form)) }
+            @if kind != RowKind::Tags { (meanings_card(kind, &meanings, &form)) }
             @if let Some(preview) = &preview { (preview) }
-            p.quiet { "New attributes are reviewed first. The file is imported when you publish them." }
+            @if kind == RowKind::Tags { p.quiet { "New attributes are reviewed first. The file is imported when you publish them." } }
             div.actions {
                 // The Enter key presses the first button, which must not import.
                 button.primary[preview.is_none()] name="do" value="preview" { "Preview" }
@@ -144,15 +169,114 @@ pub fn require(context: &PageContext) -> Result<(), ApiError> {
     context.require(Right::LoadConsents).or_else(|_| context.require(Right::Ingest))
 }
 
-fn is_consents(form: &Form) -> bool {
-    form.text("kind") == "consents"
+fn kind_of(form: &Form) -> (RowKind, &'static str, &'static str, Right) {
+    KINDS.into_iter().find(|kind| kind.1 == form.text("kind")).unwrap_or(KINDS[0])
+}
+
+fn as_pairs(form: &Form) -> Vec<(&str, &str)> {
+    form.pairs().iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
+}
+
+async fn guess(upload: &Upload, schema: &TableSchema, form: &Form) -> ProposedMapping {
+    let mut by_names = ProposedMapping::empty(&upload.export, schema.kind);
+    by_names.id = None;
+    if upload.columns().len() > COLUMNS_MAX && schema.kind != RowKind::Purchases {
+        return by_names;
+    }
+
+    let (export, owned_schema) = (upload.export.clone(), schema.clone());
+    let guess = run_blocking(form, "", move || {
+        let mut mapping = ProposedMapping::new(&export, &owned_schema);
+        let doubtful = mapping.doubtful_columns(&export).filter(|_| owned_schema.kind == RowKind::Purchases);
+        mapping
+            .warnings
+            .extend(doubtful.map(|list| format!("skipped, but may be a status, price or date: {list}")));
+        Ok(mapping)
+    });
+    guess.await.unwrap_or(by_names)
+}
+
+fn kept_notice(context: &PageContext, upload: &Upload, consents: &[ProposedMapping]) -> Markup {
+    let columns =
+        consents.iter().filter_map(|mapping| Some(upload.columns()[mapping.column_of("state")?].as_str()));
+    let columns = Vec::from_iter(columns).join(", ");
+    html! {
+        (ui::notice(Tone::Info, html! {
+            "This file is read like the last one with these columns."
+            @if !columns.is_empty() && context.may(Right::LoadConsents) { " The consents in " bdi { (columns) } " are imported too." }
+        }))
+        @if !columns.is_empty() && !context.may(Right::LoadConsents) {
+            (ui::notice(Tone::Warn, html! {
+                "The consents in " bdi { (columns) } " are not imported. That needs one of the roles " (Right::LoadConsents.allowed_roles()) "."
+            }))
+        }
+    }
+}
+
+/// Applies what the user has said about the values of the status, and about the purpose and the channel of consents.
+async fn read_meanings(upload: &Upload, mapping: &mut ProposedMapping, form: &mut Form) -> Vec<Meanings> {
+    let (export, copy) = (upload.export.clone(), mapping.clone());
+    let is_named_like_a_choice = |index: usize| ConsentGuess::from_name(&upload.columns()[index]).is_some();
+    let is_consents = mapping.kind() == RowKind::Consents;
+    // A column such as `state` has the words of the API.
+    let needs_answers =
+        mapping.column_of("state").is_some_and(|index| !is_consents || is_named_like_a_choice(index));
+
+    let mut all = Vec::new();
+    if needs_answers {
+        all = run_blocking(form, "", move || Ok(Meanings::read(&export, &copy))).await.unwrap_or_default();
+    }
+    for meanings in &all {
+        meanings.apply(mapping, form);
+        meanings.require(form);
+    }
+
+    if let Some(index) = mapping.column_of("state").filter(|_| is_consents) {
+        // Otherwise a newly chosen column about SMS would grant consent in every channel.
+        let was_chosen = if form.has(STATE_COLUMN) {
+            form.text(STATE_COLUMN) == index.to_string()
+        } else {
+            form.has("channel")
+        };
+        let export = upload.export.clone();
+        let column = run_blocking(form, "", move || Ok(ConsentColumn::read(&export, index))).await.flatten();
+        if let Some(column) = column.filter(|_| !was_chosen) {
+            form.set("purpose", column.purpose);
+            form.set("channel", column.channel);
+        }
+        form.set(STATE_COLUMN, index);
+    }
+    if is_consents {
+        let constants = ["purpose", "channel"].into_iter().filter(|name| form.has(name));
+        mapping.settings.retain(|(key, _)| *key != "constants");
+        mapping.set_constants(&Vec::from_iter(constants.map(|name| (name, form.text(name)))));
+    }
+    all
+}
+
+fn meanings_card(kind: RowKind, meanings: &[Meanings], form: &Form) -> Markup {
+    let fields = html! {
+        div.fields {
+            @for meanings in meanings { (meanings.fields(form)) }
+            @if kind == RowKind::Consents {
+                (form.field("purpose", "Purpose, if no column has it").placeholder("marketing").text())
+                (form.field("channel", "Channel, if no column has it").placeholder("any").text())
+            }
+        }
+    };
+    html! { @if kind == RowKind::Consents || !meanings.is_empty() { (ui::card("What the rows record", fields)) } }
 }
 
 /// Reads the playbook again, because this request may have published attributes.
 fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> TableSchema {
     let active = context.core.node.playbook();
     let zone = active.as_ref().and_then(|active| active.playbook.tenant.import_zone.clone());
-    if is_consents(form) {
+    let kind = kind_of(form).0;
+    if kind == RowKind::Purchases {
+        let currency = active.map(|active| active.playbook.tenant.currency.to_string());
+        return TableSchema { zone, currency, ..TableSchema::plain(kind) };
+    }
+    if kind == RowKind::Consents {
         return TableSchema {
             defaults: TableSchema::opt_out("console".to_owned(), None),
             zone,
@@ -171,17 +295,8 @@ fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> Tabl
     TableSchema { declared_fields, zone, ..TableSchema::plain(RowKind::Tags) }
 }
 
-/// Reads the user's choices, and the file with them. `None` if the form has errors.
-async fn check(
-    context: &PageContext,
-    upload: &Upload,
-    meanings: Option<&Meanings>,
-    form: &Form,
-) -> Option<(Columns, DryRun)> {
-    let mut columns = columns::read(upload, &subject(context, form, &[]), form);
-    if let Some(meanings) = meanings {
-        meanings.add_to(&mut columns.mapping, form);
-    }
+/// Reads the file with the user's choices. `None` if the form has errors.
+async fn check(context: &PageContext, upload: &Upload, columns: &Columns, form: &Form) -> Option<DryRun> {
     if !form.is_valid() {
         return None;
     }
@@ -189,15 +304,26 @@ async fn check(
     let upload = upload.clone();
     let mapping = columns.mapping_text();
     let schema = subject(context, form, &columns.created);
-    let dry_run = run_blocking(form, "", move || DryRun::new(&upload, &mapping, &schema)).await?;
-    Some((columns, dry_run))
+    run_blocking(form, "", move || DryRun::new(&upload, &mapping, &schema)).await
+}
+
+pub async fn send(
+    context: &PageContext,
+    upload: &Upload,
+    kind: RowKind,
+    mapping: &str,
+) -> Result<ImportAnswer, ApiError> {
+    let route = KINDS.iter().find(|other| other.0 == kind).map_or("tags", |kind| kind.1);
+    let route = format!("/v1/imports/{route}?source=console&mapping={}", encode(mapping));
+    context.api.post_table(&route, &upload.bytes).await
 }
 
 /// `None` if the form has errors.
 async fn apply(
     context: &PageContext,
     upload: &Upload,
-    columns: &Columns,
+    (columns, dry_run): (&Columns, &DryRun),
+    consents: &[ProposedMapping],
     form: &mut Form,
 ) -> Result<Option<HttpResponse>, ApiError> {
     let Columns { aliases, created, .. } = columns;
@@ -213,15 +339,28 @@ async fn apply(
             }
         }
     }
-    let kind = KINDS[usize::from(is_consents(form))].0;
-    let route = format!("/v1/imports/{kind}?source=console&mapping={}", encode(&columns.mapping_text()));
-    let Ok(report) =
-        context.api.post_table(&route, &upload.bytes).await.map_err(|error| form.add_api_error(&error, &[]))
-    else {
-        return Ok(None);
+    let sent = send(context, upload, columns.mapping.kind(), &columns.mapping_text()).await;
+    let Ok(report) = sent.map_err(|error| form.add_api_error(&error, &[])) else { return Ok(None) };
+
+    let mut consents = consents.to_vec();
+    consents.iter_mut().for_each(|mapping| mapping.id = columns.mapping.id.or(mapping.id));
+    let mut mapping = columns.mapping.clone();
+    mapping.add_settings(dry_run.settled_formats.iter().cloned());
+    let kept = if mapping.id.is_some() {
+        kept::keep(&context.core, upload, &mapping, &consents).await
+    } else {
+        Ok(())
     };
+
     let body = html! {
         (result(&upload.name, &report))
+        @for mapping in consents.iter().filter(|_| context.may(Right::LoadConsents)) {
+            @match send(context, upload, RowKind::Consents, &mapping.to_string()).await {
+                Ok(report) => { (result("Consents", &report)) }
+                Err(error) => { (error_notice("The result for consents", &error)) }
+            }
+        }
+        @if let Err(error) = &kept { (error_notice("The mapping for the next file", error)) }
         @if let Some(columns) = aliases.clone() && let Some(table) = alias_table(context, upload, form, columns, &report).await {
             @match context.api.post_table("/v1/imports/aliases", table.as_bytes()).await {
                 Ok(report) => { (result("Further IDs", &report)) }
@@ -283,11 +422,7 @@ pub fn result(name: &str, report: &ImportAnswer) -> Markup {
 }
 
 fn page(context: &PageContext, form: &Form, body: &Markup) -> HttpResponse {
-    let header = Header::new("Upload customers").back("Setup", "/console/setup");
-    context.form_page(
-        "Upload customers",
-        MenuItem::Customers,
-        &html! { (header) (form.errors()) (body) },
-        form,
-    )
+    let title = if kind_of(form).0 == RowKind::Purchases { "Upload purchases" } else { "Upload customers" };
+    let header = Header::new(title).back("Setup", "/console/setup");
+    context.form_page(title, MenuItem::Customers, &html! { (header) (form.errors()) (body) }, form)
 }

@@ -138,6 +138,8 @@ pub struct PlannedColumn {
     constant: Option<Value>,
     /// The index of the column with the time of day.
     clock_index: Option<usize>,
+    /// The index of the column with the quantity.
+    factor_index: Option<usize>,
     /// Set for a column of consent states in which the meaning of yes is not stated.
     consent_guess: Option<ConsentGuess>,
     currency: Option<String>,
@@ -203,7 +205,9 @@ impl ColumnPlan {
     /// The indexes of the table's columns whose cells are read.
     pub(crate) fn read_indexes(&self) -> impl Iterator<Item = usize> {
         let columns = self.columns.iter().filter(|column| column.constant.is_none());
-        let values = columns.flat_map(|column| [Some(column.index), column.clock_index]).flatten();
+        let values = columns
+            .flat_map(|column| [Some(column.index), column.clock_index, column.factor_index])
+            .flatten();
         std::iter::once(self.id_column.index).chain(values)
     }
 
@@ -245,13 +249,19 @@ impl ColumnPlan {
                     ));
                 }
             };
-            let find_clock = |clock: &String| {
-                let index = header.iter().position(|other| other == clock);
-                index.ok_or_else(|| format!("column {name}: with: list the column as `{clock}: skip`"))
+            let find = |key: &str, other: &Option<String>| {
+                let Some(other) = other else { return Ok(None) };
+                let index = header.iter().position(|name| name == other);
+                index
+                    .map(Some)
+                    .ok_or_else(|| format!("column {name}: {key}: list the column as `{other}: skip`"))
             };
-            let clock_index = rule.clock.as_ref().map(find_clock).transpose()?;
+            if rule.factor.is_some() && (subject.kind != RowKind::Purchases || rule.target != "amount") {
+                return Err(format!("column {name}: times applies only to the amount of a purchase"));
+            }
             columns.push(PlannedColumn {
-                clock_index,
+                clock_index: find("with", &rule.clock)?,
+                factor_index: find("times", &rule.factor)?,
                 currency: currency.cloned(),
                 has_complete_ends: mapping.has_complete_ends(),
                 ..PlannedColumn::new(index, name, rule, subject)?
@@ -404,7 +414,7 @@ impl ColumnPlan {
             if !is_usable && column.kind == FieldKind::Time && self.is_opt_out(cells) {
                 continue;
             }
-            let value = value?;
+            let value = column.multiply(value?, cells);
             if matches!(value, CellValue::Empty) {
                 continue;
             }
@@ -512,6 +522,7 @@ impl PlannedColumn {
             is_date_order_unknown: false,
             constant: None,
             clock_index: None,
+            factor_index: None,
             currency: None,
             has_complete_ends: false,
         })

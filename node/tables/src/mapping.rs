@@ -86,6 +86,8 @@ pub struct ValueColumn {
     pub is_local: Option<bool>,
     /// `with`: the column with the time of day of this column's date.
     pub clock: Option<String>,
+    /// `times`: the column with the quantity by which this column's number is multiplied.
+    pub factor: Option<String>,
 }
 
 /// The handling of empty cells.
@@ -122,6 +124,7 @@ impl ValueColumn {
             unit: None,
             is_local: None,
             clock: None,
+            factor: None,
         }
     }
 }
@@ -272,6 +275,23 @@ impl Mapping {
     }
 }
 
+/// The documents that [`Mapping::parse_all`] reads, as they are written.
+pub(crate) fn documents_as_json(text: &str) -> Vec<Value> {
+    fn convert(yaml: &Yaml<'_>) -> Value {
+        match yaml {
+            Yaml::Mapping(entries) => entries
+                .iter()
+                .filter_map(|(key, value)| Some((scalar_string(key)?, convert(value))))
+                .collect(),
+            Yaml::Sequence(items) => items.iter().map(convert).collect(),
+            other => scalar(other).unwrap_or_default(),
+        }
+    }
+
+    let documents = Yaml::load_from_str(text.trim_start_matches(BOM)).unwrap_or_default();
+    documents.iter().filter(|document| document.is_mapping()).map(convert).collect()
+}
+
 fn parse_columns(yaml: &Yaml<'_>) -> Result<MappedColumns, String> {
     let columns = yaml.as_mapping().ok_or("columns: expected `name: {tag: ...}` or `name: skip`")?;
     let parse_entry = |(name, rule): (&Yaml<'_>, &Yaml<'_>)| {
@@ -322,6 +342,7 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
             ("as", Some("number")) => column.kind = CellType::Number,
             ("as", Some("bool")) => column.kind = CellType::Bool,
             ("with", Some(name)) => column.clock = Some(name.to_owned()),
+            ("times", Some(name)) => column.factor = Some(name.to_owned()),
             ("unit", name) => {
                 let expected =
                     "unit: expected days, excel, seconds, milliseconds, microseconds or nanoseconds";
@@ -334,7 +355,9 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
             ("empty", _) => return Err("empty: expected skip or unset".to_owned()),
             ("as", _) => return Err("as: expected text, int, number or bool".to_owned()),
             (key, _) => {
-                return Err(format!("{key}: expected tag or field, values, empty, as, unit, local and with"));
+                return Err(format!(
+                    "{key}: expected tag or field, values, empty, as, unit, local, with and times"
+                ));
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod amounts;
 pub mod consents;
+pub mod corrections;
 pub mod links;
 mod purchases;
 pub mod shapes;
@@ -20,9 +21,15 @@ use crate::ids::attribute_id;
 use crate::mapping::Mapping;
 use consents::ConsentColumn;
 use playbook::TagKind;
+pub use purchases::is_order_id;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
+
+/// The [choices](ProposedMapping::choice) that are no field. No attribute's id can start like them.
+pub const SKIP: &str = "-";
+pub const UNIT_PRICE: &str = "*price";
+pub const QUANTITY: &str = "*quantity";
 
 /// The rows from which the meaning of a column is guessed.
 const SAMPLE_ROWS: usize = 10_000;
@@ -119,14 +126,28 @@ impl ProposedMapping {
         let unmapped =
             Vec::from_iter(constants.iter().copied().filter(|(field, _)| self.column_of(field).is_none()));
         if !unmapped.is_empty() {
+            self.settings.retain(|(key, _)| *key != "constants");
             self.settings.push(("constants", Json::from_iter(unmapped)));
+        }
+    }
+
+    pub fn constant(&self, field: &str) -> Option<&Json> {
+        self.settings.iter().find(|(key, _)| *key == "constants")?.1.get(field)
+    }
+
+    /// Adds those that the mapping lacks.
+    pub fn add_settings(&mut self, settings: impl IntoIterator<Item = (&'static str, Json)>) {
+        for (key, value) in settings {
+            if self.settings.iter().all(|(other, _)| *other != key) {
+                self.settings.push((key, value));
+            }
         }
     }
 
     /// Checks the whole file, and records the formats that it settles: the next one may leave them open.
     pub fn settle_formats(&mut self, export: &Export, schema: &TableSchema) -> Result<(), TableError> {
         let mapping = Mapping::parse(&self.to_string()).map_err(TableError::Format)?;
-        self.settings.extend(export.table(&mapping, schema)?.settled_formats);
+        self.add_settings(export.table(&mapping, schema)?.settled_formats);
         Ok(())
     }
 
@@ -137,6 +158,10 @@ impl ProposedMapping {
 
     pub fn column_of(&self, field: &str) -> Option<usize> {
         self.rules.iter().position(|rule| rule[self.target_key()] == field)
+    }
+
+    pub fn kind(&self) -> RowKind {
+        self.kind
     }
 
     /// The columns that could hold the ids, the most likely first.
@@ -162,7 +187,11 @@ impl ProposedMapping {
         for (index, name) in self.header.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
             match self.target(index) {
                 _ if self.id == Some(index) => read.push(format!("{name} is {}", self.kind.customer_field())),
-                Some(field) => read.push(format!("{name} is {field}")),
+                Some(field) => read.push(match self.rules[index]["times"].as_str() {
+                    Some(quantity) => format!("{name} times {quantity} is {field}"),
+                    None => format!("{name} is {field}"),
+                }),
+                None if self.choice(index) == QUANTITY => {}
                 None => skipped.push(name.as_str()),
             }
         }

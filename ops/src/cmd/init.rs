@@ -6,19 +6,29 @@ use crate::clock;
 use crate::cmd::import::input_file::open_export;
 use crate::cmd::import::opened_file::table_failure;
 use crate::error::{Failure, file_failure};
-use crate::output::{Show, print, print_status, shell_quote};
+use crate::output::{Show, ask, print, print_status, shell_quote};
 use clap::Args;
-use node_playbooks::files::directory::list_directory;
-use node_playbooks::recipes::setup::{BASES, CATALOGUE, Inputs, Setup};
+use node_playbooks::PlaybookFiles;
+use node_playbooks::files::directory::{Directory, list_directory};
+use node_playbooks::files::product_tables::{conventions, read_table};
+use node_playbooks::recipes::setup::mappings::file_name;
+use node_playbooks::recipes::setup::{BASES, CATALOGUE, FileNames, Inputs, Mappings, Setup};
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::numbers::Decimal;
+use playbook::base::typed_text::decode;
 use std::fs;
+use std::io::{IsTerminal, Read, stderr, stdin};
 use std::path::{Path, PathBuf};
 
 const TEST_CUSTOMER: &str = "test-customer";
 const ZONE: &str = "Europe/Berlin";
+/// Hidden, so that it is no part of the playbook.
+const REPLACED: &str = ".replaced";
+/// These bound the search for the other half of the orders.
+const NEIGHBOURS_MAX: usize = 200;
+const FIRST_LINE_BYTES_MAX: u64 = 4_096;
 const NO_CONSENT: &str = "\
 This grants no consent, so they get no offers yet. If they have consented, import that as `rapport import consents --help` says.
 If another lawful basis covers your marketing and profiling, run `init` again for a new directory, with `--basis legitimate_interest`.";
@@ -46,83 +56,185 @@ pub struct InitArgs {
     /// The decimal separator of the products' prices, if their cells leave it open
     #[arg(long, value_name = "SEPARATOR", value_parser = [".", ","], requires = "products")]
     pub decimal: Option<String>,
+    /// Derive the directory's playbook again from its edited mappings. The files that change are kept in .replaced
+    #[arg(long)]
+    pub update: bool,
 }
 
-/// Writes nothing unless the tables can be read and no file would be replaced.
+/// Writes nothing unless the tables can be read. Only `--update` replaces a file.
 pub fn run(args: &InitArgs) -> Result<(), Failure> {
     let dir = &args.dir;
-    let occupied =
-        || Failure::Usage(format!("{} already has playbook files; name a new directory", dir.display()));
-    if dir.exists() {
-        let existing = list_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?;
-        if !existing.files.is_empty() || !existing.scenarios.is_empty() {
+    let occupied = || {
+        Failure::Usage(format!(
+            "{} already has playbook files; name a new directory, or add --update",
+            dir.display()
+        ))
+    };
+    let existing = if dir.exists() {
+        list_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?
+    } else {
+        Directory::default()
+    };
+    if !args.update && (!existing.files.is_empty() || !existing.scenarios.is_empty()) {
+        return Err(occupied());
+    }
+
+    let inputs = read_inputs(args, &existing.files)?;
+    let setup = derive(args, &inputs)?;
+    let mut files = setup.files.clone();
+    files.push(("playbook.test.yaml".to_owned(), setup.scenarios.clone()));
+    if !args.update {
+        files.extend(setup.mappings.files());
+        if files.iter().any(|(name, _)| dir.join(name).exists()) {
             return Err(occupied());
         }
     }
 
-    let setup = derive(args)?;
-    let files = files(&setup);
-    if files.iter().any(|(name, _)| dir.join(name).exists()) {
-        return Err(occupied());
-    }
-
+    confirm_basis(&setup)?;
     fs::create_dir_all(dir).map_err(|error| file_failure("create", dir, &error))?;
-    for (name, text) in files {
-        let path = dir.join(name);
-        fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
-        print_status(&format_args!("wrote {}", path.display()));
-    }
+    files.iter().try_for_each(|(name, text)| write_file(dir, name, text))?;
     setup.notes.iter().for_each(|note| print_status(&note.show()));
     setup.warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
-    print(&next_steps(args, &setup));
+    print(&next_steps(args, &setup, &inputs.zone));
     Ok(())
 }
 
-fn derive(args: &InitArgs) -> Result<Setup, Failure> {
-    let path_of = |kind| match kind {
-        RowKind::Products => args.products.as_deref(),
-        RowKind::Purchases => args.purchases.as_deref(),
-        _ => args.from.as_deref(),
-    };
+fn read_inputs(args: &InitArgs, existing: &PlaybookFiles) -> Result<Inputs, Failure> {
     let open = |kind| {
-        let mapping =
+        let mut mapping =
             Mapping { customer: args.id.clone().filter(|_| kind == RowKind::Tags), ..Mapping::default() };
-        path_of(kind).map(|path| open_export(path, &mapping, &TableSchema::plain(kind))).transpose()
+        if let Some(text) = mapping_text(args, file_name(kind)) {
+            mapping = Mapping::parse(&text)
+                .map_err(|error| Failure::Usage(format!("{}: {error}", file_name(kind))))?;
+        }
+        args.path_of(kind).map(|path| open_export(path, &mapping, &TableSchema::plain(kind))).transpose()
     };
 
-    let inputs = Inputs {
+    // An update keeps what the user was told to set.
+    let kept = (!existing.is_empty()).then(|| conventions(existing));
+    let table_file = read_table(existing, CATALOGUE).ok().map(|(name, _)| name);
+    Ok(Inputs {
         customers: open(RowKind::Tags)?,
         customer_id: args.id.clone(),
         products: open(RowKind::Products)?,
         purchases: open(RowKind::Purchases)?,
-        table_file: super::import::catalogue::free_name(&args.dir, CATALOGUE, "csv"),
-        zone: ZONE.to_owned(),
-        currency: None,
+        file_names: file_names(args),
+        table_file: table_file
+            .unwrap_or_else(|| super::import::catalogue::free_name(&args.dir, CATALOGUE, "csv")),
+        zone: kept.as_ref().and_then(|kept| kept.zone.iana_name()).unwrap_or(ZONE).to_owned(),
+        currency: kept.map(|kept| kept.currency),
         decimal: args.decimal.as_deref().and_then(Decimal::parse),
         basis: args.basis.clone(),
         now: clock::now(),
+    })
+}
+
+fn derive(args: &InitArgs, inputs: &Inputs) -> Result<Setup, Failure> {
+    let setup = if args.update {
+        let mappings = Mappings::parse(inputs, &|name| mapping_text(args, name));
+        Setup::from_mappings(
+            inputs,
+            mappings.map_err(|error| Failure::Usage(format!("{}: {error}", args.dir.display())))?,
+        )
+    } else {
+        Setup::new(inputs)
     };
-    Setup::new(&inputs).map_err(|(kind, error)| table_failure(path_of(kind).unwrap_or(&args.dir), error))
+    setup.map_err(|(kind, error)| table_failure(args.path_of(kind).unwrap_or(&args.dir), error))
 }
 
-fn files(setup: &Setup) -> Vec<(String, String)> {
-    let consents = Some(setup.consent_mappings.join("---\n")).filter(|text| !text.is_empty());
-    let mappings = [
-        ("customers", &setup.customers_mapping),
-        ("consents", &consents),
-        (CATALOGUE, &setup.products_mapping),
-        ("purchases", &setup.purchases_mapping),
-    ];
-
-    let mut files = setup.files.clone();
-    files.push(("playbook.test.yaml".to_owned(), setup.scenarios.clone()));
-    files.extend(
-        mappings.into_iter().filter_map(|(name, text)| Some((format!("{name}.mapping.yaml"), text.clone()?))),
-    );
-    files
+fn mapping_text(args: &InitArgs, name: &str) -> Option<String> {
+    let bytes = fs::read(args.dir.join(name)).ok().filter(|_| args.update)?;
+    decode(bytes).ok()
 }
 
-fn next_steps(args: &InitArgs, setup: &Setup) -> String {
+fn file_names(args: &InitArgs) -> FileNames {
+    let Some(purchases) = &args.purchases else { return FileNames::default() };
+    let is_given = |path: &Path| {
+        [&args.from, &args.products, &args.purchases]
+            .into_iter()
+            .flatten()
+            .any(|given| given.file_name() == path.file_name())
+    };
+    let with_first_line = |path: PathBuf| {
+        let mut start = Vec::new();
+        fs::File::open(&path).ok()?.take(FIRST_LINE_BYTES_MAX).read_to_end(&mut start).ok()?;
+        Some((path.display().to_string(), String::from_utf8_lossy(&start).lines().next()?.to_owned()))
+    };
+
+    let entries =
+        fs::read_dir(Path::new(".").join(purchases).with_file_name(".")).into_iter().flatten().flatten();
+    let paths = entries.take(NEIGHBOURS_MAX).map(|entry| purchases.with_file_name(entry.file_name()));
+    let tables =
+        paths.filter(|path| path.extension() == Some("csv".as_ref()) && path.is_file() && !is_given(path));
+    FileNames {
+        purchases: purchases.display().to_string(),
+        neighbours: tables.filter_map(with_first_line).collect(),
+    }
+}
+
+/// A script only gets the warning.
+fn confirm_basis(setup: &Setup) -> Result<(), Failure> {
+    let Some(columns) =
+        setup.overridden_columns.as_ref().filter(|_| stdin().is_terminal() && stderr().is_terminal())
+    else {
+        return Ok(());
+    };
+
+    print_status(&format_args!("An objection in these columns would be overridden: {}", columns.show()));
+    if ask("is it certain that none of them records one?") {
+        return Ok(());
+    }
+    Err(Failure::Failed(
+        "nothing was written; give such a column a name like SMS marketing consent".to_owned(),
+    ))
+}
+
+fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
+    let path = dir.join(name);
+    if fs::read(&path).is_ok_and(|earlier| earlier != text.as_bytes()) {
+        let replaced = dir.join(REPLACED);
+        let kept = (1..).map(|number| replaced.join(format!("{number}-{name}"))).find(|path| !path.exists());
+        let kept = kept.expect("a directory is finite");
+
+        let moved = fs::create_dir_all(&replaced).and_then(|()| fs::rename(&path, &kept));
+        moved.map_err(|error| file_failure("write", &kept, &error))?;
+        print_status(&format_args!("kept the earlier {name} as {}", kept.display()));
+    }
+
+    fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
+    print_status(&format_args!("wrote {}", path.display()));
+    Ok(())
+}
+
+impl InitArgs {
+    fn path_of(&self, kind: RowKind) -> Option<&Path> {
+        match kind {
+            RowKind::Products => self.products.as_deref(),
+            RowKind::Purchases => self.purchases.as_deref(),
+            _ => self.from.as_deref(),
+        }
+    }
+
+    /// Empty without an export.
+    fn describe_update(&self) -> String {
+        let files = [("from", &self.from), ("products", &self.products), ("purchases", &self.purchases)];
+        let files = files
+            .into_iter()
+            .filter_map(|(flag, path)| Some(format!(" --{flag} {}", shell_argument(path.as_ref()?))));
+        let files = String::from_iter(files);
+        if files.is_empty() {
+            return files;
+        }
+
+        let basis = self.basis.as_ref().map(|basis| format!(" --basis {basis}")).unwrap_or_default();
+        format!(
+            "\nIf a column is misread, correct its mapping and run `rapport init {} --update{files}{basis}`.",
+            shell_argument(&self.dir)
+        )
+    }
+}
+
+fn next_steps(args: &InitArgs, setup: &Setup, zone: &str) -> String {
     let dir = shell_argument(&args.dir);
     // A node's files must not be read as part of the playbook, which skips hidden directories.
     let is_here = args.dir.canonicalize().ok() == Path::new(".").canonicalize().ok();
@@ -133,7 +245,8 @@ fn next_steps(args: &InitArgs, setup: &Setup) -> String {
     };
 
     let mut text = format!(
-        "\nThe playbook uses the time zone {ZONE} and {}; set yours at the top of playbook.yaml.\n",
+        "{}\nThe playbook uses the time zone {zone} and {}; set yours at the top of playbook.yaml.\n",
+        args.describe_update(),
         setup.currency
     );
     text += &match args.products {
@@ -146,7 +259,7 @@ fn next_steps(args: &InitArgs, setup: &Setup) -> String {
 
     if let Some(file) = &args.from {
         let tags = import("tags", file, "customers");
-        text += &if !setup.consent_mappings.is_empty() {
+        text += &if !setup.mappings.consents.is_empty() {
             let consents = import("consents", file, "consents");
             format!(
                 "Check that the consents were read correctly, and import your customers:\n\n{tags}{consents}\n"

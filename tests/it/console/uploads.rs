@@ -107,7 +107,7 @@ fn opt_outs_reach_their_customers_after_a_dry_run() {
     upload(&workbook("Customer ID,Do not contact\ncat,yes\ndan,no\neve,\n"));
     browser.see("1 opt-out and 0 grants");
     browser.check_page("upload-dry-run");
-    browser.choose("What “no” means", "Gave consent");
+    browser.choose("What “no” means in Do not contact", "Gave consent");
     browser.press("Import");
     browser.see("Your choices have changed");
     browser.see("1 opt-out and 1 grant.");
@@ -119,8 +119,8 @@ fn opt_outs_reach_their_customers_after_a_dry_run() {
     upload(b"Customer ID,Flag\nfay,Y\n");
     browser.choose("Flag", "State");
     browser.press("Preview");
-    assert_eq!(browser.value("What “Y” means"), "");
-    browser.choose("What “Y” means", "Opted out");
+    assert_eq!(browser.value("What “Y” means in Flag"), "");
+    browser.choose("What “Y” means in Flag", "Opted out");
     browser.press("Preview");
     browser.press("Import");
     browser.see("1 withdrawn");

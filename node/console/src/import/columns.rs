@@ -12,15 +12,25 @@ use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_tables::id_column::IdColumn;
 use node_tables::ids::attribute_id;
 use node_tables::mapping::Mapping;
-use node_tables::proposal::{ProposedMapping, usual_attribute};
+use node_tables::proposal::{ProposedMapping, QUANTITY, SKIP, UNIT_PRICE, usual_attribute};
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::addresses::AddressKind;
 use serde_json::{Value as Json, json};
 
 const CUSTOMER: &str = "customer";
-/// Like the choices below, this starts with a character that no attribute id can start with.
-pub(super) const SKIP: &str = "-";
+pub const PURCHASE_CHOICES: &[(&str, &str)] = &[
+    (CUSTOMER, "Customer ID"),
+    ("product", "Product ID"),
+    ("at", "Date"),
+    ("ended_at", "End of the contract"),
+    ("state", "Status or return flag"),
+    ("order", "Order number"),
+    ("amount", "Total of the line"),
+    (UNIT_PRICE, "Unit price"),
+    (QUANTITY, "Quantity"),
+];
+/// These start with a character that no attribute id can start with.
 const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
     ("+string", "New attribute: text", FieldKind::Text),
     ("+int", "New attribute: whole number", FieldKind::Int),
@@ -62,6 +72,11 @@ pub(super) fn prefill(
     mut proposal: ProposedMapping,
     form: &mut Form,
 ) {
+    if subject.kind == RowKind::Purchases {
+        return prefill_kept(context, upload, &proposal, &[], form);
+    }
+
+    prefill_constants(&proposal, form);
     let id = IdColumn::find(upload.columns(), &Mapping::default(), subject).ok().map(|id| id.index);
     let id = id.filter(|index| proposal.id == Some(*index));
     let playbook = context.formatter.playbook().filter(|_| subject.kind == RowKind::Tags);
@@ -99,6 +114,36 @@ pub(super) fn prefill(
     }
 }
 
+/// Preselects every choice of the mapping, except for the new columns.
+pub(super) fn prefill_kept(
+    context: &PageContext,
+    upload: &Upload,
+    mapping: &ProposedMapping,
+    new_columns: &[usize],
+    form: &mut Form,
+) {
+    let tenant = context.formatter.playbook().map(|playbook| &playbook.tenant);
+    let address_tags =
+        Vec::from_iter(tenant.iter().flat_map(|tenant| [&tenant.phone_tag, &tenant.email_tag]).flatten());
+
+    prefill_constants(mapping, form);
+    for (index, _) in mappable(upload).filter(|(index, _)| !new_columns.contains(index)) {
+        form.set(&field(index), mapping.choice(index));
+        if mapping.kind() == RowKind::Tags && address_tags.iter().any(|tag| ***tag == *mapping.choice(index))
+        {
+            form.add("alias", index);
+        }
+    }
+}
+
+fn prefill_constants(mapping: &ProposedMapping, form: &mut Form) {
+    for name in ["purpose", "channel"] {
+        if let Some(value) = mapping.constant(name).and_then(Json::as_str) {
+            form.set(name, value);
+        }
+    }
+}
+
 /// Recognises a column by its name, or addresses by the first rows. Bare digits may be any number.
 fn usual_or_address(playbook: &Playbook, upload: &Upload, index: usize) -> Option<&'static str> {
     usual_attribute(&upload.columns()[index]).or_else(|| {
@@ -113,25 +158,27 @@ fn usual_or_address(playbook: &Playbook, upload: &Upload, index: usize) -> Optio
     })
 }
 
-/// The column that the user has mapped to a field.
-pub(super) fn chosen_for(upload: &Upload, form: &Form, target: &str) -> Option<usize> {
-    mappable(upload).map(|(index, _)| index).find(|index| form.text(&field(*index)) == target)
-}
-
-/// Reads the user's choices, and records missing or contradictory ones as form errors.
-pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Columns {
-    let mut mapping = ProposedMapping::empty(&upload.export, subject.kind);
-    let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
-    mapping.settings.extend(formats.map(|key| (key, form.text(key).into())));
+/// Applies the user's choices to a mapping, and records missing or contradictory ones as form errors.
+pub(super) fn read(
+    upload: &Upload,
+    subject: &TableSchema,
+    mut mapping: ProposedMapping,
+    form: &Form,
+) -> Columns {
+    for key in ["decimal", "dates"].into_iter().filter(|key| form.has(key)) {
+        mapping.settings.retain(|(other, _)| *other != key);
+        mapping.settings.push((key, form.text(key).into()));
+    }
 
     let mut created = Vec::<NewAttribute>::new();
-    let mut customer = None;
+    let mut choices = Vec::new();
     for (index, name) in mappable(upload) {
         let field = field(index);
         let choice = form.required(&field);
         if upload.columns()[..index].contains(name) {
             form.fail(&field, "Two columns have this name. Rename one in the file.");
         }
+
         if let Some(&(.., kind)) = NEW_ATTRIBUTES.iter().find(|new| new.0 == choice) {
             let is_taken = |id: &str| {
                 subject.field(id).is_some()
@@ -140,21 +187,19 @@ pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Colum
             let id = attribute_id(name, is_taken);
             let edit = ItemEdit::create("tags", &id, json!({"type": &choice[1..], "text": humanize(name)}));
             created.push(NewAttribute { field, kind, edit });
-            mapping.assign(index, &id);
-        } else if choice == CUSTOMER {
-            if customer.replace(index).is_some() {
-                form.fail(&field, "Only one column can be the customer ID.");
-            }
-        } else if mapping.column_of(choice).is_some() {
-            form.fail(&field, "Another column is mapped to this already.");
-        } else if choice != SKIP && !choice.is_empty() {
-            mapping.assign(index, choice);
+            choices.push((index, id));
+        } else {
+            choices.push((index, if choice.is_empty() { SKIP } else { choice }.to_owned()));
         }
     }
-    mapping.id = customer;
-    if customer.is_none() && mappable(upload).next().is_some() {
+
+    let choices = Vec::from_iter(choices.iter().map(|(index, choice)| (*index, choice.as_str())));
+    if let Err((index, problem)) = mapping.choose(&upload.export, &choices) {
+        form.fail(&field(index), problem);
+    } else if mapping.id.is_none() && !choices.is_empty() {
         form.fail("", "Choose the column with the customer ID.");
     }
+    let customer = mapping.id;
 
     let ticked = form.all("alias");
     let is_alias = |index: &usize| Some(*index) != customer && ticked.contains(&index.to_string().as_str());
@@ -175,13 +220,16 @@ pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSche
         .chain(subject.kind.built_in_fields().iter().map(|built_in| built_in.0));
     let mut targets = Vec::from_iter(names.map(|id| (capitalize(&context.formatter.tag(id)), id)));
     targets.sort_unstable();
+    if subject.kind == RowKind::Purchases {
+        targets = PURCHASE_CHOICES[1..].iter().map(|(choice, label)| (label.to_string(), *choice)).collect();
+    }
     let choices = fixed.iter().copied().chain(targets.iter().map(|(label, id)| (*id, label.as_str())));
     let aliases = mappable(upload).map(|(index, name)| (index.to_string(), name.as_str()));
     let columns = html! {
         @if upload.columns().len() > COLUMNS_MAX {
-            p { "The file has more than " (COLUMNS_MAX) " columns, so each is read as the attribute of its name." }
+            p { "The file has more than " (COLUMNS_MAX) " columns, so each is read as before, or else by its name." }
         }
-        @if !is_tags { p { "Without a column for the state, every row is an opt-out." } }
+        @if subject.kind == RowKind::Consents { p { "Without a column for the state, every row is an opt-out." } }
         div.fields {
             @for (index, name) in mappable(upload) { (form.field(&field(index), name).required().select(choices.clone())) }
         }
@@ -220,7 +268,8 @@ mod tests {
             Upload::from_text("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
         let form =
             Form::from_query("column-0=customer&column-1=age&column-2=%2Bstring&column-3=%2Bbool&column-4=-");
-        let columns = read(&upload, &subject, &form);
+        let base = ProposedMapping::empty(&upload.export, RowKind::Tags);
+        let columns = read(&upload, &subject, base.clone(), &form);
         assert!(form.is_valid());
         assert_eq!(
             Vec::from_iter(columns.created.iter().map(|new| &*new.edit.id)),
@@ -230,7 +279,7 @@ mod tests {
         assert_eq!((mapping.customer.as_deref(), mapping.listed_columns().count()), (Some("Kunde"), 4));
 
         let form = Form::from_query("column-0=customer&column-1=customer");
-        read(&upload, &subject, &form);
+        read(&upload, &subject, base, &form);
         assert!(form.error("column-1").is_some() && form.error("column-2").is_some());
     }
 }

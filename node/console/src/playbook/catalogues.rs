@@ -4,6 +4,7 @@ use super::{active_playbook, change};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
+use crate::import::kept::{self, Kept};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -19,11 +20,13 @@ use node_playbooks::files::product_tables::{
 use node_playbooks::recipes::setup::CATALOGUE;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
+use node_tables::export::Export;
 use node_tables::fields::RowKind;
 use node_tables::ids::unique_slug;
 use node_tables::mapping::Mapping;
 use node_tables::products::new_mapping::{new_mapping, warn_of_missing};
 use node_tables::products::{ProductFile, spreadsheet};
+use node_tables::proposal::ProposedMapping;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use std::collections::BTreeMap;
@@ -64,13 +67,17 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
         return list_page(&context, &form);
     };
 
+    let kept = kept::find(&context.core, RowKind::Products, &upload).await?;
     let base = change::active_id(&context);
     let before = change::files_of(&context, &base).await?;
     let (id, mut files, export, now) =
         (catalogue.to_owned(), before.clone(), upload.export.clone(), (context.core.clock)());
     let refresh = run_blocking(&form, "file", move || {
         let conventions = conventions(&files);
-        let mut proposal = new_mapping(&export, &Mapping::default(), &conventions.kpi)?;
+        let mut proposal = match kept {
+            Some(kept) => note_new_columns(kept, &export),
+            None => new_mapping(&export, &Mapping::default(), &conventions.kpi)?,
+        };
         let file = ProductFile::read_new(&export, &proposal, &conventions, now)?;
         if !catalogues(&files).iter().any(|entry| entry.id.value == id) {
             warn_of_missing(&export, &mut proposal);
@@ -116,6 +123,29 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
         }
     };
     Ok(page(&context, &form, &body))
+}
+
+fn note_new_columns(Kept { mut mapping, new_columns, .. }: Kept, export: &Export) -> ProposedMapping {
+    let names = Vec::from_iter(new_columns.iter().map(|index| export.columns()[*index].as_str())).join(", ");
+    if !names.is_empty() {
+        mapping
+            .warnings
+            .push(format!("the file is read as in the setup, so these new columns are skipped: {names}"));
+    }
+
+    for index in mapping.status_columns() {
+        let mut guesses = mapping.meanings(export, index);
+        guesses.retain(|(cell, meaning)| {
+            meaning == "true" && mapping.rules[index]["values"].get(cell).is_none()
+        });
+        let cells = Vec::from_iter(guesses.into_iter().map(|(cell, _)| cell)).join(", ");
+        if !cells.is_empty() {
+            mapping
+                .warnings
+                .push(format!("in {}, these count as for sale: {cells}", export.columns()[index]));
+        }
+    }
+    mapping
 }
 
 fn changes(context: &PageContext, refresh: &Refresh) -> Markup {

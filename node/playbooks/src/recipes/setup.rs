@@ -1,11 +1,13 @@
-//! Derives a first playbook, its scenario and the mappings of its imports from an operator's exports.
+//! Derives a first playbook and its scenario from an operator's exports, and from the [mappings](Mappings) by which they are read.
 //!
 //! `rapport init` writes the result into a directory, and the console publishes it. Every guess is reported in a note.
 
+pub mod mappings;
 mod attributes;
 mod customer_table;
 mod consents;
 mod shop;
+mod purchases;
 mod history;
 mod links;
 #[cfg(test)]
@@ -14,12 +16,12 @@ mod tests;
 use crate::PlaybookFiles;
 use attributes::Attributes;
 use customer_table::CustomerTable;
+pub use links::FileNames;
+pub use mappings::Mappings;
 use node_tables::TableError;
-use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
 use node_tables::id_column::IdDoubt;
-use node_tables::mapping::Mapping;
 use node_tables::numbers::Decimal;
 use node_tables::proposal::ProposedMapping;
 use playbook::Timestamp;
@@ -29,20 +31,20 @@ use shop::Shop;
 pub const CATALOGUE: &str = "products";
 /// The lawful bases that can replace a consent to marketing and profiling.
 pub const BASES: [&str; 3] = ["legitimate_interest", "contract", "public_task"];
-const OUTCOME: &str = "
-# Campaigns are measured by the purchases that you import, among their recipients and their control groups.
-outcomes:
-  - {id: purchase, from: purchases, amount: data.amount}
-";
 const PLAYBOOK_FILE: &str = "playbook.yaml";
 
+/// The kind of the export that can't be used, and why.
+pub type SetupError = (RowKind, TableError);
+
 /// The operator's files and choices.
+#[derive(Clone)]
 pub struct Inputs {
     pub customers: Option<Export>,
     /// The name of the column with the customers' ids.
     pub customer_id: Option<String>,
     pub products: Option<Export>,
     pub purchases: Option<Export>,
+    pub file_names: FileNames,
     /// The name for the catalogue's table.
     pub table_file: String,
     /// An IANA name.
@@ -56,17 +58,23 @@ pub struct Inputs {
     pub now: Timestamp,
 }
 
-/// A playbook, and how to import the exports. Mappings are the texts of their files.
+impl Inputs {
+    /// A table of customers alone is read as attributes.
+    fn needs_consents(&self) -> bool {
+        self.products.is_some() || self.purchases.is_some() || self.basis.is_some()
+    }
+}
+
+/// A playbook, and how to import the exports.
 #[derive(Debug, Default)]
 pub struct Setup {
     pub files: PlaybookFiles,
     pub scenarios: String,
     pub currency: String,
-    pub customers_mapping: Option<String>,
-    /// One for each column of the customers that records a consent or an opt-out.
-    pub consent_mappings: Vec<String>,
-    pub products_mapping: Option<String>,
-    pub purchases_mapping: Option<String>,
+    /// With the formats that the exports have settled.
+    pub mappings: Mappings,
+    /// The columns in which another lawful basis would override an objection. One of the warnings names them too.
+    pub overridden_columns: Option<String>,
     /// One who may be given the most personal offers.
     pub example_customer: Option<String>,
     pub notes: Vec<String>,
@@ -75,31 +83,25 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Fails with the kind of the export that can't be used.
-    pub fn new(inputs: &Inputs) -> Result<Setup, (RowKind, TableError)> {
-        let mut setup = Setup {
-            currency: inputs.currency.clone().unwrap_or_else(|| "EUR".to_owned()),
-            ..Setup::default()
-        };
-        let schema = TableSchema::plain(RowKind::Purchases);
-        let mut purchases =
-            inputs.purchases.as_ref().map(|export| (export, ProposedMapping::new(export, &schema)));
+    /// From guessed mappings.
+    pub fn new(inputs: &Inputs) -> Result<Setup, SetupError> {
+        Setup::from_mappings(inputs, Mappings::guess(inputs)?)
+    }
 
-        let keys = match &mut purchases {
-            Some((export, mapping)) => links::link(inputs, export, mapping)?,
-            None => links::Keys { customer: inputs.customer_id.clone(), product: None },
-        };
+    pub fn from_mappings(inputs: &Inputs, mut mappings: Mappings) -> Result<Setup, SetupError> {
+        let mut setup = Setup { currency: mappings.currency(inputs), ..Setup::default() };
+        setup.warnings.extend(links::check(inputs, &mappings)?);
 
-        let attributes = match &inputs.customers {
-            Some(export) => {
-                setup.add_customers(export, inputs, keys.customer).map_err(|error| (RowKind::Tags, error))?
-            }
-            None => Attributes::derive(None),
+        let attributes = match inputs.customers.as_ref().zip(mappings.customers.as_mut()) {
+            Some((export, mapping)) => setup
+                .add_customers(export, mapping, &mut mappings.consents, inputs)
+                .map_err(|error| (RowKind::Tags, error))?,
+            None => Attributes::without_table(),
         };
         let mut sections =
             inputs.basis.as_deref().map(|basis| setup.declare_basis(basis)).unwrap_or_default();
-        if inputs.purchases.is_some() {
-            sections += OUTCOME;
+        if let Some((export, mapping)) = inputs.purchases.as_ref().zip(mappings.purchases.as_mut()) {
+            sections += &setup.add_purchases(export, mapping, inputs);
         }
 
         // The users' texts are inserted last, so that nothing in them is replaced.
@@ -119,10 +121,12 @@ impl Setup {
                 [head, &attributes.declarations(), &tail.replace("OFFERS", offers), &sections].concat(),
             )]
         };
-        if let Some(export) = &inputs.products {
-            let given = Mapping { customer: keys.product, decimal: inputs.decimal, ..Mapping::default() };
-            let shop = Shop { export, given, purchases: purchases.as_ref(), channels: attributes.channels() };
-            setup.add_products(&shop, inputs, &playbook).map_err(|error| (RowKind::Products, error))?;
+        if let Some((export, mapping)) = inputs.products.as_ref().zip(mappings.products.as_mut()) {
+            let purchases = inputs.purchases.as_ref().zip(mappings.purchases.as_ref());
+            let shop = Shop { export, purchases, channels: attributes.channels() };
+            setup
+                .add_products(&shop, mapping, inputs, &playbook)
+                .map_err(|error| (RowKind::Products, error))?;
         } else {
             setup.files = playbook(&setup.currency, include_str!("setup/example.yaml"));
             include_str!("setup/playbook.test.yaml").clone_into(&mut setup.scenarios);
@@ -135,18 +139,7 @@ impl Setup {
             setup.scenarios = setup.scenarios.replace(" only with consent", "");
         }
 
-        if let Some((export, mut mapping)) = purchases {
-            mapping.assign_amount(export, &setup.currency);
-            mapping.warn_of_passed_ends(export, inputs.now);
-            setup.report("purchases", export, &mapping);
-            let stated = Mapping { currency: Some(setup.currency.clone()), ..Mapping::default() };
-            match history::check(export, &mapping, stated) {
-                Ok(table) => mapping.settings.extend(table.settled_formats),
-                Err(error) => setup.warnings.push(format!("before you import the purchases: {error}")),
-            }
-            setup.purchases_mapping = Some(mapping.to_string());
-        }
-        Ok(setup)
+        Ok(Setup { mappings, ..setup })
     }
 
     /// Says what a mapping reads, and what it may have missed.
@@ -164,25 +157,35 @@ impl Setup {
     fn add_customers(
         &mut self,
         export: &Export,
+        mapping: &mut ProposedMapping,
+        consents: &mut [ProposedMapping],
         inputs: &Inputs,
-        id: Option<String>,
     ) -> Result<Attributes, TableError> {
-        let mut table = CustomerTable::read(export.clone(), id)?;
+        let id_name = mapping.id.map(|index| export.columns()[index].clone());
+        let mut table = CustomerTable::read(export.clone(), id_name)?;
         if inputs.purchases.is_some() && table.id_doubt == Some(IdDoubt::CountsRows) {
             // The purchases refer to these numbers.
             table.id_doubt = None;
         }
-        if inputs.products.is_some() || inputs.purchases.is_some() || inputs.basis.is_some() {
-            table.skipped = self.add_consents(export, table.id_column.index, inputs.basis.is_some())?;
+        if inputs.needs_consents() {
+            self.add_consents(export, table.id_column.index, consents, inputs.basis.is_some())?;
         }
-        self.warnings.extend(table.skip_special_categories());
-        self.warnings.extend(table.warn_of_shapes(inputs.basis.is_some()));
 
-        let attributes = Attributes::derive(Some(&table));
-        let (mapping, warnings) = attributes.mapping(&table);
-        self.notes.extend(attributes.choices(&table));
+        self.warnings.extend(mapping.warnings.iter().map(|warning| format!("customers: {warning}")));
+        let (warnings, choices) = table.warn_of_shapes(&consents::read_columns(consents));
         self.warnings.extend(warnings);
-        self.customers_mapping = Some(mapping.to_string());
+        self.overridden_columns = choices.filter(|_| inputs.basis.is_some());
+        self.warnings.extend(self.overridden_columns.iter().map(|list| {
+            format!(
+                "customers: an objection in these columns would be overridden: {list}. If one records a choice, map it as a consent, \
+                or give it a name such as SMS marketing consent"
+            )
+        }));
+
+        let attributes = Attributes::from_mapping(&table, mapping);
+        self.notes.extend(mapping.notes.iter().cloned());
+        self.notes.extend(attributes.choices());
+        self.warnings.extend(attributes.check(&table, mapping));
         Ok(attributes)
     }
 }

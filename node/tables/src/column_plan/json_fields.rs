@@ -128,6 +128,11 @@ impl FieldPlan {
         };
 
         let target = &column.rule.target;
+        if column.rule.factor.is_some() {
+            let detail =
+                format!("column {name}: times needs a table; give each line its total as the amount");
+            return Err(CellError::new("bad_value", detail));
+        }
         let Some(mut cell) = cell_text(column, section, value) else {
             put(row, column.section.key(), target, value.clone());
             return Ok(());

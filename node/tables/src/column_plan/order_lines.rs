@@ -1,9 +1,10 @@
-//! Reads and writes the state of a purchase's order.
+//! Reads and writes the state of a purchase's order, and the amount of its line.
 
 use super::{CellValue, ColumnPlan, PlannedColumn};
 use crate::cell_values::{bare_id, clean_cell, is_null, is_zero_date};
 use crate::cells::Cells;
 use crate::fields::{FieldKind, RowKind};
+use crate::numbers::read_number;
 use crate::order_states::{OrderLine, OrderState, StatedOrder};
 use crate::twin_rows::HoldingRow;
 use playbook::Timestamp;
@@ -14,6 +15,20 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 pub(crate) const ORDER: &str = "order";
 pub(crate) const ORDER_NEEDS_TABLE: &str =
     "`field: order` needs a table, which is read as a whole; skip that field, and give each line its state";
+
+impl PlannedColumn {
+    /// Applies `times`. An unreadable quantity costs the row its amount, and not its purchase.
+    pub(super) fn multiply<'a>(&self, value: CellValue<'a>, cells: &Cells) -> CellValue<'a> {
+        let (Some(index), CellValue::Literal(price)) = (self.factor_index, &value) else { return value };
+
+        let quantity = read_number(clean_cell(cells.get(index)), self.decimal);
+        let product =
+            quantity.and_then(|quantity| Some(quantity.parse::<f64>().ok()? * price.parse::<f64>().ok()?));
+        // Without rounding, 3 times 0.1 would have 17 digits.
+        let rounded = product.map(|amount| (amount * 1e6).round() / 1e6).filter(|amount| amount.is_finite());
+        rounded.map_or(CellValue::Empty, |amount| CellValue::Literal(amount.to_string().into()))
+    }
+}
 
 impl ColumnPlan {
     pub(crate) fn order_state_column(&self) -> Option<&PlannedColumn> {

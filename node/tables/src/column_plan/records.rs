@@ -57,7 +57,10 @@ impl RecordPlan {
         let mut paths = Vec::new();
         for (index, name) in header.into_iter().enumerate() {
             let is_skipped = mapping.rule(&name) == Some(&Column::Skip)
-                && !plan.columns.iter().any(|column| column.clock_index == Some(index));
+                && !plan
+                    .columns
+                    .iter()
+                    .any(|column| [column.clock_index, column.factor_index].contains(&Some(index)));
             paths.push((index == 0 || !is_skipped).then_some(name));
         }
         let mut records = RecordPlan { plan, paths, data: None };

@@ -9,7 +9,7 @@ use playbook::Timestamp;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-pub(super) const AVAILABLE: &str = "available";
+pub(crate) const AVAILABLE: &str = "available";
 pub(super) const STOCK: &str = "stock";
 pub(super) const PRICE: &str = "sale_price";
 pub(super) const FROM: &str = "sale_from";
@@ -89,7 +89,7 @@ impl SaleColumns {
 }
 
 /// Whether a cell says that its product is for sale. In a column such as `Discontinued`, yes says that it is not.
-pub(super) fn judge(column: &str, cell: &str) -> Option<bool> {
+pub(crate) fn judge(column: &str, cell: &str) -> Option<bool> {
     match BooleanSpellings::default().parse(cell) {
         Some(flag) => Some(flag != has_part(column, WITHHELD_PARTS)),
         None if has_part(cell, WITHHELD_PARTS) => Some(false),
@@ -102,7 +102,7 @@ pub(super) fn count(cell: &str) -> Option<f64> {
     read_number(cell, Decimal::Point).or_else(|| read_number(cell, Decimal::Comma))?.parse().ok()
 }
 
-pub(super) fn is_status(field: &str) -> bool {
+pub(crate) fn is_status(field: &str) -> bool {
     [AVAILABLE, STOCK].contains(&field)
 }
 

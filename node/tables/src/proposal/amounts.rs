@@ -1,6 +1,6 @@
 //! Finds the column of an export of orders with the amount of each line.
 
-use super::{ProposedMapping, SAMPLE_ROWS};
+use super::{ProposedMapping, SAMPLE_ROWS, sample};
 use crate::cell_values::{clean_cell, is_non_text_null};
 use crate::column_names::has_part;
 use crate::currency::{currency_of_column, without_currency};
@@ -9,28 +9,46 @@ use crate::numbers::{Decimal, read_number};
 use std::collections::HashMap;
 
 /// The best come first.
-const AMOUNT_PARTS: [&str; 4] =
-    ["linetotal lineamount linevalue", "revenue sales umsatz", "total amount betrag", "price preis"];
-const OTHER_PARTS: &str = "tax vat discount refund ship freight cost quantity qty items id channel";
+const TOTAL_PARTS: [&str; 3] = [
+    "linetotal lineamount linevalue",
+    "revenue sales umsatz",
+    "total amount betrag summe montant importe valor",
+];
+const PRICE_PARTS: &str = "price preis prix precio preco preço prezzo";
+const QUANTITY_PARTS: &str = "quantity qty menge anzahl quantit cantidad quantidade units";
+const OTHER_PARTS: &str = "tax vat discount refund ship freight cost items id channel";
 
 impl ProposedMapping {
-    /// A price is the amount only without a quantity. The customer and the time must be mapped.
+    /// The amount is a line's total, or else its price times any quantity. The customer and the time must be mapped.
     pub fn assign_amount(&mut self, export: &Export, currency: &str) {
-        let has_column = |parts: &str| self.header.iter().any(|name| has_part(name, parts));
-        let (Some(id), Some(at), false) = (self.id, self.column_of("at"), has_column("currency währung"))
-        else {
-            return;
-        };
+        let has_currencies = self.header.iter().enumerate().any(|(index, name)| {
+            has_part(name, "currency währung")
+                && sample(export, index).any(|cell| !cell.eq_ignore_ascii_case(currency))
+        });
+        let (Some(id), Some(at), false) = (self.id, self.column_of("at"), has_currencies) else { return };
 
-        let usable_count = AMOUNT_PARTS.len() - usize::from(has_column("quantity qty menge"));
-        for parts in &AMOUNT_PARTS[..usable_count] {
+        let is_amount = |index: usize, name: &str, parts: &str| {
+            has_part(name, parts)
+                && !has_part(name, OTHER_PARTS)
+                && !has_part(name, QUANTITY_PARTS)
+                && currency_of_column(name).is_none_or(|code| code == currency)
+                && is_readable(export, index, currency)
+        };
+        for parts in TOTAL_PARTS {
             self.assign_first("amount", |index, name| {
-                has_part(name, parts)
-                    && !has_part(name, OTHER_PARTS)
-                    && currency_of_column(name).is_none_or(|code| code == currency)
-                    && is_readable(export, index, currency)
-                    && !is_of_order(export, index, [id, at])
+                is_amount(index, name, parts) && !is_of_order(export, index, [id, at])
             });
+        }
+        if self.column_of("amount").is_some() {
+            return;
+        }
+
+        let quantity = self.free_columns().find(|index| has_part(&self.header[*index], QUANTITY_PARTS));
+        if quantity.is_none_or(|index| is_readable(export, index, currency)) {
+            self.assign_first("amount", |index, name| is_amount(index, name, PRICE_PARTS));
+        }
+        if let Some((price, quantity)) = self.column_of("amount").zip(quantity) {
+            self.rules[price]["times"] = self.header[quantity].clone().into();
         }
     }
 }

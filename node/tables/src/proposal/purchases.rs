@@ -33,14 +33,15 @@ impl ProposedMapping {
         }
 
         self.assign_order_states(export);
+        self.assign_return_flag(export);
         for index in Vec::from_iter(self.free_columns()) {
             self.leave_out_undone_rows(export, index);
         }
     }
 
     /// Warns of contracts that may have outlived their minimum term: those whose end has passed, although their status is that of running ones.
-    pub fn warn_of_passed_ends(&mut self, export: &Export, now: Timestamp) {
-        let Some(end) = self.column_of("ended_at") else { return };
+    pub fn warn_of_passed_ends(&self, export: &Export, now: Timestamp) -> Option<String> {
+        let end = self.column_of("ended_at")?;
         let state = self.column_of("state");
 
         // By status: the rows that have ended, and the others.
@@ -60,12 +61,12 @@ impl ProposedMapping {
                 format!("in {ended} rows that are {}", truncate_for_display(status))
             }
             None if !counts.is_empty() => "in all rows".to_owned(),
-            _ => return,
+            _ => return None,
         };
-        self.warnings.push(format!(
+        Some(format!(
             "{} has passed {finding}, so these products are not owned. If it only ends a minimum term, skip that column in the mapping",
             self.header[end]
-        ));
+        ))
     }
 
     /// Of several columns with states, it takes the one with the most undone rows.
@@ -120,6 +121,39 @@ impl ProposedMapping {
         }
     }
 
+    /// Takes a column such as `Returned` as the state, unless a status already marks undone rows.
+    fn assign_return_flag(&mut self, export: &Export) {
+        let marks_refunds = |index: usize| export.cells().any(|cells| is_undone(cells.get(index)));
+        if self.column_of("state").is_some_and(marks_refunds) {
+            return;
+        }
+        let Some((index, mut flags)) =
+            self.free_columns().find_map(|index| Some((index, return_flags(export, index)?)))
+        else {
+            return;
+        };
+
+        let name = &self.header[index];
+        let marks =
+            Vec::from_iter(flags.iter().filter(|(_, is_set)| **is_set).map(|(cell, _)| cell.as_str()));
+        self.notes.push(if marks.is_empty() {
+            format!("a yes in {name} undoes its purchase")
+        } else {
+            format!("rows whose {name} is {} are undone, which removes their purchase", marks.join(" or "))
+        });
+
+        // The next export may have the first return.
+        if marks.is_empty() {
+            flags.extend(
+                ["yes", "Yes", "Y", "ja", "Ja", "oui", "true", "True", "TRUE", "1"]
+                    .map(|cell| (cell.to_owned(), true)),
+            );
+        }
+        let state = |is_set| if is_set { OrderState::Undone } else { OrderState::Done }.as_str();
+        self.assign(index, "state");
+        self.rules[index]["values"] = flags.into_iter().map(|(cell, is_set)| (cell, state(is_set))).collect();
+    }
+
     /// A contract that was cancelled was still bought, and runs until its end. Most rows with such a state end after their start.
     fn is_termination(&self, export: &Export, index: usize, state: &str) -> bool {
         let Some((start, end)) =
@@ -142,7 +176,7 @@ impl ProposedMapping {
     fn leave_out_undone_rows(&mut self, export: &Export, index: usize) {
         let name = self.header[index].clone();
         let key = letters(&name);
-        let is_flag = is_undone(&name) && ["ed", "iert", "flag"].iter().any(|suffix| key.ends_with(suffix));
+        let is_flag = return_flags(export, index).is_some();
 
         if is_flag || is_state_name(&name) {
             let mut states = spellings(export, index).unwrap_or_default();
@@ -151,8 +185,8 @@ impl ProposedMapping {
             });
             if !states.is_empty() {
                 self.leave_out(index, &states);
-                self.notes.push(format!(
-                    "rows whose {name} is {} are skipped",
+                self.warnings.push(format!(
+                    "rows whose {name} is {} are skipped, but undo no earlier purchase and count as no refund. Only one column can be the state",
                     Vec::from_iter(states).join(" or ")
                 ));
             }
@@ -163,9 +197,23 @@ impl ProposedMapping {
         {
             let field = self.rule_name(index);
             self.conditions.push(format!("!(has({field}) && {field} < 0)"));
-            self.notes.push(format!("rows with a negative {name} are returns, and are skipped"));
+            self.warnings.push(format!(
+                "rows with a negative {name} are returns. They are skipped, but undo no earlier purchase and count as no refund"
+            ));
         }
     }
+}
+
+/// The cells of a column that is named like a return and has only yes and no, each with whether it marks one.
+fn return_flags(export: &Export, index: usize) -> Option<BTreeMap<String, bool>> {
+    let name = &export.columns()[index];
+    if !is_undone(name) || has_part(name, "able policy eligib allow amount qty quantity count") {
+        return None;
+    }
+
+    let cells = spellings(export, index)?.into_iter().filter(|cell| !is_null(cell));
+    let flag = |cell: &str| BooleanSpellings::default().parse(cell).or(is_undone(cell).then_some(true));
+    cells.map(|cell| flag(&cell).map(|is_set| (cell, is_set))).collect()
 }
 
 /// Whether most cells are days such as 20260314, or a spreadsheet's 46095.
@@ -179,7 +227,7 @@ fn is_undone(cell: &str) -> bool {
     OrderState::judge(cell) == Some(OrderState::Undone)
 }
 
-fn is_order_id(name: &str) -> bool {
+pub fn is_order_id(name: &str) -> bool {
     let key = letters(name);
     let has_suffix =
         "id no nr number nummer key ref order invoice".split(' ').any(|suffix| key.ends_with(suffix));

@@ -140,7 +140,7 @@ impl ProposedMapping {
 
         let conditions = self.conditions.concat();
         let is_unused = |shape: &&ColumnShape| {
-            self.is_free(shape.index)
+            self.choice(shape.index) == super::SKIP
                 && !conditions.contains(&format!("has({})", self.rule_name(shape.index)))
         };
         ColumnShape::list(ColumnShape::of_all(export).iter().filter(is_unused).filter(is_doubtful))

@@ -4,6 +4,7 @@ use super::summary::hit_rates;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, percent, pluralize, with_code_spans};
+use crate::import;
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
@@ -15,6 +16,8 @@ use node_web::access::rights::Right;
 use playbook::base::day::TimeZone;
 use std::collections::BTreeSet;
 
+/// As in the alert `RapportHistoryLacksPurchases`.
+const PURCHASE_AGE_MAX_MS: i64 = 8 * playbook::base::timestamp::DAY_MS;
 const API_PATH: &str = "/v1/learning/history";
 const PAGE_PATH: &str = "/console/reports/learning";
 
@@ -63,6 +66,7 @@ pub(super) fn card(
     run: Option<&HistoryRunAnswer>,
 ) -> Markup {
     let formatter = &context.formatter;
+    let upload = html! { a href={ (import::PATH) "?kind=purchases" } { "Upload the latest orders" } };
     let body = html! {
         @if let Some(model) = in_use {
             p {
@@ -70,9 +74,12 @@ pub(super) fn card(
                 @if let Some(at) = model.newest_purchase_at { " Newest purchase: " (at.0.local_date(&TimeZone::UTC)) "." }
                 @if let Some(at) = run.and_then(|run| run.next_at) { " Next: " (formatter.timestamp(at)) "." }
             }
+            @if model.newest_purchase_at.is_some_and(|at| (context.core.clock)().since_ms(at.0) > PURCHASE_AGE_MAX_MS) {
+                (ui::notice(Tone::Warn, html! { "The newest purchase is over a week old. " (upload) " and train again." }))
+            }
         } @else {
             p {
-                "Past purchases show who buys what, long before live responses do. Load them with "
+                "Past purchases show who buys what, long before live responses do. " (upload) ", or load them with "
                 code { "rapport import purchases" } ". A test reports the gain, and changes nothing."
             }
         }

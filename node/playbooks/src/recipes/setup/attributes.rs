@@ -10,7 +10,7 @@ use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_tables::ids::attribute_id;
 use node_tables::proposal::{ProposedMapping, usual_attribute};
 use playbook::TagKind;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use std::collections::{HashMap, HashSet};
 
 /// The attribute of `languages.tag`, which no recipe declares.
@@ -32,39 +32,75 @@ struct Attribute {
 }
 
 impl Attributes {
-    /// An attribute for each column, and those that messages need.
-    pub fn derive(table: Option<&CustomerTable>) -> Attributes {
+    /// Only those that messages need.
+    pub fn without_table() -> Attributes {
+        Attributes(Vec::new()).with_addresses()
+    }
+
+    /// An attribute for each column.
+    pub fn guess(table: &CustomerTable) -> Attributes {
         let mut known = known_attributes();
         let mut taken: HashSet<String> = known.iter().map(|attribute| name_key(&attribute.id)).collect();
         // In a mapping, this target stands for the id.
         taken.insert("customer".to_owned());
         let mut attributes = Vec::new();
-        for (name, column_type) in table.into_iter().flat_map(CustomerTable::value_columns) {
+        for (name, column_type) in table.value_columns() {
             let attribute = match known.iter().position(|attribute| attribute.matches(name, column_type)) {
                 Some(index) => known.remove(index),
-                None => Attribute::new(name, column_type, &mut taken),
+                None => {
+                    let id = attribute_id(name, |id| taken.contains(&name_key(id)));
+                    taken.insert(name_key(&id));
+                    Attribute::new(id, name, column_type.kind())
+                }
             };
             attributes.push(attribute.with_column(name));
         }
 
         // An id such as the MSISDN is an address too, unless another column has that address.
-        let id_column = table.map(CustomerTable::id);
-        for attribute in
-            known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str()))
-        {
-            let column = id_column.filter(|(name, column_type)| attribute.matches(name, column_type));
-            attributes.push(match column {
-                Some((name, _)) => attribute.with_column(name),
-                None => attribute,
-            });
-        }
+        let (name, column_type) = table.id();
+        let addresses =
+            known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str()));
+        let in_id = addresses.filter(|attribute| attribute.matches(name, column_type));
+        attributes.extend(in_id.map(|attribute| attribute.with_column(name)));
         Attributes(attributes)
     }
 
-    /// A line about the id column, and one for each column that becomes an attribute.
-    pub fn choices(&self, table: &CustomerTable) -> Vec<String> {
-        let hint = if table.id_column.is_guess { " (a guess; --id COLUMN names another)" } else { "" };
-        let mut lines = vec![format!("column {}: the customer's id{hint}", table.id().0)];
+    /// The tags that the mapping sets, and those that messages need.
+    pub fn from_mapping(table: &CustomerTable, mapping: &ProposedMapping) -> Attributes {
+        let mut known = known_attributes();
+        let mut attributes = Vec::new();
+        for (index, rule) in mapping.rules.iter().enumerate() {
+            let Some(id) = mapping.target(index).filter(|id| *id != "as_of") else { continue };
+            let (name, column_type) = table.column(index);
+            let stated = stated_kind(rule);
+
+            let fits = |kind| stated.map_or(column_type.fits(kind), |stated| stated == kind);
+            let attribute =
+                match known.iter().position(|attribute| attribute.id == id && fits(attribute.kind)) {
+                    Some(index) => known.remove(index),
+                    None => Attribute {
+                        reason: column_type.reason_for_text().filter(|_| stated.is_none()),
+                        ..Attribute::new(id.to_owned(), name, stated.unwrap_or(column_type.kind()))
+                    },
+                };
+            attributes.push(attribute.with_column(name));
+        }
+        Attributes(attributes).with_addresses()
+    }
+
+    fn with_addresses(mut self) -> Attributes {
+        let mut missing = known_attributes();
+        missing.retain(|known| {
+            ALWAYS_DECLARED.contains(&known.id.as_str())
+                && self.0.iter().all(|attribute| attribute.id != known.id)
+        });
+        self.0.append(&mut missing);
+        self
+    }
+
+    /// A line for each column that becomes an attribute.
+    pub fn choices(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         for Attribute { id, kind, column, reason, .. } in &self.0 {
             let Some(column) = column else { continue };
             let reason = reason.as_ref().map(|reason| format!(", because {reason}")).unwrap_or_default();
@@ -86,11 +122,8 @@ impl Attributes {
         Vec::from_iter(self.0.iter().map(|attribute| attribute.declaration.as_str())).join("\n")
     }
 
-    /// The mapping, and warnings about what the user must settle before an import or an SMS can succeed.
-    pub fn mapping(&self, table: &CustomerTable) -> (ProposedMapping, Vec<String>) {
-        let fields =
-            self.0.iter().map(|attribute| (attribute.id.clone(), FieldKind::from_tag_kind(attribute.kind)));
-        let schema = TableSchema { declared_fields: fields.collect(), ..TableSchema::plain(RowKind::Tags) };
+    pub fn mapping(&self, table: &CustomerTable) -> ProposedMapping {
+        let schema = self.schema();
         let ids: HashMap<&String, &str> = self
             .0
             .iter()
@@ -99,23 +132,26 @@ impl Attributes {
 
         let mut mapping = ProposedMapping::empty(&table.export, RowKind::Tags);
         mapping.id = Some(table.id_column.index);
-        mapping.notes.push(
-            "For `rapport import tags --mapping`. To leave a column out, write `skip` after its name."
-                .to_owned(),
-        );
+        let hint = if table.id_column.is_guess { " (a guess; --id COLUMN names another)" } else { "" };
+        mapping.notes.push(format!("column {}: the customer's id{hint}", table.id().0));
+
         for (name, rule) in table.export.columns().iter().zip(&mut mapping.rules) {
             if let Some(id) = ids.get(name).copied().or(schema.field(name).filter(|field| *field == "as_of"))
             {
                 *rule = json!({"tag": id});
             }
         }
+        mapping
+    }
 
+    /// Settles the mapping's formats, and warns of what the user must settle before an import or an SMS can succeed.
+    pub fn check(&self, table: &CustomerTable, mapping: &mut ProposedMapping) -> Vec<String> {
         let doubt =
             table.id_doubt.map(|doubt| format!("column {}, the customer's id, {doubt}", table.id().0));
         let mut warnings = Vec::from_iter(doubt.into_iter().chain(table.warnings.iter().cloned()));
         warnings.extend(
             mapping
-                .settle_formats(&table.export, &schema)
+                .settle_formats(&table.export, &self.schema())
                 .err()
                 .map(|error| format!("before you import: {error}")),
         );
@@ -125,19 +161,32 @@ impl Attributes {
                     .to_owned(),
             );
         }
-        (mapping, warnings)
+        warnings
+    }
+
+    fn schema(&self) -> TableSchema {
+        let fields =
+            self.0.iter().map(|attribute| (attribute.id.clone(), FieldKind::from_tag_kind(attribute.kind)));
+        TableSchema { declared_fields: fields.collect(), ..TableSchema::plain(RowKind::Tags) }
+    }
+}
+
+/// The type that a column's `as` or `values` give its cells.
+fn stated_kind(rule: &Json) -> Option<TagKind> {
+    match (rule["as"].as_str(), rule["values"].as_object().and_then(|values| values.values().next())) {
+        (Some("text"), _) | (None, Some(Json::String(_))) => Some(TagKind::Text),
+        (Some(name), _) => TagKind::from_name(name),
+        (None, Some(Json::Bool(_))) => Some(TagKind::Bool),
+        (None, value) => value.map(|_| TagKind::Number),
     }
 }
 
 impl Attribute {
-    fn new(column: &str, column_type: &ColumnType, taken: &mut HashSet<String>) -> Attribute {
-        let kind = column_type.kind();
-        let id = attribute_id(column, |id| taken.contains(&name_key(id)));
-        taken.insert(name_key(&id));
+    fn new(id: String, column: &str, kind: TagKind) -> Attribute {
         // Quotes keep an id such as `null` a text, and the column's name is shown where the id has lost some of it.
         let text = if id == column { String::new() } else { format!(", text: {}", json!(column)) };
         let declaration = format!("  - {{id: {}, type: {}{text}}}", json!(id), kind.as_str());
-        Attribute { id, kind, declaration, column: None, reason: column_type.reason_for_text() }
+        Attribute { id, kind, declaration, column: None, reason: None }
     }
 
     /// No reason or script names a column of the customers' table until the user writes a reason for it.

@@ -46,8 +46,12 @@ impl CustomerTable {
             .filter(move |(name, _)| !name.is_empty() && built_in.field(name) != Some("as_of"))
     }
 
-    /// Names what the cells suggest: missing ids, closed accounts, and objections that another lawful basis would override.
-    pub fn warn_of_shapes(&self, has_basis: bool) -> Vec<String> {
+    pub fn column(&self, index: usize) -> &(String, ColumnType) {
+        &self.columns[index]
+    }
+
+    /// Warns of missing ids and closed accounts, and lists the columns beside the consents that may record a choice.
+    pub fn warn_of_shapes(&self, consents: &[usize]) -> (Vec<String>, Option<String>) {
         let shapes = ColumnShape::of_all(&self.export);
         let mut warnings = Vec::new();
 
@@ -60,18 +64,13 @@ impl CustomerTable {
         }
 
         let others =
-            shapes.iter().filter(|shape| shape.index != id.index && !self.skipped.contains(&shape.index));
+            shapes.iter().filter(|shape| shape.index != id.index && !consents.contains(&shape.index));
         if let Some(list) = ColumnShape::list(others.clone().filter(|shape| shape.may_be_status())) {
             warnings.push(format!(
                 "customers: all get offers, whatever these columns say: {list}. If one marks closed accounts, exclude them by the offers' rule `eligible`"
             ));
         }
-        if let Some(list) = ColumnShape::list(others.filter(|shape| has_basis && shape.may_be_choice())) {
-            warnings.push(format!(
-                "customers: an objection in these columns would be overridden: {list}. If one records a choice, give it a name such as SMS marketing consent"
-            ));
-        }
-        warnings
+        (warnings, ColumnShape::list(others.filter(|shape| shape.may_be_choice())))
     }
 
     /// Returns a warning that names the columns.
@@ -83,7 +82,7 @@ impl CustomerTable {
 
         let list = Vec::from_iter(special.map(|index| names[index].as_str())).join(", ");
         (!list.is_empty()).then(|| {
-            format!("customers: skipped, since they may be special categories of personal data, which need explicit consent: {list}")
+            format!("skipped, since they may be special categories of personal data, which need explicit consent: {list}")
         })
     }
 

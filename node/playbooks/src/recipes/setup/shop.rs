@@ -7,9 +7,8 @@ use crate::{PlaybookFiles, list_diagnostics};
 use compiler::compile::compile;
 use node_tables::TableError;
 use node_tables::export::Export;
-use node_tables::mapping::Mapping;
-use node_tables::products::new_mapping::{new_mapping, warn_of_missing};
-use node_tables::products::{ProductFile, usual_currency};
+use node_tables::products::ProductFile;
+use node_tables::products::new_mapping::warn_of_missing;
 use node_tables::proposal::ProposedMapping;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Dictionary, Formula, Timestamp};
@@ -22,15 +21,15 @@ const ORDER: &str = "order-product";
 /// The best offer and twelve more.
 const LIST_LENGTH: usize = 13;
 const FAMILY_MAX_DEFAULT: usize = 3;
+const EMAIL_TEXT: &str =
+    "We think you may like {{ title }}. You can order it in our app.\n\nUnsubscribe: {{ unsubscribe_url }}";
 const REJECTED_SHOWN_MAX: usize = 10;
 const NAMES_SHOWN_MAX: usize = 10;
 
 /// The products, and what the other exports say about them.
 pub(super) struct Shop<'a> {
     pub export: &'a Export,
-    /// The id's column and the decimal separator, as far as they are known.
-    pub given: Mapping,
-    pub purchases: Option<&'a (&'a Export, ProposedMapping)>,
+    pub purchases: Option<(&'a Export, &'a ProposedMapping)>,
     /// The outbound channels.
     pub channels: Vec<&'static str>,
 }
@@ -40,24 +39,18 @@ impl Setup {
     pub(super) fn add_products(
         &mut self,
         shop: &Shop<'_>,
+        proposal: &mut ProposedMapping,
         inputs: &Inputs,
         playbook: &dyn Fn(&str, &str) -> PlaybookFiles,
     ) -> Result<(), TableError> {
         let export = shop.export;
-        let mut proposal = new_mapping(export, &shop.given, KPI)?;
-        warn_of_missing(export, &mut proposal);
-        if let Some(currency) = usual_currency(export, &proposal).filter(|_| inputs.currency.is_none()) {
-            currency.clone_into(&mut self.currency);
-        }
-        let mut file = ProductFile::read_new(
-            export,
-            &proposal,
-            &conventions(&playbook(&self.currency, "")),
-            inputs.now,
-        )?;
-        self.report("products", export, &proposal);
-        proposal.settings.append(&mut file.settled_formats);
-        self.products_mapping = Some(proposal.to_string());
+        let mut file =
+            ProductFile::read_new(export, proposal, &conventions(&playbook(&self.currency, "")), inputs.now)?;
+        proposal.add_settings(std::mem::take(&mut file.settled_formats));
+
+        let mut reported = proposal.clone();
+        warn_of_missing(export, &mut reported);
+        self.report("products", export, &reported);
 
         let withheld_count = file.products.iter().filter(|product| !product.is_available).count();
         if withheld_count > 0 {
@@ -70,12 +63,18 @@ impl Setup {
         if shop.channels.contains(&"sms") {
             defaults["content"]["sms"] = json!({"text": "Picked for you: {{ title }}."});
         }
+        if shop.channels.contains(&"email") {
+            defaults["content"]["email"] =
+                json!({"subject": "Picked for you: {{ title }}", "text": EMAIL_TEXT});
+            self.notes.push(
+                "e-mails have an unsubscribe link, so none is sent until you set the address for links, tenant.links_url".to_owned(),
+            );
+        }
 
         let price_column = proposal.column_of("price").map(|index| export.columns()[index].to_lowercase());
         let is_monthly = price_column.is_some_and(|name| name.contains("month"));
-        let examine = |(export, mapping): &(&Export, _)| {
-            history::examine(export, mapping, &file, is_monthly, inputs.now).ok()
-        };
+        let examine =
+            |(export, mapping)| history::examine(export, mapping, &file, is_monthly, inputs.now).ok();
         let findings = shop.purchases.and_then(examine).unwrap_or_default();
 
         if !file.columns.iter().any(|column| column == "lasts") {

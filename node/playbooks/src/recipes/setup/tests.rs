@@ -1,8 +1,10 @@
+mod corrections;
 mod exports;
 mod warnings;
 
 use super::*;
 use crate::files::edits::find_item;
+use node_tables::column_plan::TableSchema;
 use node_tables::input::{FileFormat, Input, Text, opener};
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
@@ -37,6 +39,7 @@ fn inputs() -> Inputs {
         customer_id: None,
         products: Some(open(PRODUCTS, RowKind::Products)),
         purchases: Some(open(PURCHASES, RowKind::Purchases)),
+        file_names: FileNames::default(),
         table_file: "products.csv".to_owned(),
         zone: "UTC".to_owned(),
         currency: None,
@@ -62,7 +65,12 @@ fn rows(text: &str, kind: RowKind, mapping: &str, fields: [&str; 3]) -> Vec<Stri
 fn the_exports_are_linked_by_their_cells_and_refunds_are_undone() {
     let setup = set_up();
     assert_eq!(
-        rows(PURCHASES, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "at", "state"]),
+        rows(
+            PURCHASES,
+            RowKind::Purchases,
+            &setup.mappings.purchases.unwrap().to_string(),
+            ["customer", "at", "state"]
+        ),
         [
             "491705550001 2026-03-14T00:00:00Z done",
             "491705550001 2026-03-15T00:00:00Z undone",
@@ -80,10 +88,9 @@ fn the_exports_are_linked_by_their_cells_and_refunds_are_undone() {
 #[test]
 fn no_consent_is_invented() {
     let setup = set_up();
-    let consents = setup
-        .consent_mappings
-        .iter()
-        .flat_map(|mapping| rows(CUSTOMERS, RowKind::Consents, mapping, ["customer", "purpose", "state"]));
+    let consents = setup.mappings.consents.iter().flat_map(|mapping| {
+        rows(CUSTOMERS, RowKind::Consents, &mapping.to_string(), ["customer", "purpose", "state"])
+    });
     assert_eq!(
         Vec::from_iter(consents),
         [
@@ -107,14 +114,19 @@ fn the_mappings_record_the_formats_that_their_files_settled() {
     };
     let setup = Setup::new(&inputs).unwrap();
 
-    let customers = setup.customers_mapping.unwrap();
+    let customers = setup.mappings.customers.unwrap().to_string();
     assert!(customers.contains("decimal: \",\"\ndates: \"DD/MM/YYYY\""), "{customers}");
-    assert!(setup.products_mapping.unwrap().contains("decimal: \",\""));
-    assert!(setup.consent_mappings[0].contains("dates: \"MM/DD/YYYY\""));
+    assert!(setup.mappings.products.unwrap().to_string().contains("decimal: \",\""));
+    assert!(setup.mappings.consents[0].to_string().contains("dates: \"MM/DD/YYYY\""));
 
     let next_week = "Customer ID,SKU,Date\nann,tv,02/07/2026\n";
     assert_eq!(
-        rows(next_week, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        rows(
+            next_week,
+            RowKind::Purchases,
+            &setup.mappings.purchases.unwrap().to_string(),
+            ["customer", "product", "at"]
+        ),
         ["ann tv 2026-02-07T00:00:00Z"]
     );
 }

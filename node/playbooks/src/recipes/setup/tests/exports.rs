@@ -48,11 +48,16 @@ fn keys_are_found_by_their_values_and_small_numbers_need_a_name_too() {
 
     let setup = Setup::new(&of(&customers("patron_id"), products, orders)).unwrap();
     assert_eq!(
-        rows(orders, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["customer", "product", "at"]),
+        rows(
+            orders,
+            RowKind::Purchases,
+            &setup.mappings.purchases.unwrap().to_string(),
+            ["customer", "product", "at"]
+        ),
         ["31 W-b 2026-01-05T00:00:00Z", "32 W-a 2026-01-06T00:00:00Z"]
     );
-    assert!(setup.customers_mapping.unwrap().starts_with("customer: \"patron_id\""));
-    assert!(setup.products_mapping.unwrap().starts_with("id: \"Ware\""));
+    assert!(setup.mappings.customers.unwrap().to_string().starts_with("customer: \"patron_id\""));
+    assert!(setup.mappings.products.unwrap().to_string().starts_with("id: \"Ware\""));
 
     let compact = Setup::new(&of(BUYERS, LAMPS, "Customer,SKU,sold_dt\nann,lamp,20260105\n")).unwrap();
     assert!(compact.notes.concat().contains("sold_dt is at"));
@@ -116,7 +121,12 @@ fn a_family_decides_whether_owners_are_offered_a_product_again() {
 
     let renewal = "Customer,SKU,Start,Contract end\nc0,plan,2026-01-01,2026-12-31\n";
     assert_eq!(
-        rows(renewal, RowKind::Purchases, &setup.purchases_mapping.unwrap(), ["product", "ended_at", "ends"]),
+        rows(
+            renewal,
+            RowKind::Purchases,
+            &setup.mappings.purchases.unwrap().to_string(),
+            ["product", "ended_at", "ends"]
+        ),
         ["plan 2026-12-31T23:59:59.999Z complete"]
     );
 }
@@ -132,14 +142,14 @@ fn states_are_judged_at_every_import_and_lines_inherit_them() {
         rows(
             &format!("{header}{later}"),
             RowKind::Purchases,
-            &setup.purchases_mapping.unwrap(),
+            &setup.mappings.purchases.unwrap().to_string(),
             ["product", "state", "order"]
         ),
         ["desk undone -", "rug undone -", "rug done -", "vase done -"]
     );
 
     let contracts = "Customer,SKU,Start,End,Status\nann,lamp,2026-01-01,2026-05-01,cancelled\nben,lamp,2026-01-01,,active\n";
-    let mapping = Setup::new(&of("", LAMPS, contracts)).unwrap().purchases_mapping.unwrap();
+    let mapping = Setup::new(&of("", LAMPS, contracts)).unwrap().mappings.purchases.unwrap().to_string();
     assert!(mapping.contains(r#""cancelled":"done""#), "{mapping}");
 }
 
@@ -156,7 +166,7 @@ fn nothing_personal_is_said_and_special_categories_are_skipped() {
     assert!(playbook.tags.values().any(|tag| &*tag.id == "annualincome" && tag.learn));
     assert!(!setup.warnings.concat().contains("before you import"));
     assert!(setup.warnings.concat().contains("explicit consent: Religion, health_status"));
-    assert!(setup.customers_mapping.unwrap().contains("\"Religion\": skip"));
+    assert!(setup.mappings.customers.unwrap().to_string().contains("\"Religion\": skip"));
     assert_eq!(
         find_item(&setup.files, "offers", "lamp").unwrap().1["channels"],
         serde_json::json!(["app", "desk", "sms"])
@@ -181,10 +191,15 @@ fn another_basis_needs_every_objection_to_be_understood() {
     assert_eq!(setup.example_customer.as_deref(), Some("ann"));
     let next_week = "Customer ID,Do not contact,Age\nann,yes,30\n";
     assert_eq!(
-        rows(next_week, RowKind::Consents, &setup.consent_mappings[0], ["customer", "purpose", "state"]),
+        rows(
+            next_week,
+            RowKind::Consents,
+            &setup.mappings.consents[0].to_string(),
+            ["customer", "purpose", "state"]
+        ),
         ["ann marketing withdrawn"]
     );
-    assert!(Setup::new(&of(BUYERS, LAMPS, "")).unwrap().consent_mappings.is_empty());
+    assert!(Setup::new(&of(BUYERS, LAMPS, "")).unwrap().mappings.consents.is_empty());
 }
 
 #[test]
@@ -198,12 +213,12 @@ fn the_amount_is_that_of_a_line_and_never_costs_a_purchase() {
             setup.files[0].1.contains("from: purchases")
                 && !setup.warnings.concat().contains("before you import")
         );
-        let mapping = Mapping::parse(&setup.purchases_mapping.unwrap()).unwrap();
+        let mapping = Mapping::parse(&setup.mappings.purchases.unwrap().to_string()).unwrap();
         mapping.listed_columns().find(|name| mapping.target(name) == Some("amount")).cloned()
     };
     assert_eq!(amount_of("Total;Price", "110;20,50 €", "110;89,50 €").as_deref(), Some("Price"));
     assert_eq!(amount_of("Total;Qty;Price", "40;2;20", "90;1;90").as_deref(), Some("Total"));
-    assert_eq!(amount_of("Total;Qty;Price", "130;2;20", ";1;90"), None);
+    assert_eq!(amount_of("Total;Qty;Price", "130;2;20", ";1;90").as_deref(), Some("Price"));
     assert_eq!(amount_of("Amount", "20 USD", "90"), None);
     assert_eq!(amount_of("Amount", "1.200", "90"), None);
 }

@@ -82,8 +82,9 @@ fn a_status_of_customers_is_named_and_with_another_basis_every_possible_objectio
 fn a_cancelled_contract_runs_until_its_end_and_a_later_guess_is_named() {
     let running = orders("End,Status", ["2027-06-30,active"; 3]);
     let with_notice = running.replacen("active", "cancelled", 1);
-    let mapping_of =
-        |orders: &str| Setup::new(&of(PEOPLE, PLANS, orders)).unwrap().purchases_mapping.unwrap();
+    let mapping_of = |orders: &str| {
+        Setup::new(&of(PEOPLE, PLANS, orders)).unwrap().mappings.purchases.unwrap().to_string()
+    };
     assert!(mapping_of(&with_notice).contains(r#""cancelled":"done""#));
 
     let summary = |mapping: &str| {

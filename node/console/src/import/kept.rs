@@ -1,0 +1,105 @@
+//! The mappings of the setup and of earlier uploads, by which the next file with the same columns is read.
+
+use crate::api_client::ApiError;
+use crate::upload::Upload;
+use node_tables::fields::RowKind;
+use node_tables::proposal::ProposedMapping;
+use node_web::Core;
+use node_web::error::Problem;
+use node_web::personal_rows::{RowWrites, decode, digest, encode, read_prefix};
+use playbook::base::version::ClusterVersion;
+use serde::{Deserialize, Serialize};
+use storage::Row;
+
+/// Since `ClusterVersion::V6`.
+const PARTITION: &str = "console/mappings";
+/// Of each kind of rows. The oldest is dropped.
+const LAYOUTS_MAX: usize = 20;
+
+/// The mappings of one layout of columns. Since `ClusterVersion::V6`.
+#[derive(Serialize, Deserialize)]
+struct Layout {
+    columns: Vec<String>,
+    mapping: String,
+    /// For a table of customers: the mappings of its consents, as one file.
+    consents: Option<String>,
+}
+
+/// What was kept for a file.
+pub struct Kept {
+    pub mapping: ProposedMapping,
+    pub consents: Vec<ProposedMapping>,
+    /// The indexes of the columns that the earlier file lacked.
+    pub new_columns: Vec<usize>,
+}
+
+/// The closest layout all of whose mapped columns the file has.
+///
+/// Most columns must be the same, and consents may have no new one: a list of opt-outs that shares only its column of ids
+/// with an earlier file would otherwise be read without its purposes and channels.
+pub async fn find(core: &Core, kind: RowKind, upload: &Upload) -> Result<Option<Kept>, ApiError> {
+    let fit = |row: &Row| {
+        let layout: Layout = decode(row).ok()?;
+        let parse = |text: &str, kind| ProposedMapping::parse_all(text, &upload.export, kind).ok();
+        let is_new = |index: &usize| !layout.columns.contains(&upload.columns()[*index]);
+        let new_columns = Vec::from_iter((0..upload.columns().len()).filter(is_new));
+
+        let shared = upload.columns().len() - new_columns.len();
+        let missing = layout.columns.len().saturating_sub(shared);
+        if missing + new_columns.len() >= shared || kind == RowKind::Consents && !new_columns.is_empty() {
+            return None;
+        }
+
+        Some(Kept {
+            mapping: parse(&layout.mapping, kind)?.pop()?,
+            consents: layout
+                .consents
+                .as_deref()
+                .map_or(Some(Vec::new()), |text| parse(text, RowKind::Consents))?,
+            new_columns,
+        })
+    };
+    Ok(latest_first(core, kind).await?.iter().filter_map(fit).min_by_key(|kept| kept.new_columns.len()))
+}
+
+/// Replaces what was kept for the same columns.
+pub async fn keep(
+    core: &Core,
+    upload: &Upload,
+    mapping: &ProposedMapping,
+    consents: &[ProposedMapping],
+) -> Result<(), ApiError> {
+    if !ClusterVersion::V6.is_active() {
+        return Ok(());
+    }
+
+    let texts = Vec::from_iter(consents.iter().map(ToString::to_string));
+    let consents = (!texts.is_empty()).then(|| texts.join("---\n"));
+    let layout = Layout { columns: upload.columns().to_vec(), mapping: mapping.to_string(), consents };
+    let key = prefix(mapping.kind()) + &digest(&layout.columns.join("\n"));
+
+    let rows = latest_first(core, mapping.kind()).await?;
+    let mut writes = RowWrites::new(core, rows.first().map_or(0, |row| row.version));
+    for oldest in rows.iter().filter(|row| row.key != key).skip(LAYOUTS_MAX - 1) {
+        writes.put_shared(&[], PARTITION, &oldest.key, Vec::new());
+    }
+    writes.put_shared(&[], PARTITION, &key, encode(&layout));
+    Ok(writes.commit().await.map_err(Problem::from)?)
+}
+
+async fn latest_first(core: &Core, kind: RowKind) -> Result<Vec<Row>, Problem> {
+    let mut rows = read_prefix(core, PARTITION, &prefix(kind), 2 * LAYOUTS_MAX).await?;
+    rows.sort_by_key(|row| std::cmp::Reverse(row.version));
+    Ok(rows)
+}
+
+/// Since `ClusterVersion::V6`.
+fn prefix(kind: RowKind) -> String {
+    match kind {
+        RowKind::Consents => "consents/",
+        RowKind::Products => "products/",
+        RowKind::Purchases => "purchases/",
+        _ => "tags/",
+    }
+    .to_owned()
+}
