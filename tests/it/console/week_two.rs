@@ -59,7 +59,8 @@ fn a_corrected_setup_reads_the_next_files_and_their_refunds() {
         (figures == expected.clone().map(Some)).then_some(())
     });
     browser.open(&page);
-    browser.see(&format!("{} of {}", recount(true, 1), recipients.len()));
+    // Both groups count their customers whether or not they consent, and one has opted out.
+    browser.see(&format!("{} of {}", recount(true, 1), recipients.len() + 1));
     browser.see(&format!(
         "Of these, {} customers had a refund, and {} in the control group",
         recount(true, 3),
