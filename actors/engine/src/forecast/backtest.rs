@@ -65,14 +65,7 @@ impl Backtest {
         table: Option<&Arc<InteractionTable>>,
     ) {
         for active in &mut self.playbooks {
-            let learns = active.playbook.learning.strength().is_some();
-            let untrained = PlaybookState::new(Arc::clone(&active.playbook), active.learning_since);
-            let learned = outcome_counts
-                .filter(|_| learns)
-                .cloned()
-                .into_iter()
-                .fold(untrained, PlaybookState::with_outcome_counts);
-            *active = table.filter(|_| learns).cloned().into_iter().fold(learned, PlaybookState::with_models);
+            *active = with_model(active, outcome_counts, table);
         }
     }
 
@@ -122,6 +115,20 @@ impl Backtest {
             .filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);
         BacktestResult { acceptance: evaluate_against_baseline(&self.acceptances), value, ..self.outcome }
     }
+}
+
+/// A playbook with these tables in place of its own, if it learns.
+pub fn with_model(
+    active: &PlaybookState,
+    outcome_counts: Option<&Arc<OutcomeCountsTable>>,
+    table: Option<&Arc<InteractionTable>>,
+) -> PlaybookState {
+    let untrained = PlaybookState::new(Arc::clone(&active.playbook), active.learning_since);
+    if active.playbook.learning.strength().is_none() {
+        return untrained;
+    }
+    let learned = outcome_counts.cloned().into_iter().fold(untrained, PlaybookState::with_outcome_counts);
+    table.cloned().into_iter().fold(learned, PlaybookState::with_models)
 }
 
 /// Weights a logged choice under one playbook. Returns one row for acceptance and one for the value in that playbook's KPI.

@@ -15,4 +15,5 @@ pub mod first_places;
 pub mod impact;
 pub mod comparison;
 pub mod backtest;
+pub mod placing;
 pub mod sample;

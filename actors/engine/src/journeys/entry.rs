@@ -214,6 +214,24 @@ impl Customer {
         self.check_run_entry(entry, journey, turn).err()
     }
 
+    /// Whether an earlier entry keeps the customer from entering now. `None` for a customer who could not enter anyway.
+    pub fn has_used_up_entry(&self, journey: &Journey, turn: Turn<'_>) -> Option<bool> {
+        let inputs = JourneyInputs::new(self, journey, None, turn);
+        // A rule that needs an event's data may yet hold.
+        let may_hold = |when: &playbook::Rule| when.holds(&inputs).unwrap_or(!when.reads_data().is_empty());
+        if !journey.entry.when.iter().all(may_hold)
+            || !self.consents_to_purpose(&journey.purpose, &turn.active.playbook, turn.now)
+        {
+            return None;
+        }
+
+        match self.check_entry(journey, None, turn) {
+            Ok(()) => Some(false),
+            Err(ALREADY_RUNNING | ENTERED_BEFORE) => Some(true),
+            Err(_) => None,
+        }
+    }
+
     /// The key of the new instance, or the reason code if entry is refused.
     fn check_run_entry(
         &self,

@@ -8,6 +8,7 @@ pub(crate) mod assignment;
 pub(crate) mod attribution;
 mod covariates;
 pub mod results;
+pub mod own_control;
 mod purchases;
 pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;

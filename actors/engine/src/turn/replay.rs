@@ -74,6 +74,17 @@ impl LoggedDecision {
         active: &PlaybookState,
         revision: Revision,
     ) -> Result<Decision, Unreadable> {
+        let (customer, env) = self.inputs_under(customer, active, revision)?;
+        let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
+        Ok(decide(&customer, &active.playbook, &request, &env).decision)
+    }
+
+    pub(crate) fn inputs_under(
+        &self,
+        customer: &CustomerId,
+        active: &PlaybookState,
+        revision: Revision,
+    ) -> Result<(Customer, DecisionEnv), Unreadable> {
         let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
         env.revision = revision;
         customer.arithmetic = env.revision.arithmetic();
@@ -81,8 +92,7 @@ impl LoggedDecision {
             customer.refresh(&active.playbook, self.decision.at);
         }
         customer.as_offers().invalidate_recommendations();
-        let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
-        Ok(decide(&customer, &active.playbook, &request, &env).decision)
+        Ok((customer, env))
     }
 
     pub(crate) fn restore_inputs(

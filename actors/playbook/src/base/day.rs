@@ -34,6 +34,23 @@ impl Day {
         (self.0 - earlier.0).get_days()
     }
 
+    /// The first instant of this day in `zone`.
+    pub fn start(self, zone: &TimeZone) -> Timestamp {
+        self.0
+            .to_zoned(zone.clone())
+            .map_or(Timestamp::MAX, |start| Timestamp::from_ms(start.timestamp().as_millisecond()))
+    }
+
+    /// The first day of this day's week.
+    pub fn monday(self) -> Self {
+        self.plus(-i32::from(self.0.weekday().to_monday_zero_offset()))
+    }
+
+    /// Its week by ISO 8601: `2026-W09`.
+    pub fn week_name(self) -> String {
+        self.0.strftime("%G-W%V").to_string()
+    }
+
     /// As a number: 20260131.
     #[inline]
     pub fn number(self) -> i32 {
