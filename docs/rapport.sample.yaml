@@ -306,6 +306,13 @@
 # How long the counts of reports are kept after their last change, in days, 35 to 7300. Default 1830 (five years).
 #reports_days: 1830
 
+# A URL to which each new item that needs attention is posted, as JSON with a `text` that chat tools show. Give all nodes the same.
+# Default none.
+#attention_webhook: null
+
+# A file from which `attention_webhook` is read at startup, since such a URL is a secret. Default none.
+#attention_webhook_file: null
+
 # How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
 #audit_days: 730
 

@@ -1,7 +1,7 @@
 //! The routes of this crate, and their handlers.
 
-mod attention;
 pub mod backtest;
+mod diagnoses;
 pub mod experiments;
 mod journey_messages;
 pub mod learning;
@@ -73,7 +73,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 404, 503]),
     route!(Get, "/v1/kpis", "showKpis", Report, reports::kpis)
         .summary("Get KPIs over time: decisions, clicks, acceptances, outcomes and exclusion reasons.")
-        .errors(&[400]),
+        .errors(&[400, 403]),
     route!(Get, "/v1/overview", "showOverview", Report, reports::overview)
         .summary(
             "The whole programme in a calendar period and the one before: net incremental value, churn \
@@ -83,10 +83,16 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/proposals/{partner}/leads", "showPartnerLeads", SeeProposals, reports::partner_leads)
         .summary("A partner's leads of the last 30 days by offer, rounded so that they identify nobody.")
         .errors(&[400, 403]),
-    route!(Get, "/v1/attention", "showAttention", Report, attention::show)
+    route!(Get, "/v1/attention", "showAttention", Report, reports::attention)
         .partial()
-        .summary("List journey steps and recurring campaigns that send almost nothing, and failing orders.")
+        .summary("List falls and losses, programmes that send almost nothing, and failing orders.")
         .errors(&[503]),
+    route!(Post, "/v1/diagnoses", "beginDiagnosis", Report, diagnoses::start)
+        .summary("Start finding out why an offer's impressions or sales fell. Returns immediately.")
+        .errors(&[400, 404, 409, 413, 503]),
+    route!(Get, "/v1/diagnoses/{id}", "showDiagnosis", Report, diagnoses::show)
+        .summary("Get a diagnosis: what moved, and its causes with what each has cost.")
+        .errors(&[400, 404]),
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
         .summary("Get the amounts that partners owe for accepted offers, by day, partner and offer.")
         .errors(&[400]),

@@ -9,10 +9,13 @@
 //! * A job learns from stored purchases and responses: `learner/history_runs.rs`,
 //!   `actors/training/src/history.rs`.
 //! * Facts are aggregated into reports on all nodes, then merged (ADR 35): `counting.rs`.
+//! * A job finds falls and losses in the daily counts, and a task explains them: `attention.rs`, `diagnosis.rs`.
 
 pub mod counting;
 pub mod results;
 pub mod learner;
+mod attention;
+mod diagnosis;
 mod reconcile;
 mod http;
 pub mod metrics;
@@ -39,6 +42,7 @@ fn start_jobs(core: &Arc<Core>) {
     counting::start_jobs(core);
     results::watch::start_jobs(core);
     results::enrolment::start_job(core);
+    attention::start_job(core);
     learner::start_jobs(core);
     learner::history_runs::start_job(core);
     learner::model_retention::start_job(core);

@@ -5,6 +5,9 @@
 //! confidence intervals, see [`playbook::statistics`].
 
 pub mod counts;
+pub mod offer_day;
+pub(crate) mod item;
+pub(crate) mod changes;
 pub mod covariates;
 pub mod rows;
 mod rounding;

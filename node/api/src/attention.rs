@@ -1,9 +1,10 @@
-//! Programmes that send almost nothing, orders that often fail, and offers whose acceptances are often refused.
+//! What needs attention: falls, losses, programmes that send almost nothing, failing orders and refused acceptances.
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
 use engine::state::sending::not_sent_code::NotSentCode;
 use playbook::Name;
+use playbook::statistics::shares::Share;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +16,10 @@ pub const UNDELIVERED: &str = "undelivered";
 pub const HELD_BACK: &str = "held_back";
 /// The reason for such a model that was published after all.
 pub const DEGRADED: &str = "degraded";
+/// The reason for impressions or sales that fell far beyond chance.
+pub const FELL: &str = "fell";
+/// The reason for an active item that does worse than its own control group.
+pub const WORSE: &str = "worse";
 
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -23,7 +28,7 @@ pub struct AttentionAnswer {
     pub from: String,
     /// Today.
     pub to: String,
-    /// Those with the most failures first.
+    /// Falls and losses first, by the money at stake. Then those with the most failures.
     pub items: Vec<AttentionItem>,
 }
 
@@ -31,7 +36,7 @@ pub struct AttentionAnswer {
 /// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
 /// for lack of consent to profiling, or whose daily entries outlasted their round. Also any step or run with expired, refused or
 /// doubtful messages, or of whose messages at least ten, and more than a fifth, were reported as failed. Also weekly trainings from
-/// history whose models were much worse than the previous one.
+/// history whose models were much worse than the previous one, and the largest falls and losses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
     /// `journey`, `campaign`, `order`, `offer` or `model`.
@@ -45,11 +50,55 @@ pub struct AttentionItem {
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
     /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, `undelivered` for failure receipts,
-    /// and `held_back` or `degraded` for the model.
+    /// `held_back` or `degraded` for the model, and `fell` or `worse`.
     pub reason: String,
+    /// With `fell`. `total` is then the usual count of a week, and `failed` is how much of it the last week lacked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fall: Option<FallAnswer>,
+    /// With `worse`: the net loss against the control group. With `fell`: the price of a week's lost sales.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<LossAnswer>,
+    /// The offer to diagnose after a fall, or that is still active after a campaign lost money with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offer: Option<Name>,
+}
+
+/// What fell, and when. Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct FallAnswer {
+    /// `sales` or `impressions`.
+    pub metric: EnumStr,
+    /// The first day of the low period, for a diagnosis.
+    pub from: String,
+    /// Its last day.
+    pub to: String,
+}
+
+/// An amount of money. Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct LossAnswer {
+    /// In whole units.
+    pub amount: u64,
+    /// The tenant's currency.
+    pub currency: Name,
 }
 
 impl AttentionItem {
+    /// An item without a step.
+    pub fn new(kind: &str, id: &str, reason: &str, failures: Share) -> Self {
+        AttentionItem {
+            kind: kind.to_owned().into(),
+            id: id.into(),
+            step: None,
+            total: failures.total,
+            failed: failures.count,
+            reason: reason.to_owned(),
+            fall: None,
+            loss: None,
+            offer: None,
+        }
+    }
+
     /// Such as `journey welcome, step hello`.
     pub fn subject(&self) -> String {
         let step = self.step.as_ref().map(|step| format!(", step {step}")).unwrap_or_default();
@@ -59,6 +108,18 @@ impl AttentionItem {
     /// Describes the figures and the reason.
     pub fn problem(&self, format_count: fn(u64) -> String) -> String {
         let total = format_count(self.total);
+        let money = self.loss.as_ref().map(|loss| format!("{} {}", loss.currency, format_count(loss.amount)));
+        if let Some(fall) = &self.fall {
+            let count = format_count(self.total.saturating_sub(self.failed));
+            let worth = money.map(|money| format!(", which is about {money} less")).unwrap_or_default();
+            return format!("{} fell to {count} a week from the usual {total}{worth}", fall.metric);
+        }
+        if let Some(money) = money {
+            let active = self.offer.as_ref().map_or_else(|| "it".to_owned(), |id| format!("its offer {id}"));
+            return format!(
+                "it has lost {money} against its own control group, and {active} is still active"
+            );
+        }
         if self.kind == "model" {
             let result = if self.reason == HELD_BACK {
                 "the previous model stays"

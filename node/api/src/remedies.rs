@@ -276,6 +276,7 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "unknown_channel",
     "unknown_contact",
     "unknown_customer",
+    "unknown_diagnosis",
     "unknown_draft",
     "unknown_experiment",
     "unknown_feed",

@@ -505,6 +505,8 @@ pub struct KpisQuery {
     pub to: Option<String>,
     /// `day`, `offer`, `channel`, `origin`, `segment` or `arm` (of experiments); default: `day`.
     pub by: Option<String>,
+    /// Only the figures of `offer:ID`, `journey:ID` or `campaign:RUN`, which can be grouped by day, offer, channel or origin.
+    pub of: Option<String>,
 }
 
 /// Figures over time.
@@ -533,6 +535,29 @@ pub struct KpisAnswer {
     /// Rates of offers, channels, segments and arms that deviate from their baseline: in the week up to the
     /// last day, against the four weeks before.
     pub drifts: Vec<DriftAnswer>,
+    /// With `of`: the days that had too many offers to keep this one's counts. They are unknown, and missing from `total`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_days: Vec<String>,
+    /// With `of`: the publications and pauses of these days that concern it, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<ChangeAnswer>,
+}
+
+/// A publication or a pause.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ChangeAnswer {
+    /// `publication` or `pause`.
+    pub kind: EnumStr,
+    /// The id of the playbook or the hold.
+    pub id: String,
+    /// The day on which it took effect.
+    pub day: String,
+    /// The day on which a pause was released; null while it lasts, and for a publication.
+    pub until: Option<String>,
+    /// The author; null if nobody was signed in.
+    pub by: Option<String>,
+    /// The publication's summary or changed items, or the reason for the pause.
+    pub description: String,
 }
 
 /// Agents' feedback on the recommendations of one offer.
@@ -627,6 +652,9 @@ pub struct KpiAnswer {
     /// Orders that have failed or timed out. Their value and cost are left out.
     #[serde(default)]
     pub failed_orders: u64,
+    /// Whether an offer's row lacks days that had too many offers to keep its counts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
 }
 
 /// What became of the decisions and messages of some days, however much later it happened.
@@ -743,7 +771,7 @@ pub struct KpiOutcomeAnswer {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverviewQuery {
-    /// A calendar month, quarter or year: `2026-03`, `2026-Q1` or `2026`. This month if omitted.
+    /// A calendar week, month, quarter or year: `2026-W09`, `2026-03`, `2026-Q1` or `2026`. This month if omitted. A week has no `programme`.
     pub period: Option<String>,
 }
 

@@ -1,6 +1,7 @@
 //! A run's dependencies on the playbook, and the problems that a playbook version would cause for its remaining rounds.
 
 use crate::audience::{offers_of, validate_spec};
+use crate::registry::INDEX_LEN_MAX;
 use crate::rounds::registry;
 use crate::run::{CampaignRun, RunState};
 use engine::forecast::reach::may_be_capped;
@@ -11,7 +12,7 @@ use node_api::uses::{Breakage, ItemUser, UsedSection};
 use node_runtime::blocking::spawn_blocking;
 use node_runtime::store::partial;
 use node_web::Core;
-use node_web::dependents::{Dependent, Dependents};
+use node_web::dependents::{Dependent, Dependents, RecentRun};
 use node_web::error::Problem;
 use playbook::audiences::referenced_audiences;
 use playbook::availability::OfferUse;
@@ -32,6 +33,19 @@ pub(crate) async fn open_runs(core: &Core) -> Result<Dependents, Problem> {
     let names = registry.open_run_names().await?;
     let runs = partial::collect(join_all(names.iter().map(|name| registry.get(name))).await)?;
     Ok(runs.into_iter().map(|run| Box::new(run) as Box<dyn Dependent>).collect())
+}
+
+pub(crate) async fn recent_runs(core: &Core) -> Result<Vec<RecentRun>, Problem> {
+    let (runs, _) = crate::listing::page(core, None, INDEX_LEN_MAX).await?;
+    let summarize = |run: CampaignRun| RecentRun {
+        is_open: run.state != RunState::Ended,
+        offer: match &run.spec.offer_filter {
+            Some(OfferFilter::Offers(offers)) if offers.len() == 1 => offers.first().cloned(),
+            _ => None,
+        },
+        id: run.run,
+    };
+    Ok(runs.into_iter().filter(|run| !run.is_archived).map(summarize).collect())
 }
 
 /// A run's problems under the active playbook.

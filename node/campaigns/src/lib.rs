@@ -57,6 +57,7 @@ pub const FEATURE: Feature = Feature {
     },
     scans: &[pass::KIND, reach::KIND, daily::KIND],
     dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
+    recent_runs: Some(|core| Box::pin(dependencies::recent_runs(core))),
     describe_metrics: metrics::describe,
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
     export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),

@@ -76,7 +76,12 @@ fn reports_header(context: &PageContext, tab: &str) -> Markup {
 }
 
 async fn load_kpis(context: &PageContext, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {
-    let query = KpisQuery { from: period.from.clone(), to: period.to.clone(), by: Some(group_by.to_owned()) };
+    let query = KpisQuery {
+        from: period.from.clone(),
+        to: period.to.clone(),
+        by: Some(group_by.to_owned()),
+        of: None,
+    };
     context.api.query("/v1/kpis", &query).await
 }
 

@@ -39,6 +39,11 @@ impl TransportSettings {
         &self.options
     }
 
+    /// A client with the node's certificate authorities and proxies.
+    pub fn http_client(&self) -> HttpClient {
+        HttpClient::new(&self.options.authorities, self.proxies.clone())
+    }
+
     pub fn kafka(&self) -> ClientSettings {
         ClientSettings {
             authorities_file: self.options.authorities_file.clone(),
@@ -60,7 +65,7 @@ pub struct Transport {
 impl Transport {
     /// Connections are opened lazily, by the first attempt.
     pub fn new(settings: Arc<TransportSettings>) -> Self {
-        let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
+        let http = settings.http_client();
         let kafka = Arc::new(Kafka::new(settings.kafka()));
         Transport { settings, http, kafka, secret_reads: Semaphore::new(SECRET_READS_MAX) }
     }

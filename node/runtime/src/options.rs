@@ -247,6 +247,11 @@ pub struct NodeOptions {
     pub facts_days: u32,
     /// How long the counts of reports are kept after their last change, in days, 35 to 7300. Default 1830 (five years).
     pub reports_days: u32,
+    /// A URL to which each new item that needs attention is posted, as JSON with a `text` that chat tools show. Give all nodes the same.
+    /// Default none.
+    pub attention_webhook: Option<String>,
+    /// A file from which `attention_webhook` is read at startup, since such a URL is a secret. Default none.
+    pub attention_webhook_file: Option<PathBuf>,
     /// How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
     pub audit_days: u32,
     /// Up to this size of the embedded store's file, in bytes, the node rewrites it within an hour after
@@ -385,6 +390,8 @@ impl Default for NodeOptions {
             plan_rows_days: 3650,
             facts_days: 400,
             reports_days: 1_830,
+            attention_webhook: None,
+            attention_webhook_file: None,
             audit_days: 730,
             rewrite_bytes_max: 256 << 20,
             erasure_due_days: 28,
@@ -484,7 +491,9 @@ impl NodeOptions {
         let channel = [&self.channel_authorities, &self.channel_tls_certificate, &self.channel_tls_key];
         let store = [&self.scylla_tls_authority, &self.scylla_tls_certificate, &self.scylla_tls_key];
         let files = [http, peer, store, channel, others, secrets].into_iter().flatten();
-        files.chain([&self.scylla_bulk_password_file]).filter_map(Option::as_deref)
+        files
+            .chain([&self.scylla_bulk_password_file, &self.attention_webhook_file])
+            .filter_map(Option::as_deref)
     }
 
     /// The connection and retention options of the CQL store.

@@ -30,6 +30,7 @@ fn planted_secrets_and_a_customers_number_and_pseudonym_are_not_in_the_bundle() 
         scylla_user: {SECRET}-user
         scylla_password: {SECRET}-password
         oidc_client_secret: {SECRET}-of-the-client
+        attention_webhook: http://127.0.0.1:1/{SECRET}
         log: warn
         console_banner: Call {NUMBER}
         endpoints:

@@ -22,6 +22,7 @@ mod recipes;
 mod jobs;
 mod load;
 mod tasks;
+mod diagnoses;
 mod consumers;
 mod activations;
 mod health_check;

@@ -11,6 +11,17 @@ pub type Dependents = Vec<Box<dyn Dependent>>;
 /// Reads a feature's dependents.
 pub type DependentsHook = for<'a> fn(&'a Core) -> LocalBoxFuture<'a, Result<Dependents, Problem>>;
 
+/// Reads the latest campaign runs that are not archived.
+pub type RunsHook = for<'a> fn(&'a Core) -> LocalBoxFuture<'a, Result<Vec<RecentRun>, Problem>>;
+
+pub struct RecentRun {
+    pub id: String,
+    /// Whether it may still send.
+    pub is_open: bool,
+    /// The offer, if it names exactly one.
+    pub offer: Option<Name>,
+}
+
 /// An object that a valid playbook can still break.
 pub trait Dependent: Send {
     /// Identifies the object in usage lists.

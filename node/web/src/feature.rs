@@ -1,7 +1,7 @@
 //! The interface through which a feature crate extends a node. The binary lists and combines the features.
 
 use crate::Core;
-use crate::dependents::DependentsHook;
+use crate::dependents::{DependentsHook, RunsHook};
 use crate::error::Problem;
 use crate::routes::Route;
 use crate::scan::ScanKind;
@@ -45,6 +45,8 @@ pub struct Feature {
     pub scans: &'static [ScanKind],
     /// Lists the stored objects that a playbook change can break.
     pub dependents: Option<DependentsHook>,
+    /// Lists the campaign runs whose results are watched.
+    pub recent_runs: Option<RunsHook>,
     /// Describes its metrics to the recorder.
     pub describe_metrics: fn(),
     /// Erases a customer's data that lies outside the customer and its [rows](crate::personal_rows). Called before and after those are erased.
@@ -70,6 +72,7 @@ impl Feature {
         start_jobs: |_| {},
         scans: &[],
         dependents: None,
+        recent_runs: None,
         describe_metrics: || {},
         erase: None,
         export: None,

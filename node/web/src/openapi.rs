@@ -99,6 +99,7 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
             "/v1/kpis",
             "/v1/overview",
             "/v1/attention",
+            "/v1/diagnoses",
             "/v1/backtests",
             "/v1/what-ifs",
         ],

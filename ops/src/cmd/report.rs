@@ -7,6 +7,7 @@ mod feedback;
 mod kpis;
 mod leads;
 mod teams;
+mod why;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
@@ -24,6 +25,7 @@ use node_api::url::encode;
 use node_tables::cells::csv_line;
 use serde_json::{Value, json};
 use teams::TeamsArgs;
+use why::WhyArgs;
 
 /// `rapport report`.
 #[derive(Debug, Subcommand)]
@@ -39,8 +41,10 @@ pub enum ReportCommand {
     Journey(ReportArgs),
     /// Results of an experiment's arms; for a universal holdout, of the whole programme
     Experiment(ReportArgs),
-    /// Journey steps and recurring campaigns that send almost nothing, and failing orders
+    /// Falls and losses, programmes that send almost nothing, and failing orders
     Attention(AttentionArgs),
+    /// Why an offer's impressions or sales fell
+    Why(WhyArgs),
     /// KPIs over time: decisions, clicks, acceptances, outcomes, and why offers were excluded
     Kpis(KpisArgs),
     /// Which recommendations agents followed, and why they dismissed the others
@@ -96,6 +100,7 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Journey(args) => ("journey", args),
         ReportCommand::Experiment(args) => ("experiment", args),
         ReportCommand::Attention(args) => return args.run(),
+        ReportCommand::Why(args) => return args.run(),
         ReportCommand::Kpis(args) => return args.run(),
         ReportCommand::Feedback(args) => return args.run(),
         ReportCommand::Leads(args) => return args.run(),

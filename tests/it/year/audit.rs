@@ -6,6 +6,7 @@ use super::predictions::Verdict;
 use super::site::{cents, count, items, number, text};
 use super::world::{DAY, World, date};
 use super::{charging, control_groups, customers};
+use playbook::base::day::Day;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -307,6 +308,17 @@ fn check_report(world: &World, run: &Run, expected: Figures) {
     };
     let shown = items(&report["groups"]).iter().map(of_group).fold(Figures::default(), Figures::plus);
     world.discrepancies.compare(format_args!("the report of {}", run.name), &shown, &expected);
+
+    let today = Day::parse(world.site.get("/v1/kpis")["to"].as_str().unwrap()).unwrap();
+    let channels =
+        world.site.get(&format!("/v1/kpis?of=campaign:{}&by=channel&from={}", run.name, today.plus(-399)));
+    let sum = |field: &str| items(&channels["items"]).iter().map(|row| count(&row[field])).sum::<u64>();
+    let subject = format_args!("the daily counts of {}", run.name);
+    world.discrepancies.compare(
+        subject,
+        &[sum("sent"), sum("accepted")],
+        &[expected.sent, expected.accepted],
+    );
 }
 
 /// The run's page in the console, and `campaign show`.

@@ -4,7 +4,6 @@
 use crate::learner::history_runs::{HELD_BACK_MAX, HistoryRuns};
 use crate::results::counts::{Activity, ENTERED};
 use crate::results::rows::read_activity;
-use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::state::Customer;
 use engine::state::sending::not_sent_code::NotSentCode;
@@ -15,7 +14,6 @@ use node_delivery::gateway::holds::run_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
-use node_web::reply::{self, ApiResult};
 use node_web::sample::{SAMPLE_TIME, fold_for};
 use node_web::{Core, dependents, missed_entries, origin_totals};
 use playbook::base::day::Day;
@@ -45,8 +43,8 @@ const REFUSED_PERCENT_MAX: u64 = 10;
 const UNDELIVERED_MIN: u64 = 10;
 const UNDELIVERED_PERCENT_MAX: u64 = 20;
 
-/// `GET /v1/attention`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
+/// The problems of the last seven days, those with the most failures first.
+pub(super) async fn find(core: &Core, mask: &TagMask) -> Result<AttentionAnswer, Problem> {
     let active = core.node.require_playbook()?;
     let playbook = &*active.playbook;
     let today = Day::from_timestamp((core.clock)(), &playbook.tenant.zone);
@@ -60,29 +58,27 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
         if let Some(item) = entries_without_consent(&journey.id, &week)
-            && many_lack_profiling(&core, &active.playbook, &journey.purpose).await?
+            && many_lack_profiling(core, &active.playbook, &journey.purpose).await?
         {
             items.push(item);
         }
     }
-    for (journey, count) in missed_entries::by_journey(&core).await? {
+    for (journey, count) in missed_entries::by_journey(core).await? {
         items.push(entries_out_of_time(&journey, count, &week));
     }
     for origin in sending_steps(playbook) {
-        items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
+        items.extend(confirmed_silence(core, &origin, &week, Rounding::default()).await?);
     }
-    let mask = TagMask::from_request(&request, &core);
-    for campaign in
-        dependents::read_all(&core).await?.into_iter().filter(|dependent| dependent.is_recurring())
+    for campaign in dependents::read_all(core).await?.into_iter().filter(|dependent| dependent.is_recurring())
     {
         let run = campaign.user().id;
         let rounding = mask.rounding_for_stored_run(&*core.store, &run_key(&run)).await?;
         let origin = Origin::Campaign(RunRound { run, round: 0 });
-        items.extend(confirmed_silence(&core, &origin, &week, rounding).await?);
+        items.extend(confirmed_silence(core, &origin, &week, rounding).await?);
     }
     let sending = week.breakdown.keys().filter_map(|key| key.strip_prefix("origin:"));
     for origin in BTreeSet::from_iter(sending.chain(week.unsent.keys().map(String::as_str))) {
-        for item in lost_messages(&core, &mask, origin, &week).await? {
+        for item in lost_messages(core, mask, origin, &week).await? {
             if !items.iter().any(|other| other.subject() == item.subject() && other.reason == item.reason) {
                 items.push(item);
             }
@@ -91,7 +87,7 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     items.extend(worse_model(&HistoryRuns::document(&*core.store).peek_or_default().await?, &active));
 
     items.sort_by_key(|item| std::cmp::Reverse(item.failed));
-    Ok(reply::json(&AttentionAnswer { from: days[0].clone(), to: today.to_string(), items }))
+    Ok(AttentionAnswer { from: days[0].clone(), to: today.to_string(), items })
 }
 
 /// Listed until a better model is published, or one on request.
@@ -101,7 +97,7 @@ fn worse_model(runs: &HistoryRuns, active: &PlaybookState) -> Option<AttentionIt
         Some(count) => (HELD_BACK, count),
         None => report.lost_lead().map(|_| (DEGRADED, HELD_BACK_MAX + 1))?,
     };
-    Some(new_item("model", "history", reason, Share { count: count.into(), total: count.into() }))
+    Some(AttentionItem::new("model", "history", reason, Share { count: count.into(), total: count.into() }))
 }
 
 fn sending_steps(playbook: &Playbook) -> Vec<Origin> {
@@ -146,12 +142,8 @@ fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<Atten
     let (journey, step) = origin.step().unzip();
     let id = journey.or(origin.run().map(|round| &round.run))?;
     is_silent(total, failed).then(|| AttentionItem {
-        kind: origin.kind().into(),
-        id: Name::clone(id),
         step: step.cloned(),
-        total,
-        failed,
-        reason: String::clone(reason),
+        ..AttentionItem::new(origin.kind(), id, reason, Share { count: failed, total })
     })
 }
 
@@ -177,13 +169,9 @@ async fn lost_messages(
         ("journey", Some((journey, step))) => (journey, Some(Name::from(step)), Rounding::default()),
         _ => return Ok(Vec::new()),
     };
-    let item = |reason: &str, failed, total| AttentionItem {
-        kind: kind.to_owned().into(),
-        id: id.into(),
+    let item = |reason: &str, count, total| AttentionItem {
         step: step.clone(),
-        total,
-        failed,
-        reason: reason.to_owned(),
+        ..AttentionItem::new(kind, id, reason, Share { count, total })
     };
 
     let sent = rounding.apply(counts.sent);
@@ -198,12 +186,6 @@ async fn lost_messages(
     Ok(items)
 }
 
-/// An item without a step.
-fn new_item(kind: &'static str, id: &str, reason: &str, failures: Share) -> AttentionItem {
-    let Share { count: failed, total } = failures;
-    AttentionItem { kind: kind.into(), id: id.into(), step: None, total, failed, reason: reason.to_owned() }
-}
-
 fn is_silent(total: u64, failed: u64) -> bool {
     total >= CUSTOMERS_MIN && (total - failed) * 100 < total * SENT_PERCENT_MIN
 }
@@ -215,7 +197,7 @@ fn entries_without_consent(journey: &Name, week: &Activity) -> Option<AttentionI
     let total = failed + entered;
 
     (failed >= MISSED_ENTRIES_MIN && entered * 100 < total * SENT_PERCENT_MIN)
-        .then(|| new_item("journey", journey, PROFILING, Share { count: failed, total }))
+        .then(|| AttentionItem::new("journey", journey, PROFILING, Share { count: failed, total }))
 }
 
 /// The sampled customers who consent to a purpose.
@@ -252,7 +234,7 @@ async fn many_lack_profiling(core: &Core, playbook: &Arc<Playbook>, purpose: &Na
 
 fn entries_out_of_time(journey: &str, failed: u64, week: &Activity) -> AttentionItem {
     let entered = week.entries.get(journey).and_then(|counts| counts.get(ENTERED)).copied().unwrap_or(0);
-    new_item("journey", journey, ROUND_OVER, Share { count: failed, total: entered + failed })
+    AttentionItem::new("journey", journey, ROUND_OVER, Share { count: failed, total: entered + failed })
 }
 
 fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
@@ -260,7 +242,7 @@ fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let failed = u64::try_from(counts.failed_orders).ok()?;
     let total = counts.orders.max(failed);
     (failed * 100 > total * FAILED_ORDERS_PERCENT_MAX)
-        .then(|| new_item("order", id, "order_failed", Share { count: failed, total }))
+        .then(|| AttentionItem::new("order", id, "order_failed", Share { count: failed, total }))
 }
 
 fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
@@ -269,7 +251,7 @@ fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
     let failed = codes.values().sum::<u64>();
     let total = failed + week.breakdown.get(&format!("offer:{id}")).map_or(0, |counts| counts.accepted);
     (failed >= REFUSED_MIN && failed * 100 > total * REFUSED_PERCENT_MAX)
-        .then(|| new_item("offer", id, reason, Share { count: failed, total }))
+        .then(|| AttentionItem::new("offer", id, reason, Share { count: failed, total }))
 }
 
 /// They count on the day on which they timed out, until their result is reported.
@@ -280,7 +262,12 @@ fn orders_in_doubt(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let placed = week.breakdown.get(&format!("order:{id}")).map_or(0, |counts| counts.orders);
 
     (count > 0).then(|| {
-        new_item("order", id, NotSentCode::Doubtful.as_str(), Share { count, total: placed.max(count) })
+        AttentionItem::new(
+            "order",
+            id,
+            NotSentCode::Doubtful.as_str(),
+            Share { count, total: placed.max(count) },
+        )
     })
 }
 

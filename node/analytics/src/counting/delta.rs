@@ -5,7 +5,8 @@ use crate::learner::predictions;
 use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
-use crate::results::counts::{Activity, CountedBody, GroupCounts};
+use crate::results::counts::{Activity, ActivityCounts, CountedBody, GroupCounts};
+use crate::results::offer_day::OfferDay;
 use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition, missed_entries_key};
 use engine::state::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
@@ -15,6 +16,7 @@ use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -54,9 +56,18 @@ pub struct Delta {
     /// Whether it ended at a limit, so that more facts are waiting.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_full: bool,
+    /// By day. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) offer_days: BTreeMap<String, OfferDay>,
 }
 
 impl Delta {
+    fn add_to_offer(&mut self, day: &str, body: &CountedBody, counts: &ActivityCounts) {
+        if ClusterVersion::V6.is_active() && *counts != ActivityCounts::default() {
+            self.offer_days.entry(day.to_owned()).or_default().add(body, counts);
+        }
+    }
+
     pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone, now: Timestamp) {
         let decoded = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
         let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match decoded {
@@ -79,8 +90,14 @@ impl Delta {
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);
             }
-            for (day, adjustment) in fact.body.funnel_adjustments(&fact.kind, &day) {
-                self.days.entry(day.to_owned()).or_default().adjust_funnel(&fact.body, adjustment);
+            self.add_to_offer(&day, &fact.body, &fact.body.activity(&fact.kind));
+            for (day, funnel_adjustment) in fact.body.funnel_adjustments(&fact.kind, &day) {
+                self.days.entry(day.to_owned()).or_default().adjust_funnel(&fact.body, funnel_adjustment);
+                self.add_to_offer(
+                    day,
+                    &fact.body,
+                    &ActivityCounts { funnel_adjustment, ..ActivityCounts::default() },
+                );
             }
             if let Some((journey, step)) = fact.body.arrival(&fact.kind) {
                 *self.arrivals.entry(journey.to_string()).or_default().entry(step.clone()).or_default() += 1;
@@ -111,6 +128,7 @@ impl Delta {
     pub(super) fn merge(&mut self, other: &Delta) {
         self.groups.add_all(&other.groups);
         self.days.add_all(&other.days);
+        self.offer_days.add_all(&other.offer_days);
         self.origins.add_all(&other.origins);
         self.arrivals.add_all(&other.arrivals);
         self.sample.add_all(&other.sample);
@@ -144,7 +162,8 @@ impl Delta {
     fn entry_count(&self) -> usize {
         let groups = self.groups.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
         let in_groups: usize = groups.flat_map(BTreeMap::values).map(group_entry_count).sum();
-        in_groups + self.days.values().map(|day| 2 * (1 + day.breakdown.len())).sum::<usize>()
+        let in_offers: usize = self.offer_days.values().map(OfferDay::entry_count).sum();
+        in_groups + 2 * in_offers + self.days.values().map(|day| 2 * (1 + day.breakdown.len())).sum::<usize>()
     }
 }
 

@@ -9,6 +9,7 @@ use super::progress::{IGNORE_EXPIRY, Progress, corrupt_row, decode, for_each_row
 use super::upgrade;
 use crate::learner::predictions::PREDICTIONS_PARTITION;
 use crate::learner::sample;
+use crate::results::offer_day::OFFERS_KEY;
 use crate::results::rows::{ACTIVITY_KEY, Additive, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeCounts;
@@ -183,6 +184,9 @@ impl Merger {
             days.iter().map(move |(day, sums)| (partition.clone(), day.clone(), sums))
         });
         round.add(groups.collect()).await?;
+        let offers =
+            delta.offer_days.iter().map(|(day, sums)| (activity_partition(day), OFFERS_KEY.to_owned(), sums));
+        round.add(offers.collect()).await?;
         let days =
             delta.days.iter().map(|(day, sums)| (activity_partition(day), ACTIVITY_KEY.to_owned(), sums));
         round.add(days.collect()).await?;

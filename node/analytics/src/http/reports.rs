@@ -1,7 +1,9 @@
 //! Routes for reports and KPI time series.
 
 use crate::counting::progress::Progress;
+use crate::results::changes::Changes;
 use crate::results::enrolment::Enrolment;
+use crate::results::item::{Item, ItemDays};
 use crate::results::kpis::{self, KpisBy, compute_kpis};
 use crate::results::overview::build_overview;
 use crate::results::query::build_report;
@@ -9,6 +11,7 @@ use crate::results::watch::{drifts_until, read_days};
 use actix_web::{HttpRequest, web};
 use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
+use node_api::attention::AttentionAnswer;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
@@ -189,7 +192,17 @@ pub async fn kpis(
     })?;
     let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
-    let days = read_days(&*core.store, from, to.since(from) + 1).await?;
+    let item = query.of.as_deref().map(Item::parse).transpose()?;
+    let ItemDays { days, unknown } = match item {
+        Some(item) => {
+            check_item(&core, &TagMask::from_request(&request, &core), item, by).await?;
+            item.read_days(&*core.store, from, to).await?
+        }
+        None => {
+            ItemDays { days: read_days(&*core.store, from, to.since(from) + 1).await?, unknown: Vec::new() }
+        }
+    };
+
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
     let (total, mut items) = compute_kpis(&days, by, playbook);
@@ -197,6 +210,15 @@ pub async fn kpis(
     if by == KpisBy::Origin {
         items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }
+    let sending = activity.breakdown.iter().filter(|(_, counts)| counts.sent > 0);
+    let channels = sending.filter_map(|(key, _)| key.strip_prefix("channel:")).collect();
+    let changes = match item.zip(playbook) {
+        Some((item, playbook)) => {
+            Changes::read(&*core.store).await?.concerning(item, &channels, playbook, [from, to])
+        }
+        None => Vec::new(),
+    };
+
     Ok(reply::json(&KpisAnswer {
         from: from.to_string(),
         to: to.to_string(),
@@ -207,8 +229,24 @@ pub async fn kpis(
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
         feedback: kpis::feedback(&activity),
         withheld: activity.withheld,
-        drifts: drifts_until(&*core.store, to).await?,
+        drifts: if item.is_none() { drifts_until(&*core.store, to).await? } else { Vec::new() },
+        unknown_days: unknown,
+        changes,
     }))
+}
+
+async fn check_item(core: &Core, mask: &TagMask, item: Item<'_>, by: KpisBy) -> Result<(), Problem> {
+    if matches!(by, KpisBy::Segment | KpisBy::Arm) {
+        return Err(Problem::bad_request("bad_by", "with of, by must be day, offer, channel or origin"));
+    }
+    if let Item::Campaign(run) = item
+        && mask.rounding_for_stored_run(&*core.store, &run_key(run)).await?.is_rounded()
+    {
+        let detail =
+            format!("the audience of {run} reads private tags, so only its rounded totals are shown");
+        return Err(Problem::forbidden("forbidden", detail));
+    }
+    Ok(())
 }
 
 /// Leaves out the runs whose figures the caller sees rounded. Even the presence of a row reveals that somebody was selected.
@@ -236,6 +274,11 @@ pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -
     Ok(reply::json(
         &build_overview(&*core.store, query.period.as_deref(), active.as_ref(), today(&core)).await?,
     ))
+}
+
+/// `GET /v1/attention`
+pub async fn attention(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
+    Ok(reply::json(&crate::attention::list(&core, &TagMask::from_request(&request, &core)).await?))
 }
 
 /// `GET /v1/leads`
@@ -291,7 +334,7 @@ fn parse_day_range(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<
     Err(Problem::bad_request("bad_date", detail))
 }
 
-fn today(core: &Core) -> Day {
+pub(super) fn today(core: &Core) -> Day {
     let zone = core.node.playbook().map_or(TimeZone::UTC, |active| active.playbook.tenant.zone.clone());
     Day::from_timestamp((core.clock)(), &zone)
 }

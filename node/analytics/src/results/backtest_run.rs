@@ -105,10 +105,10 @@ pub(crate) async fn replay(
         let oldest = rows.first().filter(|_| batch_index % batches_per_model == 0);
         let mut model = None;
         if let Some(logged) = oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok())
-            && (&logged.evidence, &logged.interactions) != (&model_ids.0, &model_ids.1)
+            && model_ids_of(&logged) != model_ids
         {
-            model = Some(load_model(store, &logged, history.as_ref()).await?);
-            model_ids = (logged.evidence, logged.interactions);
+            model = Some(load_model(store, &model_ids_of(&logged), history.as_ref()).await?);
+            model_ids = model_ids_of(&logged);
         }
         if let Some((_, Some(table))) = &model {
             history = table.history().cloned();
@@ -135,10 +135,17 @@ pub(crate) async fn replay(
     Ok(BacktestSummary { result: backtest.result(), ..summary })
 }
 
+/// The outcome counts and the model table.
+pub(crate) type ModelIds = (Option<Name>, Option<Name>);
+
+pub(crate) fn model_ids_of(logged: &LoggedDecision) -> ModelIds {
+    (logged.evidence.clone(), logged.interactions.clone())
+}
+
 /// Loads the tables that a decision used, if they are still stored.
-async fn load_model(
+pub(crate) async fn load_model(
     store: &dyn Store,
-    logged: &LoggedDecision,
+    (evidence, interactions): &ModelIds,
     cached_history: Option<&Arc<HistoryTable>>,
 ) -> Result<(Option<Arc<OutcomeCountsTable>>, Option<Arc<InteractionTable>>), StoreError> {
     fn if_stored<T>(result: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
@@ -147,11 +154,11 @@ async fn load_model(
             result => result.map(|table| Some(Arc::new(table))),
         }
     }
-    let counts_table = match logged.evidence.as_deref() {
+    let counts_table = match evidence.as_deref() {
         Some(id) => if_stored(load_outcome_counts(store, id).await)?,
         None => None,
     };
-    let interactions = match logged.interactions.as_deref() {
+    let interactions = match interactions.as_deref() {
         Some(name) => if_stored(read_table(store, Scorer::parse_name(name).0, cached_history).await)?,
         None => None,
     };

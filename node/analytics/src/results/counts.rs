@@ -5,6 +5,7 @@
 
 use crate::results::covariates::CovariateSums;
 use crate::results::funnel::FunnelAdjustment;
+use crate::results::offer_day::{Source, smallest_offers};
 use crate::results::rows::Additive;
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::offers::response_window::REPEATED;
@@ -20,8 +21,9 @@ use std::collections::BTreeMap;
 
 /// The journey event, and the key of [`Activity::entries`], for an entry.
 pub const ENTERED: &str = "entered";
-/// Maximum distinct offers, channels, segments and arms per day. Further offers are reported in the row `none`.
-const BREAKDOWN_KEYS_MAX: usize = 5_000;
+/// Maximum distinct offers per day. The smallest are dropped, and reported in the row `none`.
+pub(super) const BREAKDOWN_KEYS_MAX: usize = 5_000;
+const OFFER_PREFIX: &str = "offer:";
 /// Maximum distinct agent reasons per offer and day. Further ones count as `other`.
 const REASONS_MAX: usize = 32;
 
@@ -185,7 +187,24 @@ impl CountedBody {
         adjustments
     }
 
-    fn activity(&self, kind: &str) -> ActivityCounts {
+    /// The offer that the fact is credited to: its own, or a decision's top recommendation.
+    pub(super) fn credited_offer(&self) -> Option<&Name> {
+        self.offer.as_ref().or(self.offers.first().map(|first| &first.offer))
+    }
+
+    fn credited_channel(&self) -> Option<&Name> {
+        self.sale_channel.as_ref().or(self.message_channel.as_ref()).or(self.channel.as_ref())
+    }
+
+    pub(super) fn source(&self) -> Source<'_> {
+        Source {
+            channel: self.credited_channel().map_or("", |id| id),
+            origin: self.origin.as_deref().unwrap_or_default(),
+            run: self.campaign.as_deref().unwrap_or_default(),
+        }
+    }
+
+    pub(crate) fn activity(&self, kind: &str) -> ActivityCounts {
         let mut counts = ActivityCounts::default();
         match kind {
             // The original decision has already counted the offer.
@@ -228,8 +247,7 @@ impl CountedBody {
         let arm = arm.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
         let offer = offer.map(|id| key_for("offer", id));
         let order = self.order.as_ref().map(|id| key_for("order", id));
-        let channel = self.sale_channel.as_ref().or(self.message_channel.as_ref()).or(self.channel.as_ref());
-        let channel = channel.map(|id| key_for("channel", id));
+        let channel = self.credited_channel().map(|id| key_for("channel", id));
         let segments = self.segments.iter().map(|id| key_for("segment", id));
         let origin = self.origin.as_ref().map(|key| key_for("origin", key));
         offer.into_iter().chain(channel).chain(order).chain(origin).chain(arm).chain(segments).collect()
@@ -521,6 +539,9 @@ pub struct Activity {
     /// By journey, its entries ([`ENTERED`]), and those missed for lack of consent ([`PROFILING`]).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entries: BTreeMap<String, BTreeMap<String, u64>>,
+    /// Whether small offers were dropped from the breakdown. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_dropped_offers: bool,
 }
 
 /// Agent feedback on the recommendations of one offer.
@@ -716,15 +737,36 @@ impl Activity {
     }
 
     pub fn adjust_funnel(&mut self, body: &CountedBody, funnel_adjustment: FunnelAdjustment) {
-        let offer = body.offer.as_ref().or(body.offers.first().map(|first| &first.offer));
-        self.add_counts(body, offer, &ActivityCounts { funnel_adjustment, ..ActivityCounts::default() });
+        let counts = ActivityCounts { funnel_adjustment, ..ActivityCounts::default() };
+        self.add_counts(body, body.credited_offer(), &counts);
+    }
+
+    /// An offer's counts; `None` if they may have been dropped.
+    pub fn offer(&self, id: &str) -> Option<ActivityCounts> {
+        let counts = self.breakdown.get(&format!("{OFFER_PREFIX}{id}")).copied();
+        counts.or((!self.is_cut()).then(ActivityCounts::default))
+    }
+
+    /// Whether offers may be missing. Earlier releases kept a day's first keys, without saying so.
+    pub fn is_cut(&self) -> bool {
+        self.has_dropped_offers || self.breakdown.len() >= BREAKDOWN_KEYS_MAX
+    }
+
+    /// Drops the smallest offers if there are too many.
+    pub(super) fn keep_largest_offers(&mut self) {
+        let offers = self.breakdown.iter().filter(|(key, _)| key.starts_with(OFFER_PREFIX));
+        for key in smallest_offers(offers.map(|(key, counts)| (key, *counts, 1)), BREAKDOWN_KEYS_MAX) {
+            self.breakdown.remove(&key);
+            self.has_dropped_offers = true;
+        }
     }
 
     fn add_counts(&mut self, body: &CountedBody, offer: Option<&Name>, counts: &ActivityCounts) {
         self.all.merge(counts);
         for key in body.breakdown_keys(offer) {
             if self.breakdown.len() < BREAKDOWN_KEYS_MAX
-                || !key.starts_with("offer:")
+                || ClusterVersion::V6.is_active()
+                || !key.starts_with(OFFER_PREFIX)
                 || self.breakdown.contains_key(&key)
             {
                 self.breakdown.entry(key).or_default().merge(counts);
@@ -808,7 +850,9 @@ impl Activity {
                 has_room
             });
         }
-        trim(&mut self.breakdown, &day.breakdown, "offer:", BREAKDOWN_KEYS_MAX);
+        if !ClusterVersion::V6.is_active() {
+            trim(&mut self.breakdown, &day.breakdown, OFFER_PREFIX, BREAKDOWN_KEYS_MAX);
+        }
         // Callers can create run names through request ids, so cap these too. The higher limit keeps offers from crowding them out.
         trim(&mut self.breakdown, &day.breakdown, "origin:campaign:", 2 * BREAKDOWN_KEYS_MAX);
         trim(&mut self.unsent, &day.unsent, "campaign:", BREAKDOWN_KEYS_MAX);
@@ -827,6 +871,7 @@ impl Activity {
 
     pub fn merge(&mut self, other: &Activity) {
         self.all.merge(&other.all);
+        self.has_dropped_offers |= other.has_dropped_offers;
         self.unsent.add_all(&other.unsent);
         self.refused.add_all(&other.refused);
         self.entries.add_all(&other.entries);

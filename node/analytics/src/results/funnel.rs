@@ -40,7 +40,7 @@ impl FunnelAdjustment {
     }
 }
 
-pub(super) fn to_funnel(counts: &ActivityCounts) -> FunnelAnswer {
+pub(crate) fn to_funnel(counts: &ActivityCounts) -> FunnelAnswer {
     let stages = FunnelAdjustment::from_counts(counts).plus(counts.funnel_adjustment);
     let [impressions, sent, delivered, opened, clicked, accepted, rejected] =
         stages.0.map(|count| count.max(0) as u64);

@@ -49,6 +49,7 @@ pub fn compute_kpis(
             days.iter().map(|(day, activity)| overall_row(day, activity)).collect(),
         );
     }
+    let cut_days = Vec::from_iter(days.iter().filter(|(_, day)| day.is_cut()));
     let mut items = Vec::new();
     let mut rest_outcomes = total.outcomes.clone();
     let mut attributed = ActivityCounts::default();
@@ -58,7 +59,8 @@ pub fn compute_kpis(
         };
         let counts = total.breakdown.get(name).copied().unwrap_or_default();
         let outcomes = total.outcome_breakdown.get(name).cloned().unwrap_or_default();
-        items.push(kpi_row(id, &counts, &outcomes, playbook));
+        let is_partial = by == KpisBy::Offer && cut_days.iter().any(|(_, day)| day.offer(id).is_none());
+        items.push(KpiAnswer { is_partial, ..kpi_row(id, &counts, &outcomes, playbook) });
         attributed.merge(&counts);
         for (id, count) in &outcomes {
             let remainder = rest_outcomes.entry(id.clone()).or_default();
@@ -147,6 +149,7 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         failed_orders: counts.failed_orders.max(0) as u64,
         message_cost: counts.message_cost,
         legacy: counts.sent_with_origin < sent,
+        is_partial: false,
     }
 }
 

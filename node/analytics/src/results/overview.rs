@@ -30,8 +30,9 @@ pub async fn build_overview(
     today: Day,
 ) -> Result<OverviewAnswer, Problem> {
     let playbook = active.map(|active| &*active.playbook);
-    let period = period.map_or(Ok(Period::containing(today)[0]), |text| parse_period(text, today))?;
-    let before = period_before(period);
+    let this_month = Window::Calendar(Period::containing(today)[0]);
+    let period = period.map_or(Ok(this_month), |text| parse_period(text, today))?;
+    let before = period.previous();
     let is_running = today <= period.last();
     let last = today.min(period.last());
     let last_before = if is_running {
@@ -53,7 +54,8 @@ pub async fn build_overview(
         phases.iter().map(|phase| sum_groups(&phase.assigned, &Span::default(), Filter::default())),
     );
     let churn = playbook.and_then(|playbook| churn_outcome(playbook, &all_time));
-    let effect_in = async |period: Period| {
+    let effect_in = async |window: Window| {
+        let Window::Calendar(period) = window else { return Ok(None) };
         let mut effects = Vec::new();
         for phase in &phases {
             if phase.is_enrolling || phase.last_day.is_some_and(|day| day < period.first()) {
@@ -75,7 +77,7 @@ pub async fn build_overview(
     let mut months = Vec::new();
     let mut month = Period::containing(last)[0];
     for _ in 0..TREND_MONTHS {
-        months.extend(effect_in(month).await?);
+        months.extend(effect_in(Window::Calendar(month)).await?);
         month = period_before(month);
     }
     months.reverse();
@@ -87,8 +89,8 @@ pub async fn build_overview(
     let first_day = store.activations().await?.first().zip(playbook).map(|(activation, playbook)| {
         Day::from_timestamp(Timestamp::from_ms(activation.at_ms), &playbook.tenant.zone)
     });
-    let period_response = |period: Period, to: Day, activity, programme| PeriodAnswer {
-        period: period.to_string(),
+    let period_response = |period: Window, to: Day, activity, programme| PeriodAnswer {
+        period: period.name(),
         from: period.first().to_string(),
         to: to.to_string(),
         is_partial: first_day.is_none_or(|day| day > period.first()),
@@ -158,13 +160,58 @@ async fn read_phases(
     Ok(phases)
 }
 
-fn parse_period(text: &str, today: Day) -> Result<Period, Problem> {
+/// The period of an overview. Customers count their results by month, quarter and year, so a week has only activity.
+#[derive(Clone, Copy)]
+enum Window {
+    /// By its Monday.
+    Week(Day),
+    Calendar(Period),
+}
+
+impl Window {
+    fn name(self) -> String {
+        match self {
+            Window::Week(monday) => monday.week_name(),
+            Window::Calendar(period) => period.to_string(),
+        }
+    }
+
+    fn first(self) -> Day {
+        match self {
+            Window::Week(monday) => monday,
+            Window::Calendar(period) => period.first(),
+        }
+    }
+
+    fn last(self) -> Day {
+        match self {
+            Window::Week(monday) => monday.plus(6),
+            Window::Calendar(period) => period.last(),
+        }
+    }
+
+    fn previous(self) -> Window {
+        match self {
+            Window::Week(monday) => Window::Week(monday.plus(-7)),
+            Window::Calendar(period) => Window::Calendar(period_before(period)),
+        }
+    }
+}
+
+fn parse_period(text: &str, today: Day) -> Result<Window, Problem> {
     let year = text.get(..4).unwrap_or_default();
     let month_starts = (1..=12).filter_map(|month| Day::parse(&format!("{year}-{month:02}-01")));
-    let detail = match month_starts.flat_map(Period::containing).find(|period| period.to_string() == text) {
+    let periods = month_starts.flat_map(Period::containing).map(Window::Calendar);
+    // The first week is that of 4 January.
+    let first_week = Day::parse(&format!("{year}-01-04")).into_iter();
+    let weeks = first_week.flat_map(|day| (0..53).map(move |week| Window::Week(day.monday().plus(7 * week))));
+
+    let detail = match periods.chain(weeks).find(|period| period.name() == text) {
         Some(period) if period.first() <= today => return Ok(period),
         Some(_) => format!("period {text} has not begun; today is {today}"),
-        None => format!("period must be a month, quarter or year (2026-03, 2026-Q1, 2026), not {text:?}"),
+        None => format!(
+            "period must be a week, month, quarter or year (2026-W09, 2026-03, 2026-Q1, 2026), not {text:?}"
+        ),
     };
     Err(Problem::bad_request("bad_date", detail))
 }

@@ -7,10 +7,11 @@ use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
 use node_api::origin::MessageTotals;
 use node_web::origin_totals::ARRIVALS_PARTITION;
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 use storage::{RowRange, Store, StoreError};
 
-/// The key of the one row in a day's partition.
+/// The key of the main row in a day's partition.
 pub(crate) const ACTIVITY_KEY: &str = "activity";
 /// Each day's row is a few kilobytes.
 const DAYS_PER_PAGE: usize = 200;
@@ -52,6 +53,9 @@ impl Additive for Activity {
         let mut added = other.clone();
         added.trim_to_fit(self);
         self.merge(&added);
+        if ClusterVersion::V6.is_active() {
+            self.keep_largest_offers();
+        }
     }
 }
 

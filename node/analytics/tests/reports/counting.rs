@@ -217,8 +217,8 @@ async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as
         assert_reports(&*store, 200).await;
         [calls()[0] - before[0], calls()[1] - before[1]]
     };
-    // The offers, the day, the outcome counts and the progress.
-    assert_eq!([writes_of_round(5).await, writes_of_round(50).await], [[1, 4]; 2]);
+    // The offers' reports, the day's two rows, the outcome counts and the progress.
+    assert_eq!([writes_of_round(5).await, writes_of_round(50).await], [[1, 5]; 2]);
 }
 
 /// A purchase that counts for an offer on each of 24 days.

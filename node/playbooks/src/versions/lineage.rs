@@ -2,7 +2,7 @@
 //!
 //! A console draft names its base. Files from a directory name none, so they may lack changes made in drafts meanwhile.
 
-use crate::files::difference::{UndoCriterion, difference, undone_changes};
+use crate::files::difference::{UndoCriterion, changed_items, difference, undone_changes};
 use crate::files::edits::item_changes;
 use crate::files::patch::patch;
 use crate::{AcceptedPlaybook, PlaybookError, Playbooks, run_blocking};
@@ -12,6 +12,7 @@ use node_web::Core;
 use node_web::masks::TagMask;
 use node_web::masks::drafts::HiddenTagUsage;
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How far a chain of drafts is followed back.
@@ -33,6 +34,22 @@ impl Playbooks {
         };
         let (patch, items) = run_blocking(compare).await?;
         Ok(ChangesAnswer { id: id.to_owned(), from, changed, patch, items: items.unwrap_or_default() })
+    }
+
+    /// The sections in which two playbooks differ, each with the ids of the items that do.
+    pub async fn changed_sections(
+        &self,
+        ids: [&str; 2],
+    ) -> Result<BTreeMap<String, Vec<String>>, PlaybookError> {
+        let [left, right] = self.documents(ids).await?;
+        run_blocking(move || {
+            let keys =
+                [&left, &right].into_iter().filter_map(Json::as_object).flat_map(|sections| sections.keys());
+            let items =
+                |key: &str| changed_items(&left[key], &right[key]).into_iter().map(str::to_owned).collect();
+            keys.filter(|key| left[key] != right[key]).map(|key| (key.clone(), items(key))).collect()
+        })
+        .await
     }
 
     /// Rejects a playbook that would undo changes that its author has not seen.

@@ -28,6 +28,10 @@ impl NodeOptions {
         if self.scylla_bulk_password.is_some() && self.scylla_bulk_user.is_none() {
             return invalid("scylla_bulk_password needs scylla_bulk_user");
         }
+        let is_url = |url: &String| ["https://", "http://"].iter().any(|scheme| url.starts_with(scheme));
+        if !self.attention_webhook.iter().all(is_url) {
+            return invalid("attention_webhook must begin with https:// or http://");
+        }
         self.check_cluster()?;
         self.check_web_origins()?;
         self.check_allowed_hosts()?;

@@ -654,6 +654,13 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "filter.to",
             ],
         ),
+        object(
+            "beginDiagnosis",
+            "POST",
+            "/v1/diagnoses".into(),
+            json!({"offer": "data-xl", "from": "2026-01-01", "to": "2026-01-07"}),
+            &["to"],
+        ),
         object("beginWhatIf", "POST", "/v1/what-ifs".into(), json!({"edits": edits}), &[]),
         object(
             "beginBacktest",

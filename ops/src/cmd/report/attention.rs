@@ -1,4 +1,4 @@
-//! `rapport report attention`: programmes that send almost nothing, and failing orders.
+//! `rapport report attention`: falls and losses, programmes that send almost nothing, and failing orders.
 
 use super::PrintArgs;
 use crate::error::Failure;

@@ -23,7 +23,7 @@ pub struct FeedbackArgs {
 impl FeedbackArgs {
     /// Shows the feedback by offer and reason.
     pub fn run(&self) -> Result<(), Failure> {
-        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by: None };
+        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by: None, of: None };
         let kpis = self.print.call.client().query::<KpisAnswer>("/v1/kpis", &query)?;
         let mut table = Table::new(&["offer", "followed>", "dismissed>", "share followed>", "reasons"]);
         let mut csv = vec![json!(["offer", "action", "reason", "count"])];

@@ -20,6 +20,9 @@ pub struct KpisArgs {
     /// The dimension to group by
     #[arg(long, value_enum, default_value = "day")]
     by: KpisBy,
+    /// Only the figures of offer:ID, journey:ID or campaign:RUN
+    #[arg(long, value_name = "ITEM")]
+    of: Option<String>,
     #[command(flatten)]
     print: PrintArgs,
 }
@@ -40,7 +43,7 @@ enum KpisBy {
 impl KpisArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let by = self.by.to_possible_value().map(|dimension| dimension.get_name().to_owned());
-        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by };
+        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by, of: self.of.clone() };
         let kpis = self.print.call.client().query::<KpisAnswer>("/v1/kpis", &query)?;
         self.print.print(&kpis.json(), &kpis_table(&kpis), &kpis_csv(&kpis));
         Ok(())
@@ -107,7 +110,16 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     } else {
         format!("\n\nDecisions in which offers were excluded, by reason:{}", withheld.concat())
     };
-    let drifts: Vec<String> = kpis.drifts.iter().map(describe_drift).collect();
+    let mut notes: Vec<String> = kpis.drifts.iter().map(describe_drift).collect();
+    for change in &kpis.changes {
+        notes.push(format!("\n{}  {}: {}", change.day, change.kind, change.description.show()));
+    }
+    if !kpis.unknown_days.is_empty() {
+        notes.push(format!(
+            "\nUnknown, because these days had too many offers: {}",
+            kpis.unknown_days.join(", ")
+        ));
+    }
     let currency =
         kpis.currency.as_ref().map_or_else(String::new, |currency| format!("; costs in {}", currency.show()));
     let legacy = if kpis.total.legacy {
@@ -115,7 +127,7 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     } else {
         ""
     };
-    format!("{} to {}{currency}{legacy}\n\n{table}{exclusions}{}", kpis.from, kpis.to, drifts.concat())
+    format!("{} to {}{currency}{legacy}\n\n{table}{exclusions}{}", kpis.from, kpis.to, notes.concat())
 }
 
 fn describe_drift(drift: &DriftAnswer) -> String {

@@ -1,0 +1,91 @@
+//! What needs attention. [`failures`] are found on request. [`falls`] and [`losses`] need weeks of counts, so a job finds and stores them.
+
+mod failures;
+mod falls;
+mod losses;
+mod webhook;
+
+use crate::results::changes::Changes;
+use node_api::attention::{AttentionAnswer, AttentionItem};
+use node_runtime::jobs::{Job, JobResult};
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::access::caller::Caller;
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use playbook::base::version::ClusterVersion;
+use playbook::{Name, Playbook, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Since `ClusterVersion::V6`.
+const FINDINGS_KEY: &str = "attention";
+/// A pause that is shorter may be missing from the charts.
+const INTERVAL: Duration = Duration::from_secs(60);
+/// The least time between two searches, unless the playbook has changed.
+const SEARCH_INTERVAL_MS: i64 = 15 * 60_000;
+/// Of each reason. A fall of all traffic would otherwise list every offer.
+const LISTED_MAX: usize = 5;
+
+/// Since `ClusterVersion::V6`.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Findings {
+    items: Vec<AttentionItem>,
+}
+
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let last_search = Cell::new(None::<(Timestamp, Name)>);
+    core.singleton(Job::periodic("attention", INTERVAL).retry_after(INTERVAL), async move |core, job| {
+        let Some(active) = core.node.playbook().filter(|_| ClusterVersion::V6.is_active()) else {
+            return Ok(());
+        };
+        Changes::update(core).await?;
+
+        let now = (core.clock)();
+        let mut last = last_search.take().filter(|(at, playbook)| {
+            (0..SEARCH_INTERVAL_MS).contains(&now.since_ms(*at))
+                && *playbook == active.playbook.id
+                && !job.is_awaited()
+        });
+        if last.is_none() {
+            search(core, &active.playbook).await?;
+            last = Some((now, Name::clone(&active.playbook.id)));
+        }
+        last_search.set(last);
+        Ok(())
+    });
+}
+
+async fn search(core: &Core, playbook: &Playbook) -> JobResult {
+    let mask = unprivileged_mask(core);
+    let weeks = falls::Weeks::read(&*core.store, playbook, (core.clock)()).await?;
+    let losses = losses::find(core, playbook, &weeks.busiest_offers(), &mask).await?;
+
+    let largest = |mut items: Vec<AttentionItem>| {
+        items.sort_by_key(|item| Reverse((item.loss.as_ref().map(|loss| loss.amount), item.failed)));
+        items.into_iter().take(LISTED_MAX)
+    };
+    let mut items = Vec::from_iter(largest(weeks.falls(playbook, (core.clock)())).chain(largest(losses)));
+    items.sort_by_key(|item| Reverse(item.loss.as_ref().map(|loss| loss.amount)));
+
+    findings(core).update(|stored| stored.items.clone_from(&items)).await?;
+    webhook::post_new_items(core, &mask).await
+}
+
+pub(crate) async fn list(core: &Core, mask: &TagMask) -> Result<AttentionAnswer, Problem> {
+    let mut answer = failures::find(core, mask).await?;
+    answer.items.splice(..0, findings(core).peek_or_default().await?.items);
+    Ok(answer)
+}
+
+/// For results that any caller may read later: that of a caller without private tags.
+pub(crate) fn unprivileged_mask(core: &Core) -> TagMask {
+    TagMask::new(Caller::Unauthenticated, core.node.playbook().map(|active| active.playbook))
+}
+
+fn findings(core: &Core) -> Document<'_, Findings> {
+    Document::new(&*core.store, FINDINGS_KEY)
+}
