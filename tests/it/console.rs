@@ -14,6 +14,7 @@ mod first_run;
 mod goals;
 mod journeys;
 mod learning;
+mod monday;
 mod offers;
 mod operator;
 mod phone;

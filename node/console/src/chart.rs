@@ -15,9 +15,30 @@ pub struct Point {
     pub interval: Option<[f64; 2]>,
 }
 
+/// What a column is shown with.
+#[derive(Clone, Default)]
+pub struct Annotation {
+    /// The value of the previous period.
+    pub previous: Option<f64>,
+    /// The number of a note below the chart.
+    pub mark: Option<usize>,
+    pub is_unknown: bool,
+}
+
 /// A column chart. Callers should also show the values in a table, for screen readers.
 pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Markup {
+    annotated_columns(title, points, &[], format)
+}
+
+/// A column chart with an annotation for each point.
+pub fn annotated_columns(
+    title: &str,
+    points: &[Point],
+    annotations: &[Annotation],
+    format: &dyn Fn(f64) -> String,
+) -> Markup {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
+    let values = values.chain(annotations.iter().filter_map(|annotation| annotation.previous));
     let ticks = ticks(values.fold([0.0, 0.0], |[low, high], value| [value.min(low), value.max(high)]));
     let bottom = ticks[0];
     let top = ticks[ticks.len() - 1];
@@ -31,15 +52,28 @@ pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) ->
                 @for tick in &ticks { line.zero[*tick == 0.0] x1="0" x2="100%" y1=(y(*tick)) y2=(y(*tick)) {} }
                 @for (index, point) in points.iter().enumerate() {
                     @let middle = (index as f64 + 0.5) * slot;
-                    @let height = to_percentage(point.value.abs() / (top - bottom));
-                    rect x=(to_percentage(middle - width / 2.0)) y=(y(point.value.max(0.0))) width=(to_percentage(width)) height=(height) {
-                        title { (point.label) ": " (format(point.value)) }
+                    @let [left, centre, right] = [middle - width / 2.0, middle, middle + width / 2.0].map(to_percentage);
+                    @let annotation = annotations.get(index).cloned().unwrap_or_default();
+                    @if annotation.is_unknown {
+                        rect.unknown x=(left) y="0" width=(to_percentage(width)) height="100%" { title { (point.label) ": unknown" } }
+                    } @else {
+                        @let height = to_percentage(point.value.abs() / (top - bottom));
+                        rect x=(left) y=(y(point.value.max(0.0))) width=(to_percentage(width)) height=(height) {
+                            title { (point.label) ": " (format(point.value)) }
+                        }
+                    }
+                    @if let Some(previous) = annotation.previous {
+                        line.previous x1=(left) x2=(right) y1=(y(previous)) y2=(y(previous)) { title { "Previous period: " (format(previous)) } }
+                    }
+                    @if let Some(number) = annotation.mark {
+                        line.mark x1=(centre) x2=(centre) y1="0" y2="100%" {}
+                        text.mark x=(centre) y="0" dy="-4" { (number) }
                     }
                     @if let Some([low, high]) = point.interval {
-                        line.whisker x1=(to_percentage(middle)) x2=(to_percentage(middle)) y1=(y(low)) y2=(y(high)) {}
+                        line.whisker x1=(centre) x2=(centre) y1=(y(low)) y2=(y(high)) {}
                     }
                     @if index.is_multiple_of(points.len().div_ceil(LABELS_MAX)) {
-                        text x=(to_percentage(middle)) y="100%" dy="18" { (point.label) }
+                        text x=(centre) y="100%" dy="18" { (point.label) }
                     }
                 }
             }

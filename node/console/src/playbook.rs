@@ -5,7 +5,7 @@
 pub(crate) mod change;
 pub(crate) mod message;
 pub(crate) mod composer;
-pub(crate) mod control_group;
+mod control_group;
 pub(crate) mod device;
 pub(crate) mod edit;
 pub(crate) mod inputs;

@@ -3,6 +3,7 @@
 pub mod counted;
 pub mod goal;
 pub mod recent;
+pub mod trend;
 pub mod uplift;
 mod activity;
 mod attention;
@@ -17,6 +18,7 @@ mod report;
 mod revenue;
 mod strategy;
 mod what_if;
+mod why;
 mod tested_text;
 mod use_cases;
 mod winner;
@@ -41,6 +43,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/home", web::get().to(home::show))
         .route("/reports", web::get().to(report::programme))
         .route("/reports/audiences", web::get().to(audiences::show))
+        .route("/reports/why", web::post().to(why::start))
+        .route("/reports/why/{id}", web::get().to(why::show))
         .route("/reports/learning", web::get().to(learning::show))
         .route("/reports/learning", web::post().to(learning::history::start))
         .route("/reports/{kind:offer|campaign|journey|use-case}s/id/{id:[^/]*}", web::get().to(report::show))
@@ -76,13 +80,34 @@ fn reports_header(context: &PageContext, tab: &str) -> Markup {
 }
 
 async fn load_kpis(context: &PageContext, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {
-    let query = KpisQuery {
-        from: period.from.clone(),
-        to: period.to.clone(),
-        by: Some(group_by.to_owned()),
-        of: None,
-    };
+    load_kpis_of(context, None, period, group_by).await
+}
+
+/// `item` is the API's name of an item, such as `offer:data-xl`.
+async fn load_kpis_of(
+    context: &PageContext,
+    item: Option<&str>,
+    period: &Period,
+    group_by: &str,
+) -> Result<KpisAnswer, ApiError> {
+    let Period { from, to, .. } = period.clone();
+    let query = KpisQuery { from, to, by: Some(group_by.to_owned()), of: item.map(str::to_owned) };
     context.api.query("/v1/kpis", &query).await
+}
+
+/// The same figures for the period before that of `kpis`.
+async fn load_previous(
+    context: &PageContext,
+    item: Option<&str>,
+    period: &Period,
+    kpis: &KpisAnswer,
+) -> Option<KpisAnswer> {
+    load_kpis_of(context, item, &period.previous([&kpis.from, &kpis.to])?, &kpis.by).await.ok()
+}
+
+/// Such as `+12 %`. `None` if there was nothing before.
+fn relative_change(current: f64, previous: f64) -> Option<String> {
+    (previous > 0.0).then(|| format!("{}\u{a0}%", signed((current / previous - 1.0) * 100.0, 0)))
 }
 
 async fn load_report(

@@ -163,8 +163,9 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
 
     browser.go("Offers");
     browser.press("=Pack <b>");
-    browser.press("Full report");
     browser.see("Goal: accepted");
+    browser.press("Full report");
+    browser.see("Customers count on the day on which it first reached them");
     let shown = browser.text();
     assert!(!shown.contains("Better") && !shown.contains("Net incremental value"), "{shown}");
     browser.screenshot("report-folded");

@@ -9,7 +9,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::results::counted::{self, Figures};
 use crate::results::goal::PageResults;
-use crate::results::recent;
+use crate::results::{recent, trend};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
@@ -56,6 +56,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let text_version =
         run.messages.last_decision.as_ref().filter(|_| totals.sent > 0).map_or("", |last| &last.playbook);
     let lookup = deliveries::customer_lookup(&context, &id).await;
+    let trend = Box::pin(trend::section(&context, "campaign", &id)).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended" || waiting > 0).then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).description(progress(&context, &run))
@@ -82,6 +83,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
             @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
             (results.headline)
             (figures(&context, &run, &totals, waiting))
+            (trend)
             div.columns {
                 div {
                     @if run.counts.asked == 0 {

@@ -180,6 +180,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Journeys, id)).await;
     let results = Box::pin(PageResults::load(context, "journey", id)).await;
     let period = PeriodFigures::load(context, ListKind::Journeys).await;
+    let trend = Box::pin(crate::results::trend::section(context, "journey", id)).await;
     let hold = if context.may(Right::Hold) { pauses::journey_hold(context, id) } else { None };
 
     let body = html! {
@@ -196,6 +197,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
             @let note = html! { @if withheld > 0 { a href="#t-messages" { (format_count(withheld)) " withheld since it began" } } };
             (figures.tiles(context, playbook.journey_goal(&journey).as_ref(), note, None))
         }
+        (trend)
         div.journey.wide[!form.has("do")] {
             div.card.canvas role="group" aria-label="Steps" tabindex="0" data-load=[&counts_url] {
                 @if let Some(url) = &counts_url { p.note { a href=(url) { "Count the customers at each step" } } }

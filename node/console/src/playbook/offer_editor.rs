@@ -5,7 +5,7 @@
 use super::change::{self, Change};
 use super::composer::languages::{self, Location, TranslatedMessage};
 use super::composer::placeholders;
-use super::control_group::{ControlGroup, FIELD_BEFORE};
+use super::control_group::{self, FIELD_BEFORE};
 use super::edit::{apply_rule, rule_field};
 use super::inputs::{Input, Kind, placement_label};
 use super::offer_settings::{self, Group};
@@ -17,6 +17,7 @@ use crate::page_context::{IdPath, PageContext};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
+use engine::measurement::own_control::ControlGroup;
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
@@ -71,8 +72,11 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
         let name = form.text("title");
         let summary = format!("{verb} offer {}", if name.is_empty() { editor.id.as_str() } else { name });
         let mut edits = vec![editor.edit(&form)];
-        if editor.is_new || ControlGroup::is_changed(&form) {
-            edits.extend(ControlGroup::Offer(&editor.id).edit(&context, editor.playbook, &form).await?);
+        if editor.is_new || control_group::is_changed(&form) {
+            edits.extend(
+                control_group::edit(ControlGroup::Offer(&editor.id), &context, editor.playbook, &form)
+                    .await?,
+            );
         }
         if form.is_valid() {
             match change::submit(
@@ -138,7 +142,7 @@ impl<'a> Editor<'a> {
                 form.set("valid.to", "");
             }
             if !is_partner {
-                ControlGroup::Offer(id).prefill(playbook, form);
+                control_group::prefill(ControlGroup::Offer(id), playbook, form);
             }
             for channel in &offer_channels(playbook, &item) {
                 form.add("channels", channel);
@@ -329,7 +333,7 @@ impl<'a> Editor<'a> {
                         @if !self.is_partner {
                             (ui::card("Control group", html! {
                                 div.fields {
-                                    (ControlGroup::field(form, control_hint)) div {}
+                                    (control_group::field(form, control_hint)) div {}
                                 }
                             }))
                             (ui::card("More settings", html! { @for group in &self.setting_groups {

@@ -1,7 +1,6 @@
 //! The list of offers, and an offer's page. Both read the compiled playbook, so they are fast with any number of offers.
 
 use super::catalogues;
-use super::control_group::ControlGroup;
 use super::inputs::{language_name, placement_label};
 use super::offer_selection::{self, ARCHIVED, Selection, status};
 use super::{active_playbook, edit, message, offer_path, partner};
@@ -13,11 +12,12 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::results::counted::Figures;
 use crate::results::goal::{ListResults, PERIOD_NOTE, PageResults};
-use crate::results::recent::{ListKind, PeriodFigures};
+use crate::results::recent::{ListKind, PeriodFigures, SalesChanges};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
+use engine::measurement::own_control::ControlGroup;
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::time::Time;
@@ -37,6 +37,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     }
     context.require(Right::SeePlaybooks)?;
     let period = PeriodFigures::load(&context, ListKind::Offers).await;
+    let changes = SalesChanges::load(&context, &period).await;
     let playbook = context.formatter.playbook();
     let query = context.query();
     let selection = Selection::new(&query);
@@ -68,6 +69,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
             totals.map_or_else(Cell::none, |totals| Cell::count(totals.reached))
         });
         table = list_results.columns(table, &context, |(offer, _)| &offer.id, |(_, totals)| totals.copied());
+        table = table.column("Change in accepted", |(offer, _)| changes.cell(&offer.id));
     }
     table = table.export_column("ID", |(offer, _)| Cell::text(&offer.id));
     if may_edit {
@@ -147,6 +149,8 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     let state = status(offer, Some(playbook), (context.core.clock)());
     let period = PeriodFigures::load(context, ListKind::Offers).await;
     let page_results = Box::pin(PageResults::load(context, "offer", id)).await;
+    let trend = Box::pin(results::trend::section(context, "offer", id)).await;
+    let has_responses = period.get(id).is_some_and(|figures| figures.accepted > 0);
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;
     let messages = match offer.kind {
         OfferKind::Nothing => html! { p.quiet { "This offer stands for silence, and has no messages." } },
@@ -179,6 +183,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         @if let Some(figures) = period.get(id) {
             (figures.tiles(context, Some(&playbook.offer_goal(offer)), pluralize(figures.reached, "impression") + " in all channels", None))
         }
+        (trend)
         div.columns {
             div {
                 (ui::card("Messages", html! {
@@ -195,13 +200,13 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
                 }
                 (page_results.details)
             }
-            div { (details(context, playbook, offer)) (discovery::offer_card(context, offer)) (used_by_card) }
+            div { (details(context, playbook, offer, has_responses)) (discovery::offer_card(context, offer)) (used_by_card) }
         }
     };
     Ok(context.page(&offer.title, MenuItem::Offers, &body))
 }
 
-fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup {
+fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_responses: bool) -> Markup {
     let time_or = |at: Option<_>, fallback: &str| {
         at.map_or_else(|| html! { (fallback) }, |at| context.formatter.timestamp(Time(at)))
     };
@@ -213,7 +218,7 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
         (Some(price), None) => context.formatter.money(price),
         (None, None) => "None".to_owned(),
     };
-    let properties = [
+    let mut properties = vec![
         ("Price", html! { (price) }),
         (
             "Priority",
@@ -222,11 +227,13 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
         ("Starts", time_or(offer.valid.from(), "Open")),
         ("Ends", time_or(offer.valid.to(), "Open")),
         ("Control group", html! { (control.as_deref().unwrap_or("None of its own")) }),
-        ("Expected acceptance", html! { (percent(offer.prior_default)) }),
         ("Purpose", html! { (id_label(&offer.purpose)) }),
         ("Owner", html! { bdi { (id_label(&offer.owner)) } }),
         ("ID", html! { code { (offer.id) } }),
     ];
+    if !has_responses {
+        properties.push(("Expected acceptance", html! { (percent(offer.prior_default)) }));
+    }
     let conditions = [
         ("Eligibility", &offer.eligible),
         ("Applicability", &offer.applicable),

@@ -1,8 +1,8 @@
 //! Home: what was counted and what the programme earned in a calendar period, compared with the previous period.
 
 use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
-use super::period::{CALENDAR, Period, format_day, format_day_range, period_name};
-use super::{activity, money, rate, revenue, signed};
+use super::period::{Period, WITH_WEEKS, format_day, format_day_range, period_name};
+use super::{activity, money, rate, relative_change, revenue, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{format_count, format_decimal, format_number, id_label, pluralize};
@@ -31,7 +31,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     context.require(Right::Report)?;
     let query = context.query();
     let today = context.formatter.now().date();
-    let requested_period = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
+    let requested_period = WITH_WEEKS.iter().copied().find(|key| *key == query.text("period"));
     let mut period = Period::from_key(requested_period.unwrap_or("this-month"), today);
     let mut overview = load(&context, &period).await;
     let has_last_month = overview.as_ref().is_ok_and(|overview| has_data(&overview.previous));
@@ -51,7 +51,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         html! {}
     };
     let attention = super::attention::section(&context).await;
-    let periods = period.links(&context, CALENDAR, &html! {});
+    let periods = period.links(&context, WITH_WEEKS, &html! {});
     let body = match &overview {
         Err(error) => html! { (Header::new("Home")) (periods) (error_notice("The overview", error)) },
         Ok(overview) => {
@@ -152,6 +152,9 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
             (None, _) => {
                 "It takes a universal control group: customers who get no marketing. The playbook has none."
             }
+            (_, None) if overview.current.period.contains("-W") => {
+                "It is measured by month, quarter and year."
+            }
             (_, None) => "No customers were counted both in and outside the control group in this period.",
             _ => lift::no_net_value_reason(context),
         };
@@ -221,10 +224,8 @@ fn comparison(previous: &PeriodAnswer, change: Option<(String, Tone)>, previous_
 fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let current = &overview.current.activity;
     let previous = &overview.previous.activity;
-    let relative = |current: f64, previous: f64| {
-        let percents = (current / previous - 1.0) * 100.0;
-        (previous > 0.0).then(|| (format!("{}\u{a0}%", signed(percents, 0)), Tone::Neutral))
-    };
+    let relative =
+        |current: f64, previous: f64| relative_change(current, previous).map(|text| (text, Tone::Neutral));
     let tile = |label: &str, select: fn(&KpiAnswer) -> u64, note: &str| {
         let change = relative(select(current) as f64, select(previous) as f64);
         let change = comparison(&overview.previous, change, &format_count(select(previous)));
@@ -357,7 +358,9 @@ fn months(context: &PageContext, months: &[ProgrammeAnswer]) -> Markup {
         .column("Month", |month| Cell::markup(&month.period, html! { (period_name(&month.period)) }));
     let churn = |month: &ProgrammeAnswer| {
         let cell = |estimate: EstimateAnswer| {
-            Cell::number(estimate.total.round() + 0.0, format_decimal(estimate.total, 0))
+            let cell = Cell::number(estimate.total.round() + 0.0, format_decimal(estimate.total, 0));
+            let is_decided = Verdict { kind: estimate.verdict, interval: estimate.interval() }.is_decided();
+            if is_decided && month.fair != Some(false) { cell } else { cell.note("Undecided") }
         };
         month.churn_avoided.map_or_else(Cell::none, cell)
     };

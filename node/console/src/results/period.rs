@@ -10,8 +10,11 @@ use node_api::url::encode;
 /// Calendar periods, the only ones for which the whole programme is counted.
 pub(super) const CALENDAR: &[&str] =
     &["this-month", "last-month", "this-quarter", "last-quarter", "this-year"];
+/// The first is the default.
+pub(super) const WITH_WEEKS: &[&str] =
+    &["this-month", "last-month", "this-week", "last-week", "this-quarter", "last-quarter", "this-year"];
 pub(super) const RECENT: &[&str] =
-    &["last-30-days", "last-7-days", "last-90-days", "this-month", "last-month"];
+    &["last-30-days", "last-7-days", "last-90-days", "last-week", "this-month", "last-month"];
 pub(super) const LIFETIME: &[&str] =
     &["all-time", "last-30-days", "last-90-days", "this-month", "last-month"];
 
@@ -47,6 +50,11 @@ impl Period {
             [_, days, "days"] => {
                 (today.saturating_sub((days.parse().unwrap_or(1_i32) - 1).days()), today, None)
             }
+            [qualifier, "week"] => {
+                let monday = today.saturating_sub(today.weekday().to_monday_zero_offset().days());
+                let first = if qualifier == "last" { monday.saturating_sub(1.week()) } else { monday };
+                (first, today.min(first.saturating_add(6.days())), Some(first.strftime("%G-W%V").to_string()))
+            }
             [qualifier, unit @ ("month" | "quarter" | "year")] => {
                 let months: i8 = if unit == "month" {
                     1
@@ -78,6 +86,24 @@ impl Period {
             calendar,
             ..Period::default()
         }
+    }
+
+    /// As many days before those from `from` to `to`. A week or a month is compared with the same days of the one before.
+    pub fn previous(&self, [from, to]: [&str; 2]) -> Option<Period> {
+        let (first, last) = (from.parse::<Date>().ok()?, to.parse::<Date>().ok()?);
+        let length = last - first;
+        let shift = match self.key.rsplit('-').next() {
+            Some("week") => 1.week(),
+            Some("month") => 1.month(),
+            Some("quarter") => 3.months(),
+            Some("year") => 1.year(),
+            _ => (length.get_days() + 1).days(),
+        };
+
+        let (start, latest) = (first.saturating_sub(shift), first.saturating_sub(1.day()));
+        let is_complete = last.saturating_add(1.day()) == first.saturating_add(shift);
+        let end = if is_complete { latest } else { latest.min(start.saturating_add(length)) };
+        Some(Period { from: Some(start.to_string()), to: Some(end.to_string()), ..Period::default() })
     }
 
     /// The selected period as a query string, for links to other reports.
@@ -123,8 +149,11 @@ impl Period {
     }
 }
 
-/// Formats the API's name of a period as `March 2026`, `Q1 2026` or `2026`.
+/// Formats the API's name of a period as `Week 9 of 2026`, `March 2026`, `Q1 2026` or `2026`.
 pub(super) fn period_name(period: &str) -> String {
+    if let Some((year, week)) = period.split_once("-W") {
+        return format!("Week {} of {year}", week.trim_start_matches('0'));
+    }
     match period.split_once("-Q") {
         Some((year, quarter)) => format!("Q{quarter} {year}"),
         None => format!("{period}-01")
@@ -159,11 +188,26 @@ mod tests {
             ("last-quarter", "2025-10-01 2025-12-31 2025-Q4"),
             ("this-year", "2026-01-01 2026-01-09 2026"),
             ("last-30-days", "2025-12-11 2026-01-09 "),
+            ("last-week", "2025-12-29 2026-01-04 2026-W01"),
+            ("this-week", "2026-01-05 2026-01-09 2026-W02"),
             ("all-time", "  "),
         ] {
             let Period { from, to, calendar, .. } = Period::from_key(key, date(2026, 1, 9));
             assert_eq!([from, to, calendar].map(Option::unwrap_or_default).join(" "), expected, "{key}");
         }
         assert_eq!(["2026-03", "2026-Q1", "2026"].map(period_name), ["March 2026", "Q1 2026", "2026"]);
+    }
+
+    #[test]
+    fn every_period_has_a_previous_one() {
+        for (key, days, expected) in [
+            ("", ["2026-03-10", "2026-03-12"], "2026-03-07 2026-03-09"),
+            ("this-week", ["2026-03-09", "2026-03-10"], "2026-03-02 2026-03-03"),
+            ("this-month", ["2026-03-01", "2026-03-30"], "2026-02-01 2026-02-28"),
+            ("last-month", ["2026-02-01", "2026-02-28"], "2026-01-01 2026-01-31"),
+        ] {
+            let Period { from, to, .. } = Period { key, ..Period::default() }.previous(days).unwrap();
+            assert_eq!([from, to].map(Option::unwrap).join(" "), expected, "{key}");
+        }
     }
 }

@@ -2,14 +2,15 @@
 
 use super::counted::Figures;
 use super::period::{Period, RECENT};
-use super::{load_kpis, load_report};
+use super::{load_kpis, load_previous, load_report, relative_change, signed};
 use crate::api_client::ApiError;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
+use crate::table::Cell;
 use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::ResultsAnswer;
+use node_api::report::{KpisAnswer, ResultsAnswer};
 use node_web::access::rights::Right;
 use std::collections::BTreeMap;
 
@@ -34,6 +35,44 @@ pub struct PeriodFigures {
     /// The period as a query string, for links to items.
     pub query: String,
     pub is_loaded: bool,
+    /// The period, and what was loaded for it.
+    source: Option<(Period, KpisAnswer)>,
+}
+
+/// Each offer's acceptances in a period and in the one before.
+#[derive(Default)]
+pub struct SalesChanges {
+    /// `None` for an offer that lacks some days.
+    sales: BTreeMap<String, Option<[u64; 2]>>,
+}
+
+impl SalesChanges {
+    pub async fn load(context: &PageContext, offers: &PeriodFigures) -> Self {
+        let Some((period, current)) = &offers.source else { return SalesChanges::default() };
+        let Some(previous) = load_previous(context, None, period, current).await else {
+            return SalesChanges::default();
+        };
+
+        let mut sales = BTreeMap::<String, Option<[u64; 2]>>::new();
+        for (index, kpis) in [&previous, current].into_iter().enumerate() {
+            for row in &kpis.items {
+                let counts = sales.entry(row.id.clone()).or_insert(Some([0, 0]));
+                *counts = counts.filter(|_| !row.is_partial);
+                counts.iter_mut().for_each(|counts| counts[index] = row.accepted);
+            }
+        }
+        SalesChanges { sales }
+    }
+
+    pub fn cell(&self, id: &str) -> Cell {
+        let Some([before, now]) = self.sales.get(id).copied().flatten().filter(|counts| *counts != [0, 0])
+        else {
+            return Cell::none();
+        };
+        let difference = now as f64 - before as f64;
+        Cell::number(difference, signed(difference, 0))
+            .note(relative_change(now as f64, before as f64).unwrap_or_default())
+    }
 }
 
 impl PeriodFigures {
@@ -63,7 +102,13 @@ impl PeriodFigures {
             (period.picker(context, RECENT))
             @if let Err(error) = &kpis { (error_notice("The figures", error)) }
         };
-        PeriodFigures { figures, picker, query: Period::query(context), is_loaded: kpis.is_ok() }
+        PeriodFigures {
+            figures,
+            picker,
+            query: Period::query(context),
+            is_loaded: kpis.is_ok(),
+            source: kpis.ok().map(|kpis| (period, kpis)),
+        }
     }
 
     /// An item's figures, which are 0 without activity. `None` if they could not be loaded.

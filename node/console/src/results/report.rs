@@ -2,9 +2,9 @@
 
 use super::counted::Figures;
 use super::lift::{self, Lift};
-use super::period::{CALENDAR, LIFETIME, Period, format_day_range};
+use super::period::{LIFETIME, Period, WITH_WEEKS, format_day_range};
 use super::uplift::Uplift;
-use super::{activity, goal, load_kpis, load_report, reports_header};
+use super::{activity, goal, load_kpis, load_previous, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize, id_label, pluralize};
@@ -17,10 +17,9 @@ use engine::state::measurement::results::OPTIMISED;
 use futures_util::future::join3;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::{Caveat, GoalKind, GroupAnswer, ResultsAnswer};
+use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use playbook::goals::Goal;
 
 const SHARED_CONTROL_WARNING: &str = "This control group also lacks other marketing, so the differences are not the effect of this \
                                       item alone, and must not be added up over items.";
@@ -29,7 +28,7 @@ const SHARED_CONTROL_WARNING: &str = "This control group also lacks other market
 pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let query = context.query();
-    let period = Period::from_query(&context, CALENDAR);
+    let period = Period::from_query(&context, WITH_WEEKS);
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
     let group_by = if segment.is_some() { "segment" } else { "channel" };
     let (report, days, breakdown) = join3(
@@ -38,12 +37,16 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
         load_kpis(&context, &period, group_by),
     )
     .await;
+    let previous = match &days {
+        Ok(days) if segment.is_none() => load_previous(&context, None, &period, days).await,
+        _ => None,
+    };
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     let mut choices = vec![(String::new(), "All customers".to_owned())];
     choices.extend(declared.map(|segment| (segment.id.to_string(), segment_name(&context, &segment.id))));
     let body = html! {
         (reports_header(&context, "Programme"))
-        (period.picker(&context, CALENDAR))
+        (period.picker(&context, WITH_WEEKS))
         @if choices.len() > 1 {
             form.report-filters data-auto {
                 @for name in ["period", "from", "to"] {
@@ -60,6 +63,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                 @if let Some(figures) = row.map(Figures::from_kpis) {
                     (figures.tiles(&context, None, pluralize(figures.reached, "impression") + " in all channels", None))
                 }
+                @if let Some(previous) = &previous { (super::trend::comparison(&days, previous)) }
                 @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
                 @if let Some(segment) = segment {
                     @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
@@ -87,7 +91,12 @@ pub(super) async fn programme_report(
 ) -> Result<Option<ResultsAnswer>, ApiError> {
     let mut holdouts = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
     let Some(holdout) = holdouts.find(|holdout| holdout.matches.is_none()) else { return Ok(None) };
-    load_report(context, "experiment", &holdout.id, period).await.map(Some)
+    // No calendar period contains days of two years, and the report would cover all time.
+    let year = |day: &Option<String>| day.as_ref().and_then(|day| day.get(..4)).map(str::to_owned);
+    let from =
+        if period.to.is_none() || year(&period.from) == year(&period.to) { &period.from } else { &period.to };
+    let period = Period { from: from.clone(), ..period.clone() };
+    load_report(context, "experiment", &holdout.id, &period).await.map(Some)
 }
 
 /// The days of the programme's report: a whole calendar period, whichever days were requested.
@@ -152,7 +161,6 @@ pub(super) async fn show(
         "Report of the {}. Customers count on the day on which it first reached them.",
         humanize(&kind)
     );
-    let lifetime = run.filter(|run| period.key == "all-time" && !run.legacy).map(|run| run.messages);
     let body = html! {
         (Header::new(&title).back_to(menu_item).description(description))
         (period.picker(&context, LIFETIME))
@@ -162,9 +170,6 @@ pub(super) async fn show(
                 @let report = &uplift.report;
                 (caveats(report))
                 (goal::headline(&context, uplift, &html! {}))
-                @let figures = lifetime.as_ref().map_or_else(|| Figures::from_report(report), Figures::from_messages);
-                @let accepted = report.goal.as_ref().filter(|goal| goal.kind == GoalKind::Accepted).map(|_| &Goal::Accepted);
-                (figures.tiles(&context, accepted, "", None))
                 (uplift.section(&context))
                 (groups(&context, report, "Group"))
                 (comparisons(&context, uplift))

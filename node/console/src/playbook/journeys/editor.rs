@@ -14,10 +14,11 @@ use crate::layout::MenuItem;
 use crate::page_context::{IdPath, PageContext};
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::placeholders;
-use crate::playbook::control_group::{self, ControlGroup};
+use crate::playbook::control_group;
 use crate::playbook::{active_playbook, inputs, journey_path, message, working_draft};
 use crate::ui::Header;
 use actix_web::{HttpResponse, web};
+use engine::measurement::own_control::ControlGroup;
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
@@ -49,10 +50,10 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let mut form = Form::default();
     if let Some(id) = &editor.id {
         editor.item = change::item(&context, None, "journeys", id).await?;
-        ControlGroup::Journey(id).prefill(editor.playbook, &mut form);
+        control_group::prefill(ControlGroup::Journey(id), editor.playbook, &mut form);
     } else if query.has("from") {
         editor.item = change::item(&context, None, "journeys", query.text("from")).await?;
-        ControlGroup::Journey(query.text("from")).prefill(editor.playbook, &mut form);
+        control_group::prefill(ControlGroup::Journey(query.text("from")), editor.playbook, &mut form);
         form.set("name", format!("Copy of {}", name(&editor.item["id"])));
         ["id", "archived", "migrate"]
             .into_iter()
@@ -191,8 +192,10 @@ impl<'a> Editor<'a> {
         }
         let id = self.id(form);
         let mut control_edit = None;
-        if self.id.is_none() || ControlGroup::is_changed(form) {
-            control_edit = ControlGroup::Journey(&id).edit(self.context, self.playbook, next_form).await?;
+        if self.id.is_none() || control_group::is_changed(form) {
+            control_edit =
+                control_group::edit(ControlGroup::Journey(&id), self.context, self.playbook, next_form)
+                    .await?;
         }
         if next_form.error(control_group::FIELD).is_some() {
             "entry".clone_into(&mut self.panel);
@@ -278,7 +281,7 @@ impl<'a> Editor<'a> {
             (Some(fields), _) => fields.render(
                 &form,
                 &html! { @if shows_name_field { (form.field("name", "Journey name").text()) } },
-                &html! { @if shows_entry { (ControlGroup::field(&form, control_hint)) } },
+                &html! { @if shows_entry { (control_group::field(&form, control_hint)) } },
             ),
             (_, Some(dry_run)) => ("Dry run".to_owned(), dry_run.render(&form)),
             _ => ("Add a step".to_owned(), self.step_picker(&form)),
