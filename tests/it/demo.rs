@@ -90,7 +90,8 @@ fn the_whole_demo_measures_the_true_effect() {
     learning::check_learning(&demo);
     check_operations(&demo);
     check_reports(&demo.client);
-    assert_eq!(check_tour(&demo, &BASIC_STOPS).len(), 6);
+    assert_eq!(check_tour(&demo, &BASIC_STOPS).len(), 7);
+    assert!(demo.output.contains("campaign earbuds-for-loyal-customers: it has lost EUR"), "{}", demo.output);
     for gap in ["reached nobody", "declined 0."] {
         assert!(!demo.output.contains(gap), "{}", demo.output);
     }
@@ -118,14 +119,18 @@ fn the_whole_demo_measures_the_true_effect() {
     assert_eq!(report("experiment/insurance-first").as_array().unwrap().len(), 2);
 }
 
-/// Only the orders that the simulation declines fail, and nothing needs attention.
+/// Only the orders that the simulation declines fail, and only falls and losses need attention.
 fn check_operations(demo: &Demo) {
     let line = demo.output.lines().find(|line| line.starts_with("It placed")).expect(&demo.output);
     let numbers = line.split(' ').filter_map(|word| word.replace([',', '.'], "").parse::<u64>().ok());
     let [placed, failed, declined] = Vec::from_iter(numbers)[..] else { panic!("{line}") };
     assert!(placed > 0 && failed == declined, "{line}");
     assert!(!demo.output.contains("refused") && !demo.output.contains("warning:"), "{}", demo.output);
-    assert_eq!(demo.client.get("/v1/attention").ok()["items"], json!([]));
+    let items = demo.client.get("/v1/attention").ok()["items"].take();
+    assert!(
+        items.as_array().unwrap().iter().all(|item| item["reason"] == "fell" || item["reason"] == "worse"),
+        "{items}"
+    );
 }
 
 /// Both groups of the universal holdout together have every customer, purchase and cancellation of the simulation.

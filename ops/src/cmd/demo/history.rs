@@ -38,6 +38,8 @@ const BATCH_SIZE: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The experiment that runs only in the last days of the history.
 const SECOND_TEST: &str = "insurance-first";
+/// A fall in the last week needs four ordinary weeks before it.
+const FALL_DAYS_MIN: u32 = 42;
 const OWN_HOLD_REASON: &str = "starts later";
 
 /// A simulation and the node that it drives.
@@ -154,6 +156,12 @@ impl History<'_> {
         if day == self.world.day_at(88) && self.has_hold(|hold| &*hold.reason == OWN_HOLD_REASON) {
             // A visitor may have been faster.
             let _ = self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"));
+        }
+        if self.world.days >= FALL_DAYS_MIN && day + 7 == self.world.days {
+            self.wait_for_jobs(living)?;
+            if let Err(error) = playbook::lower_a_priority(self.client) {
+                self.warn(&format!("a priority was not lowered: {}", Failure::from(error)));
+            }
         }
         let has_price_rise = day == self.world.day_at(45);
         self.for_each_batch(living, day, &|player, batch| {

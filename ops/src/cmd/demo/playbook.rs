@@ -9,7 +9,9 @@ use crate::error::Failure;
 use compiler::compile::compile;
 use node_api::draft::DraftEdit;
 use node_api::playbook::PlaybookUpload;
-use node_api::playbook_edit::{ItemAnswer, ItemEdit};
+use node_api::playbook_edit::{ItemAnswer, ItemEdit, PlaybookEdit};
+use node_api::report::KpisAnswer;
+use node_api::url::encode;
 use node_api::voucher::VoucherCodes;
 use node_playbooks::recipes::{RECIPES, SHARED};
 use playbook::{Dictionary, Playbook};
@@ -19,6 +21,8 @@ use std::net::SocketAddr;
 /// The voucher pool of the recipe `nearby-coupon`, and the most codes that one request takes.
 const VOUCHER_POOL: &str = "shop-coupons";
 const CODES_MAX: u32 = 50_000;
+/// The summary of the publication that causes a fall.
+pub const LOWER_PRIORITY: &str = "Make room for other offers";
 /// The steps that a visitor with the phone would otherwise wait for.
 const SHORTENED_WAITS: [&str; 3] = ["first-week", "after-warning", "after-arrival"];
 
@@ -39,6 +43,33 @@ pub fn add_voucher_codes(client: &Client, world: &World) -> Result<(), CallError
     client
         .post::<IgnoredAny>(&format!("/v1/vouchers/{VOUCHER_POOL}/codes"), &VoucherCodes { codes })
         .map(drop)
+}
+
+/// Lowers the priority of the offer that visitors accept most, so that the tour has a fall to explain.
+pub fn lower_a_priority(client: &Client) -> Result<(), CallError> {
+    let mut rows = client.get::<KpisAnswer>("/v1/kpis?by=offer")?.into_inner().items;
+    rows.retain(|row| row.sent < row.funnel.impressions / 2);
+    rows.sort_by_key(|row| std::cmp::Reverse(row.accepted));
+
+    // The offers of the product table are no items.
+    let read = |id: &str| {
+        client.get::<ItemAnswer>(&format!("/v1/playbooks/active/items/offers/{}", encode(id))).ok()
+    };
+    let items = rows.iter().filter_map(|row| Some((&row.id, read(&row.id)?.into_inner().item)));
+    let mut visible = items.filter(|(id, item)| {
+        *id != "family-tv" && item["journey_only"].is_null() && item["trigger"].is_null()
+    });
+    let Some((id, mut offer)) = visible.next() else { return Ok(()) };
+
+    offer["lever"] = (-80).into();
+    let edit = PlaybookEdit {
+        edits: vec![ItemEdit::replace("offers", id, offer)],
+        began_from: None,
+        summary: Some(LOWER_PRIORITY.to_owned()),
+        activate: true,
+        accept_breaks: false,
+    };
+    client.clone().for_playbooks().post::<IgnoredAny>("/v1/playbooks/edits", &edit).map(drop)
 }
 
 /// Submits a draft, which waits for review whatever else is published.

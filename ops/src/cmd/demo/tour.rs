@@ -5,12 +5,15 @@
 
 mod examples;
 
+use super::playbook::LOWER_PRIORITY;
 use super::saved::write_json;
 use super::truth::{Effect, Findings};
 use crate::client::Client;
 use crate::error::{Failure, file_failure};
 use crate::output::format_count;
 use node::embedding::{NoteRow, NoteTable, PageNote, Tour, TourStop};
+use node_api::attention::AttentionAnswer;
+use node_api::report::KpisAnswer;
 use node_api::url::encode;
 use playbook::Playbook;
 use serde::{Deserialize, Serialize};
@@ -68,7 +71,7 @@ pub fn build(
         customer_stop("A personal price plan", text, id, "")
     });
 
-    let stops = [phone, offers, channels, segment, kpi_stop(playbook), plan, uplift];
+    let stops = [phone, offers, channels, segment, kpi_stop(playbook), plan, uplift, fall_stop(client)?];
     Ok(Tour { stops: stops.into_iter().flatten().collect(), notes })
 }
 
@@ -105,6 +108,21 @@ fn kpi_stop(playbook: &Playbook) -> Option<TourStop> {
     let text = "One setting decides what all offers are ranked by. Press “See what would change” to try the other KPI on these customers.";
 
     Some(stop("The KPI switch", text, format!("/console/settings/strategy?kpi={}", encode(kpi))))
+}
+
+/// The fall that the history's last publication has caused, while it needs attention.
+fn fall_stop(client: &Client) -> Result<Option<TourStop>, Failure> {
+    for item in &client.get::<AttentionAnswer>("/v1/attention")?.items {
+        let (Some(fall), "offer") = (&item.fall, &*item.kind) else { continue };
+        let kpis = client.get::<KpisAnswer>(&format!("/v1/kpis?of=offer:{}", encode(&item.id)))?;
+
+        if kpis.changes.iter().any(|change| change.description == LOWER_PRIORITY) {
+            let text = "This offer fell last week. Press “Why?”, and Rapport replays its decisions to find the change that did it.";
+            let link = format!("/console/offers/id/{}?from={}&to={}", encode(&item.id), fall.from, fall.to);
+            return Ok(Some(stop("What moved, and why", text, link)));
+        }
+    }
+    Ok(None)
 }
 
 fn uplift_stop(findings: &Findings) -> Option<TourStop> {
