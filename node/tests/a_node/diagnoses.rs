@@ -179,8 +179,11 @@ mod slow {
         shop.trade(7, VISITS, 0.5);
 
         shop.visit(0, 0.0);
-        let _ = shop.setup.cluster.catch_up_within(Duration::from_secs(5));
-        let refused = until("the fall is posted", || shop.chat.received().pop());
+        let refused = until("the fall is posted", || {
+            // The job fails while the chat does.
+            let _ = shop.setup.cluster.catch_up_within(Duration::from_secs(5));
+            shop.chat.received().pop()
+        });
         shop.chat.set_response(GatewayResponse::Status(200));
         shop.setup.restart(0);
         until("the node is ready", || (shop.setup.client().get("/readyz").status == 200).then_some(()));

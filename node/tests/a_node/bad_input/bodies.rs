@@ -659,7 +659,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "POST",
             "/v1/diagnoses".into(),
             json!({"offer": "data-xl", "from": "2026-01-01", "to": "2026-01-07"}),
-            &["to"],
+            &["from", "to"],
         ),
         object("beginWhatIf", "POST", "/v1/what-ifs".into(), json!({"edits": edits}), &[]),
         object(

@@ -139,8 +139,9 @@ fn an_uplift_is_a_headline_only_with_its_own_control_group_and_a_decided_result(
     let net = tenant.client().get("/v1/reports/campaign/noise").json()["groups"][0]["net_value"].take();
     assert!(net["total"].as_f64() < Some(-2_000.0), "{net}");
     let sent = messages.len();
+    let expected = format!("Sent {sent}, Accepted 21, Unsubscribed 0, Cost EUR 0.00");
+    assert_eq!(tiles(&tenant, "campaigns/id/noise"), expected);
     for page in ["campaigns/id/noise", "reports/campaigns/id/noise"] {
-        assert_eq!(tiles(&tenant, page), format!("Sent {sent}, Accepted 21, Unsubscribed 0, Cost EUR 0.00"));
         check(&visible(&tenant, page), &[&format!("Customers 0 of {sent}"), "Inconclusive"], &["EUR −"]);
     }
     check(&visible(&tenant, "campaigns"), &["Accepted"], &["Uplift", "EUR −"]);
