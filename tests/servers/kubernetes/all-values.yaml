@@ -21,6 +21,7 @@ secrets:
   channels: channels
   channelClient: gateways
   oidc: sign-on
+  attention: chat
   journalKey: journal
   journalOldKeys: journal
 journal: {enabled: true, class: nfs}

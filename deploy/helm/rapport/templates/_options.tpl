@@ -8,13 +8,14 @@ channelClient: {channel_tls_certificate: /channel-client/tls.crt, channel_tls_ke
 scyllaTls: {scylla_tls_authority: /scylla-tls/ca.crt}
 scyllaClient: {scylla_tls_certificate: /scylla-client/tls.crt, scylla_tls_key: /scylla-client/tls.key}
 oidc: {oidc_client_secret_file: /oidc/client-secret}
+attention: {attention_webhook_file: /attention/url}
 journalKey: {journal_key_file: /journal-key/key}
 journalOldKeys: {journal_old_keys_file: /journal-old-keys/keys}
 {{- end }}
 
 {{- /* The secrets in a map of options, as JSON. They go into a Secret instead of the pod spec. */ -}}
 {{- define "rapport.inline-secrets" -}}
-{{ pick (. | default dict) "journal_key" "journal_old_keys" "oidc_client_secret" "scylla_password" "scylla_bulk_password" | toJson }}
+{{ pick (. | default dict) "attention_webhook" "journal_key" "journal_old_keys" "oidc_client_secret" "scylla_password" "scylla_bulk_password" | toJson }}
 {{- end }}
 
 {{- /* An option as the text of its variable. */ -}}
