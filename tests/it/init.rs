@@ -168,7 +168,7 @@ fn the_printed_command_follows_an_edited_mapping_and_loses_no_edit() {
     let home = tempfile::tempdir().unwrap();
     let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap();
     let edit = |name: &str, from: &str, to: &str| {
-        fs::write(home.path().join(name), read(name).replace(from, to)).unwrap()
+        fs::write(home.path().join(name), read(name).replace(from, to)).unwrap();
     };
     let run = |script: &str| {
         let output = shell_with(&binary::path(), home.path(), script).output().unwrap();

@@ -32,7 +32,7 @@ fn a_corrected_setup_reads_the_next_files_and_their_refunds() {
     let buyers =
         Vec::from_iter((0..CUSTOMERS).filter(|n| n % 5 == 0 || n % 2 == 0 && recipients.contains(n)));
     let orders = |returns: bool| {
-        let state = |n: &u32| if returns && n % 3 == 0 { "weg" } else { "da" };
+        let state = |n: &u32| if returns && n.is_multiple_of(3) { "weg" } else { "da" };
         buyers.iter().fold(ORDERS_HEADER.to_owned(), |text, n| {
             text + &format!("K-{n};pass;{today};2;4,50;{}\n", state(n))
         })

@@ -57,7 +57,7 @@ fn check_subject(demo: &Demo, title: &str, page: &str) {
             assert_eq!(page.contains("” loses money"), page.contains("Loses money"), "{page}");
         }
         "What moved, and why" => {
-            assert!(page.contains("Make room for other offers") && page.contains("Why?"), "{page}")
+            assert!(page.contains("Make room for other offers") && page.contains("Why?"), "{page}");
         }
         _ => panic!("no check for the stop {title}"),
     }
