@@ -92,6 +92,8 @@ pub struct BreaksAnswer {
 
 /// The code of a [`Breakage`] that restarts the counts of an experiment.
 pub const NEW_PHASE: &str = "new_phase";
+/// The code for an offer that gains a value in the active KPI, and so can be made.
+pub const OFFER_STARTS: &str = "offer_starts";
 /// The code of an edit that invalidates part of what a model has learned.
 pub const DISTURBS_MODEL: &str = "disturbs_model";
 

@@ -10,7 +10,8 @@ use crate::{audience, campaigns, results};
 use maud::{Markup, html};
 use node_api::causes::by_cause;
 use node_api::uses::{
-    Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery,
+    Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, OFFER_STARTS, UsedSection, UsesAnswer,
+    UsesQuery,
 };
 
 /// The maximum number of references listed for one item.
@@ -55,7 +56,7 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
     let breakages = breakages.iter().filter(|breakage| breakage.code != LARGE_PRICE_CHANGE);
     let (side_effects, breakages): (Vec<_>, Vec<_>) = by_cause(breakages)
         .into_iter()
-        .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL].contains(&&*breakage.code));
+        .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL, OFFER_STARTS].contains(&&*breakage.code));
     html! {
         @for (breakage, others) in side_effects {
             (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) (others) "." }))

@@ -21,6 +21,7 @@ use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
 use node_api::url::{encode, with_query};
+use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_playbooks::PlaybookFiles;
 use node_playbooks::versions::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
@@ -156,7 +157,7 @@ pub(super) async fn save_version(
 
 /// Whether the form was sent for [`submit`], and not by one of the page's own buttons.
 pub(crate) fn is_submitted(form: &Form) -> bool {
-    matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch")
+    matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch" | "forecast")
 }
 
 /// Reviews, submits or publishes a change, depending on the pressed button.
@@ -208,6 +209,15 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
             "Submitted for review. Nothing changes until it is published.",
         ));
     }
+    if action == "forecast" {
+        let request = WhatIfRequest { edits: working_draft::with_edits(context, &edits) };
+        let started: WhatIfAnswer = context.api.post("/v1/what-ifs", &request).await?;
+        return Ok(redirect_to(&format!(
+            "/console/settings/strategy/what-if/{}?for=review",
+            started.what_if
+        )));
+    }
+
     let edit = PlaybookEdit {
         edits,
         began_from: base_id,
@@ -263,6 +273,10 @@ pub(crate) async fn submit_or_fail(
     })
 }
 
+/// The sections whose changes can put another offer first.
+const RANKING_SECTIONS: [&str; 8] =
+    ["offers", "catalogues", "kpi", "context_weights", "learning", "caps", "suppress", "pauses"];
+
 fn review_page(
     context: &PageContext,
     form: &Form,
@@ -297,6 +311,12 @@ fn review_page(
             (advice::warnings(&checked.playbook.warnings, &checked.items))
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
+            @if checked.items.iter().any(|item| RANKING_SECTIONS.contains(&item.section.as_str())) {
+                (ui::card("Effect on the ranking", html! {
+                    p { "A what-if decides for a sample of customers, and replays logged decisions. It opens in a new tab." }
+                    button name="do" value="forecast" formtarget="_blank" formnovalidate { "See what would change" }
+                }))
+            }
             (review::patch(&checked.patch))
             (review::acknowledgement(&checked.items, &checked.playbook.breaks))
             @if launch.is_blocked() { p.bad { (capitalize(launch_check::BLOCKED)) "." } }

@@ -414,7 +414,14 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
         input
     };
     let order = offer_settings::input(playbook, item, "order", "").filter(|_| !playbook.orders.is_empty());
-    fields.into_iter().map(input).chain(order).collect()
+    let mut inputs = Vec::from_iter(fields.into_iter().map(input).chain(order));
+
+    let other_kpis = playbook.kpis.keys().filter(|kpi| **kpi != playbook.kpi);
+    let hint = "Without it, the offer stops if this KPI becomes the active one.";
+    let position = inputs.iter().position(|input| input.path[0] == "value").map_or(0, |index| index + 1);
+    inputs
+        .splice(position..position, other_kpis.map(|kpi| input((&["value", kpi], Kind::Formula, "", hint))));
+    inputs
 }
 
 /// The fields that a publisher sets when approving a partner's offer.

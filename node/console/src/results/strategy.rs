@@ -23,7 +23,7 @@ use node_web::error::Problem;
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const PATH: &str = "/console/settings/strategy";
 /// The maximum number of groups, and of offers, whose levers are listed.
@@ -35,6 +35,8 @@ const OBJECTIVES: [(&str, &str); 2] =
 pub(super) enum StrategyChange<'a> {
     Kpi(&'a str),
     Objective(&'a str),
+    /// A new KPI, with the first offer that has a value in it, and that value.
+    NewKpi(&'a str, &'a str, &'a str),
     /// A group or an offer, and its lever before and after.
     Group(&'a str, [f64; 2]),
     Offer(&'a str, [f64; 2]),
@@ -48,6 +50,7 @@ impl StrategyChange<'_> {
         };
         match self {
             StrategyChange::Kpi(kpi) => format!("Switch the KPI to {}", id_label(kpi)),
+            StrategyChange::NewKpi(kpi, ..) => format!("Add the KPI {}", id_label(kpi)),
             StrategyChange::Objective("incremental") => "Rank by incremental value".to_owned(),
             StrategyChange::Objective(_) => "Rank by expected value".to_owned(),
             StrategyChange::Group(group, before_after) => {
@@ -93,6 +96,13 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
         let setting = match name.split_once('.').unwrap_or((name, "")) {
             ("kpi", "") if *value != *playbook.kpi => StrategyChange::Kpi(value),
             ("objective", "") if value != objective(playbook) => StrategyChange::Objective(value),
+            ("new_kpi", "") if !value.is_empty() => {
+                let offer = form.required("kpi_offer");
+                if !offer.is_empty() && !playbook.declares_offer(offer) {
+                    form.fail("kpi_offer", "Choose an offer of the playbook.");
+                }
+                StrategyChange::NewKpi(value, offer, form.required("kpi_value"))
+            }
             ("group", id) => {
                 StrategyChange::Group(id, lever(name, groups.get(id).copied().unwrap_or_default())?)
             }
@@ -115,7 +125,7 @@ async fn edits(
             StrategyChange::Kpi(_) => ("kpi", "kpi"),
             StrategyChange::Objective(_) => ("learning", "learning"),
             StrategyChange::Group(..) => ("context_weights", "context_weights"),
-            StrategyChange::Offer(id, _) => ("offers", *id),
+            StrategyChange::Offer(id, _) | StrategyChange::NewKpi(_, id, _) => ("offers", *id),
         };
         let mut item = match items.remove(&key) {
             Some(item) => item,
@@ -126,6 +136,7 @@ async fn edits(
         };
         match setting {
             StrategyChange::Kpi(kpi) => item["active"] = json!(kpi),
+            StrategyChange::NewKpi(kpi, _, value) => item["value"][*kpi] = json!(value),
             StrategyChange::Objective(objective) => item["objective"] = json!(objective),
             StrategyChange::Offer(_, [_, lever]) => item["lever"] = json!(lever),
             StrategyChange::Group(group, [old, new]) => {
@@ -229,15 +240,22 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
     let playbook = active_playbook(context)?;
     let levers = group_levers(playbook);
 
-    // Only so many groups fit: those with a lever, and then the largest.
+    // Only so many groups fit: those with a lever, the tenant's own, and then the largest.
     let mut sizes = BTreeMap::<&str, u64>::new();
+    let mut own = BTreeSet::new();
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {
         *sizes.entry(&offer.group).or_default() += 1;
+        own.extend(offer.partner().is_none().then_some(&*offer.group));
     }
     let mut groups = Vec::from_iter(sizes);
-    groups.sort_by_key(|(id, size)| Reverse((levers.contains_key(id), *size)));
+    let is_chosen = |id: &str| {
+        levers.contains_key(id) || form.text("new_group") == id || form.has(&format!("group.{id}"))
+    };
+    groups.sort_by_key(|(id, size)| Reverse((is_chosen(id), own.contains(id), *size)));
+    let mut others = Vec::from_iter(groups.iter().skip(LEVERS_MAX).map(|(id, _)| (*id, id_label(id))));
+    others.sort_unstable();
     groups.truncate(LEVERS_MAX);
-    groups.sort_unstable();
+    groups.sort_by_key(|(id, _)| (!own.contains(id), *id));
 
     // Fields that the form does not have yet show the playbook's values.
     let offers =
@@ -270,6 +288,15 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
             "Expected value is propensity times value. Incremental value is what a contact adds to the outcomes, \
              less its cost; it takes effect once its model has enough data.",
         ).radios(OBJECTIVES))
+        details open[form.has("new_kpi")] {
+            summary { "Add a KPI" }
+            p.hint { "Give one offer a value in it. Once that is published, every offer's editor has a field for it." }
+            div.fields {
+                (form.field("new_kpi", "Name of the new KPI").placeholder("margin").text())
+                (offer_field(playbook, form.field("kpi_offer", "First offer with a value")))
+                (form.field("kpi_value", "That value").text())
+            }
+        }
         @if context.may(Right::Report) { p { a href="/console/reports/learning" { "See what the models have learned" } } }
     };
 
@@ -280,6 +307,12 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
             div.fields.levers { @for (id, size) in &groups {
                 (form.field(&format!("group.{id}"), &id_label(id)).unit("%").placeholder("0").hint(&pluralize(*size, "offer")).number())
             } }
+        }
+        @if !others.is_empty() {
+            div.with-button {
+                (form.field("new_group", "Another group").select([("", String::new())].into_iter().chain(others)))
+                button name="do" value="edit" { "Show its boost" }
+            }
         }
         h3 { "Offers" }
         div.fields.levers { @for (name, _) in form.pairs() { @if let Some(id) = name.strip_prefix("offer.") {

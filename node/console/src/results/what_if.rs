@@ -25,6 +25,8 @@ use std::collections::BTreeMap;
 
 /// Rows of the chart of the offer mix.
 const BARS_MAX: usize = 8;
+/// An offer with fewer first places may lose them all by chance.
+const DECISIONS_MIN: u64 = 10;
 const NOW: &str = "Now";
 const CHANGED: &str = "With the change";
 
@@ -52,19 +54,21 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let page_url = context.request.uri().to_string();
     let actions = html! {
         @if is_running { (context.button(&page_url, "Cancel", "", &[])) }
-        form.actions method="post" action=(PATH) {
+        @if !query.has("for") { form.actions method="post" action=(PATH) {
             (context.form_fields()) (change::base_field(&context, None)) (fields.hidden(&[]))
             button name="do" value="edit" { "Adjust" }
             @if !changes.is_empty() && context.may(Right::Draft) {
                 @if problem.is_some() { button name="do" value="what-if" { "Run again" } }
                 button.primary name="do" value="review" { "Review" }
             }
-        }
+        } }
     };
     let description = html! { @for (_, setting) in &changes { bdi { (setting.describe(&context)) } ". " } "A what-if publishes nothing." };
     let body = html! {
         div #what-if data-refresh=[is_running.then_some(1)] {
-            (Header::new("What would change").back("Strategy", PATH).description(description).actions(actions))
+            @let header = Header::new("What would change");
+            @let header = if query.has("for") { header } else { header.back("Strategy", PATH) };
+            (header.description(description).actions(actions))
             @if let Some(problem) = problem { (ui::notice(Tone::Warn, capitalize(problem))) }
             @if changes.iter().any(|(_, setting)| matches!(setting, StrategyChange::Objective("incremental"))) {
                 (ui::notice(Tone::Info, "The incremental model learns from trials after the objective is published. \
@@ -151,6 +155,7 @@ fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample
         } }
     };
     html! {
+        (surprises(context, response, sample))
         div.figures {
             (ui::figure("Top offer changes", rate(share(sample.changed)), format!("Of {}", pluralize(sample.decisions, "decision"))))
             @for shift in &sample.values {
@@ -167,6 +172,38 @@ fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample
         div.halves { (ui::card("Offer mix", mix)) (ui::card("Backtest", backtest(response))) }
         (offers.render(context))
         (reasons.render(context))
+    }
+}
+
+/// The offers that would no longer come first, and a backtest that contradicts the forecast.
+fn surprises(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
+    let Some(backtest) = &response.backtest else { return html! {} };
+    let ended = backtest.offers.iter().filter(|shift| shift.after == 0 && shift.before >= DECISIONS_MIN);
+    let ended =
+        Vec::from_iter(ended.filter_map(|shift| Some((shift.offer.as_ref()?, shift.before))).take(BARS_MAX));
+
+    let is_worse = |policy: &PolicyAnswer| policy.enough && policy.gain.high < 0.0;
+    let expects_gain = sample.values.iter().any(|shift| shift.after > shift.before)
+        || sample.acceptance.after > sample.acceptance.before;
+    let disagrees = expects_gain && backtest.acceptance.iter().chain(&backtest.value).any(is_worse);
+
+    html! {
+        @if !ended.is_empty() {
+            (ui::notice(Tone::Warn, html! {
+                strong { "These offers would no longer come first in any replayed decision:" }
+                ul { @for (offer, count) in ended { li { bdi { (context.formatter.offer(offer)) } ", now in " (pluralize(count, "decision")) } } }
+            }))
+        }
+        @if disagrees {
+            (ui::notice(Tone::Warn, html! {
+                strong { "The forecast shows a gain, and the backtest a loss. " }
+                @if sample.acceptance.after < sample.acceptance.before && !backtest.value.iter().any(is_worse) {
+                    "Both agree that fewer customers would accept. The gain assumes that each acceptance is worth more."
+                } @else {
+                    "The forecast trusts the models for all customers. The backtest counts the real responses of those who came, so prefer it."
+                }
+            }))
+        }
     }
 }
 

@@ -20,7 +20,7 @@ use compiler::edition::Edition;
 use learning::active::PlaybookState;
 use learning::definitions::{Definition, DefinitionKey};
 use node_api::limits::elide_middle;
-use node_api::uses::{Breakage, ItemUser};
+use node_api::uses::{Breakage, ItemUser, OFFER_STARTS};
 use node_web::error::Problem;
 use node_web::{Core, dependents, sample};
 use playbook::availability::OfferUse;
@@ -30,6 +30,8 @@ use playbook::{Journey, Name, Playbook, Timestamp};
 use std::sync::Arc;
 use tracing::warn;
 
+/// Of the offers that stop, and of those that start. The last one stands for the rest.
+const VALUE_CHANGES_MAX: usize = 20;
 const WORTHLESS: &str = "has no value in the active KPI, so it is never made; give it a value above 0";
 
 /// A version that may become active.
@@ -114,6 +116,7 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
 
+        breakages.extend(value_changes(&active, &next, now));
         breakages.extend(large_changes(&active, &next));
         breakages.extend(new_phases(&phases, &active, &next, now));
         breakages.extend(interactions.iter().flat_map(|table| model_warnings(table, &active, &next)));
@@ -159,6 +162,29 @@ async fn sample_changes(
         }
     }
     Ok(changes)
+}
+
+/// The offers that stop or start by their value, which a switch of the KPI does without touching them. The tenant's own come first.
+fn value_changes(active: &Playbook, next: &Playbook, now: Timestamp) -> Vec<Breakage> {
+    let mut changed = Vec::from_iter(next.offers.iter().filter(|offer| {
+        offer.valid.to().is_none_or(|end| now < end)
+            && active.offer(&offer.id).is_some_and(|before| before.is_worthless() != offer.is_worthless())
+    }));
+    changed.sort_by_key(|offer| (offer.partner().is_some(), offer.catalogue().is_some()));
+
+    let mut breakages = Vec::new();
+    for (stops, code, verb) in
+        [(true, "offer_stops", "stops, because it has no"), (false, OFFER_STARTS, "starts, because it has a")]
+    {
+        let offers = Vec::from_iter(changed.iter().filter(|offer| offer.is_worthless() == stops));
+        for (offer, count) in offers.iter().zip(1..=VALUE_CHANGES_MAX) {
+            let more = Some(offers.len() - count).filter(|more| *more > 0 && count == VALUE_CHANGES_MAX);
+            let rest = more.map(|more| format!("; so do {more} more offers")).unwrap_or_default();
+            let text = format!("{} {verb} value in the KPI {}{rest}", offer.id, next.kpi);
+            breakages.push(ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(code, text));
+        }
+    }
+    breakages
 }
 
 fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Vec<Breakage> {
