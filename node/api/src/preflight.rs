@@ -34,6 +34,9 @@ pub struct PreflightQuestion {
     /// Fail when decisions take longer than this on average, in microseconds.
     #[serde(default, deserialize_with = "strict::integer")]
     pub decision_us_max: Option<u64>,
+    /// Look for disparities by this tag; default: by the tags that models may not use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compare_by: Option<Name>,
 }
 
 impl HasPlaybookFiles for PreflightQuestion {

@@ -8,6 +8,7 @@ pub mod uplift;
 mod activity;
 mod attention;
 mod experiments;
+mod fairness;
 mod home;
 mod learning;
 mod lift;
@@ -36,13 +37,15 @@ use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
 use period::Period;
 
-const TABS: [&str; 3] = ["Programme", "Audiences", "Learning"];
+const TABS: [&str; 4] = ["Programme", "Audiences", "Fairness", "Learning"];
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/home", web::get().to(home::show))
         .route("/reports", web::get().to(report::programme))
         .route("/reports/audiences", web::get().to(audiences::show))
+        .route("/reports/fairness", web::get().to(fairness::show))
+        .route("/reports/fairness", web::post().to(fairness::start))
         .route("/reports/why", web::post().to(why::start))
         .route("/reports/why/{id}", web::get().to(why::show))
         .route("/reports/learning", web::get().to(learning::show))

@@ -115,6 +115,11 @@ enum GroupKey {
 }
 
 impl Coverage {
+    /// Compares the groups of this tag alone. Call it before adding customers.
+    pub(super) fn compare_by(&mut self, tag: TagNumber) {
+        self.groups = [(tag, BTreeMap::new())].into_iter().collect();
+    }
+
     /// Evaluates customers in each of `channels`, using the playbook and learned models of `active`.
     pub fn new(active: PlaybookState, channels: &[Name], revision: Revision) -> Coverage {
         let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();

@@ -134,6 +134,13 @@ impl Report {
 }
 
 impl Preflight {
+    /// Looks for disparities by this tag, if any, in place of the tags that models may not use.
+    #[must_use]
+    pub fn comparing_by(mut self, tag: Option<TagNumber>) -> Self {
+        tag.into_iter().for_each(|tag| self.coverage.compare_by(tag));
+        self
+    }
+
     /// Only the coverage report uses the learned models of `active`, so that passing does not depend on them.
     pub fn new(active: PlaybookState, revision: Revision) -> Self {
         let channels = channels(&active.playbook);

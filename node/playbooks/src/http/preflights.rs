@@ -22,6 +22,7 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::tasks::Task;
 use playbook::Name;
+use playbook::TagKind;
 use std::sync::Arc;
 
 /// Upper limit of the requested scan rate. A customer takes a few hundred microseconds.
@@ -37,7 +38,7 @@ pub async fn start(
     body: Body<PreflightQuestion>,
 ) -> ApiResult<PreflightAnswer> {
     let params = body.read_with_files(&core).await?;
-    let budget = scan_budget(&params)?;
+    let mut budget = scan_budget(&params)?;
     let limits = FailureThresholds {
         counts: PreflightLimits { reach_min: params.reach_min, starved_max: params.starved_max },
         decision_us_max: params.decision_us_max,
@@ -50,6 +51,23 @@ pub async fn start(
         draft_hidden_tag_usage(&core, &mask, &accepted).await?,
         &accepted.playbook,
     )?;
+    if let Some(id) = &params.compare_by {
+        let tag = accepted
+            .playbook
+            .tags
+            .values()
+            .find(|tag| tag.id == *id && tag.kind != TagKind::Time && tag.purposes().is_empty());
+        let tag = tag.ok_or_else(|| {
+            Problem::invalid(
+                "unknown_tag",
+                format!("compare_by: {id} is not a tag that offers may read, or is a time"),
+            )
+        })?;
+        if mask.hides(tag) || mask.hides_id(id) {
+            return Err(Problem::forbidden("forbidden", format!("compare_by: {id} is private")));
+        }
+        budget.compared_tag = Some(tag.number);
+    }
     let active = as_if_active(&core, accepted.playbook);
     let task = preflight::start(Arc::clone(&core), active, (budget, limits)).await?;
     Ok(reply::json(&masked_response(&request, &core, &task)))
@@ -167,5 +185,5 @@ fn scan_budget(params: &PreflightQuestion) -> Result<ScanBudget, FieldError> {
     }
     // Checking a minimum reach needs a full scan.
     let default_max = params.reach_min.is_none().then_some(SAMPLE_CUSTOMERS);
-    Ok(ScanBudget { per_second, customers_max: params.customers_max.or(default_max) })
+    Ok(ScanBudget { per_second, customers_max: params.customers_max.or(default_max), compared_tag: None })
 }

@@ -66,7 +66,7 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     }
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
     let customers_max = Some(SAMPLE_CUSTOMERS);
-    let budget = ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max };
+    let budget = ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max, compared_tag: None };
 
     let output = Mutex::default();
     let result =

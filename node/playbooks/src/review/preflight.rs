@@ -41,13 +41,15 @@ const PAGE_ROWS: usize = 64;
 /// The default scan rate. It uses a small part of one core with hundreds of offers.
 pub const CUSTOMERS_PER_SECOND: u32 = 2_000;
 
-/// The rate limit and maximum size of a scan.
+/// The rate limit and extent of a scan.
 #[derive(Clone, Copy, Debug)]
 pub struct ScanBudget {
     /// Maximum customers per second.
     pub per_second: u32,
     /// `None` scans all customers.
     pub customers_max: Option<u64>,
+    /// The one tag by which disparities are looked for.
+    pub compared_tag: Option<TagNumber>,
 }
 
 /// Optional thresholds that fail a preflight, in addition to the built-in checks.
@@ -190,8 +192,10 @@ pub async fn scan(
     let started = Instant::now();
     let playbook = Arc::clone(&active.playbook);
     let revision = Revision::for_version(ClusterVersion::active());
-    let mut state =
-        Box::new((Preflight::new(active, revision).with_limits(limits.counts), ScanStats::default()));
+    let mut state = Box::new((
+        Preflight::new(active, revision).with_limits(limits.counts).comparing_by(budget.compared_tag),
+        ScanStats::default(),
+    ));
     let mut cursor = None;
     let customers_max = budget.customers_max.unwrap_or(u64::MAX);
     loop {

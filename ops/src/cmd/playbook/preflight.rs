@@ -86,6 +86,7 @@ pub fn run_at_node(
     } = *args;
     let files = super::request_files(files);
     let request = PreflightQuestion {
+        compare_by: None,
         files,
         customers_max,
         customers_per_second,
