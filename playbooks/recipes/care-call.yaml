@@ -30,6 +30,11 @@ offers:
 orders:
   - {id: add-monthly-data, to: crm, data: {product: c.offer, price: c.price}, limit: {count: 1, window: {rolling: 30d}}}
 
+# The buttons of the agent's page. The event starts the recipe save-desk, if you use that too.
+call_reasons:
+  - {id: cancel, title: Wants to cancel, event: cancellation.requested}
+  - {id: slow-data, title: Data is slow}
+
 context_weights:
   - {when: "c.reason == 'cancel'", group: retention, first: true}
   - {when: "c.reason == 'slow-data'", offer: monthly-data, first: true}

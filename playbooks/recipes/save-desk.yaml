@@ -1,6 +1,6 @@
 # Save desk
 # Shows the agent a 10 % discount for a customer who wants to cancel, and 20 % only after that is rejected.
-# Needs: cancellation.requested, and an agent desktop that requests decisions for the channel desk and reports the responses.
+# Needs: cancellation.requested, which a call reason can send as in care-call, and an agent desktop that requests decisions for the channel desk and reports the responses.
 offers:
   - id: save-10
     title: 10% off for 12 months

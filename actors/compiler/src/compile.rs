@@ -13,6 +13,7 @@ mod web;
 mod events;
 mod month_series;
 mod accepted_by;
+mod call_reasons;
 mod catalogues;
 mod offers;
 mod models;
@@ -332,6 +333,7 @@ fn compile_sections(
     let calendar = policy::calendar(source, &tenant.zone, &mut cx);
 
     catalogues::check(source, &mut cx);
+    let call_reasons = call_reasons::call_reasons(source, &events, &mut cx);
     let kpis = offers::kpis(source);
     let kpi = offers::kpi(source, &kpis, &mut cx);
     let fit_rules = extras::fit_rules(source, cx.section("fit"));
@@ -469,6 +471,7 @@ fn compile_sections(
         feeds,
         off_limits,
         preferred_channel,
+        call_reasons,
         life_cycle,
         pauses,
         journeys,

@@ -173,6 +173,9 @@ pub struct Source {
     /// Since `ClusterVersion::V4`. The rows of their tables are among `offers`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub catalogues: Vec<catalogues::Catalogue>,
+    /// Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub call_reasons: Vec<profile::CallReason>,
     /// Since `ClusterVersion::TEST`.
     #[cfg(feature = "test-util")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -232,6 +235,7 @@ impl Source {
         self.caps.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.calendar.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.pauses.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.call_reasons.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.fences.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.journeys.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.price_plans.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));

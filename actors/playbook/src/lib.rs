@@ -182,6 +182,8 @@ pub struct Playbook {
     pub off_limits: Option<OffLimits>,
     /// Which channel is tried first for a customer, and which next.
     pub preferred_channel: PreferredChannel,
+    /// The reasons that an agent can choose for a call.
+    pub call_reasons: Vec<CallReason>,
     pub life_cycle: Option<LifeCycle>,
     /// Conditions that suspend offers.
     pub pauses: Vec<Pause>,
@@ -411,6 +413,16 @@ impl Learning {
             Learning::Smoothed { model, .. } => model,
         }
     }
+}
+
+/// A reason for a call.
+#[derive(Debug)]
+pub struct CallReason {
+    /// The value of the context field `reason`.
+    pub id: Name,
+    pub title: Name,
+    /// The type of the event that choosing it sends.
+    pub event: Option<Name>,
 }
 
 impl Playbook {

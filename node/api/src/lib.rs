@@ -78,6 +78,7 @@ pub mod discovery;
 pub mod impression;
 pub mod experiment;
 pub mod attention;
+pub mod call;
 pub mod diagnosis;
 pub mod report;
 pub mod origin;

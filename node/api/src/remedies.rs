@@ -295,6 +295,7 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "unknown_pool",
     "unknown_proposal",
     "unknown_purpose",
+    "unknown_reason",
     "unknown_resource",
     "unknown_role",
     "unknown_run",

@@ -15,6 +15,7 @@ mod profile;
 mod attributes;
 mod privacy;
 mod actions;
+mod call;
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, id_label};
@@ -81,6 +82,15 @@ fn api_path(context: &PageContext, rest: &str) -> Result<String, ApiError> {
     Ok(customer_path(context.customer_id()?.as_str(), rest))
 }
 
+fn look_at_desk(context: &PageContext) -> LookQuestion {
+    LookQuestion {
+        channel: DESK.into(),
+        context: call::decision_context(context),
+        explore: Some(false),
+        ..LookQuestion::default()
+    }
+}
+
 async fn render(
     context: &PageContext,
     customer: &CustomerAnswer,
@@ -92,8 +102,7 @@ async fn render(
     let offer =
         context.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
     let offer = if ranking::is_open(context) { None } else { offer };
-    let request =
-        LookQuestion { channel: DESK.into(), offer, explore: Some(false), ..LookQuestion::default() };
+    let request = LookQuestion { offer, ..look_at_desk(context) };
     let newest = PageQuery { limit: Some(20), ..PageQuery::default() };
     let (preview, decisions, consents, data) = join4(
         context.api.post::<ExplanationAnswer>(&dry_run_path, &request),
@@ -122,6 +131,7 @@ async fn render(
             (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (capitalize(error.detail())) }))
         }
         (profile::summary(context, customer))
+        (call::buttons(context))
         (whole_decision)
         (by_channel)
         div.columns {

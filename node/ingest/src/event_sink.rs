@@ -79,7 +79,11 @@ pub async fn post(
 }
 
 /// Applies one event. A duplicate counts as success.
-async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
+pub(crate) async fn apply_event(
+    core: &Core,
+    customer: &CustomerId,
+    event: Event,
+) -> Result<EventOutcome, Problem> {
     let reply = if event.kind == RETIRED_EVENT {
         retire(core, customer, &event).await?
     } else {

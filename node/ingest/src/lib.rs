@@ -6,6 +6,7 @@ mod routes;
 pub mod events;
 mod content_modes;
 mod event_sink;
+mod calls;
 mod segment;
 mod retirements;
 mod recent_events;

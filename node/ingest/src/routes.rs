@@ -30,6 +30,11 @@ pub(crate) const ROUTES: &[Route] = &[
         .partial()
         .summary("Get when an event of one type last arrived, declared or not, and whether it was rejected.")
         .errors(&[400, 503]),
+    route!(Post, "/v1/customers/{id}/calls", "reportCallReason", Override, crate::calls::post)
+        .summary(
+            "Report why a customer is calling. Sends the event that the playbook declares for that reason.",
+        )
+        .errors(&[400, 413, 422, 429, 503]),
     route!(Post, "/v1/cloudevents", "postCloudEvents", Events, event_sink::post)
         .limits(Limits::RECORDS)
         .summary("A sink for senders of CloudEvents: the status says whether each event is durable.")

@@ -139,6 +139,16 @@ maps! {
         when: Option<Text> = Expression, title("rule");
     }
 
+    /// A reason for a call.
+    CALL_REASON: CallReason, named("call reason") {
+        /// The value of `c.reason` in the decisions of such a call.
+        id: Text = Text, required;
+        /// The button on the agent's page.
+        title: Text = Text, required;
+        /// An event without data that a click sends. Agents can send no other.
+        event: Option<Text> = Text, names("events");
+    }
+
     /// A geofence.
     FENCE: Fence, named("fence") {
         /// Its name in tags.

@@ -142,6 +142,7 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "preferred_channel" => source.preferred_channel = map().and_then(Fields::read),
         "lifecycle" => source.lifecycle = map().and_then(Fields::read),
         "pauses" => read_list(&mut source.pauses, node, diagnostics),
+        "call_reasons" => read_list(&mut source.call_reasons, node, diagnostics),
         "fences" => read_list(&mut source.fences, node, diagnostics),
         "use_cases" => read_list(&mut source.use_cases, node, diagnostics),
         "aliases" => read_list(&mut source.aliases, node, diagnostics),

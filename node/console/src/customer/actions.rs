@@ -2,7 +2,7 @@
 //!
 //! Each form has an idempotency key. The decision and the response both carry it, so a double click has no further effect.
 
-use super::{DESK, api_path, display_name};
+use super::{DESK, api_path, call, display_name};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize, id_label};
@@ -66,6 +66,7 @@ pub(super) async fn perform(
     let purpose = form.text("purpose");
     let channel = form.text("channel");
     let (result, message) = match form.text("do") {
+        "call" => return call::report(context, form).await,
         "accepted" => (respond(context, form, ResponseWord::Accepted).await, "The acceptance is recorded."),
         "rejected" => (respond(context, form, ResponseWord::Rejected).await, "The rejection is recorded."),
         "later" => (
@@ -101,7 +102,7 @@ pub(super) async fn perform(
         }
         _ => return Err(ApiError::bad_request("the form names no action; reload the page")),
     };
-    result.map(|()| context.redirect_with_notice(context.request.path(), message))
+    result.map(|()| context.redirect_with_notice(&call::page_url(context), message))
 }
 
 /// The confirmation step for an irreversible action; `None` once it is confirmed, and for other actions.
@@ -163,7 +164,13 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
         @if action == "rejected" { (form.field("reason", "Reason").radios(reasons)) }
         p.quiet { (text) }
     };
-    Some(Confirm { title, body, button, tone, back: context.request.path() })
+    Some(Confirm {
+        title,
+        body,
+        button,
+        tone,
+        back: context.request.uri().path_and_query().map_or("", |target| target.as_str()),
+    })
 }
 
 /// The price that the page showed.
@@ -179,6 +186,7 @@ async fn respond(context: &PageContext, form: &Form, response: ResponseWord) -> 
     let request = DecisionQuestion {
         channel: DESK.into(),
         offers: Some(vec![offer.into()]),
+        context: call::decision_context(context),
         request_id: Some(idempotency_key.clone()),
         ..DecisionQuestion::default()
     };
@@ -214,5 +222,5 @@ pub(super) fn button(
     class: &str,
     fields: &[(&str, &str)],
 ) -> Markup {
-    context.button(context.request.path(), label, class, &[&[("do", action)][..], fields].concat())
+    context.button(&call::page_url(context), label, class, &[&[("do", action)][..], fields].concat())
 }

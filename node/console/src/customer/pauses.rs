@@ -1,12 +1,10 @@
 //! Names the pauses of the playbook that leave a customer without offers.
 
-use super::DESK;
 use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::rules;
 use maud::{Markup, html};
-use node_api::dry_run::LookQuestion;
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
 use std::collections::BTreeSet;
 
@@ -23,7 +21,7 @@ pub(super) async fn list(context: &PageContext, dry_run_path: &str, preview: &Ex
     }
 
     // The page's dry run explains only one offer, since all of a large catalogue take a while.
-    let request = LookQuestion { channel: DESK.into(), explore: Some(false), ..LookQuestion::default() };
+    let request = super::look_at_desk(context);
     match context.api.post(dry_run_path, &request).await {
         Ok(whole) => render(context, &whole),
         Err(error) => error_notice("The pause", &error),

@@ -30,13 +30,8 @@ pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup
             let is_outbound =
                 chosen != DESK && playbook.channels.get(chosen).is_some_and(|config| !config.inbound_only);
             let direction = is_outbound.then_some(DirectionWord::Outbound);
-            let request = LookQuestion {
-                channel: chosen.into(),
-                direction,
-                offer,
-                explore: Some(false),
-                ..LookQuestion::default()
-            };
+            let request =
+                LookQuestion { channel: chosen.into(), direction, offer, ..super::look_at_desk(context) };
             match context.api.post::<ExplanationAnswer>(dry_run_path, &request).await {
                 Ok(preview) => {
                     html! { @for candidate in &preview.candidates { (render_candidate(context, candidate, &preview)) } }
@@ -52,6 +47,7 @@ pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup
         section.card #why-not {
             h2 { "Why not another offer?" }
             form action={ (context.request.path()) "#why-not" } {
+                (super::call::hidden_field(context))
                 label for="why" { "Offer that the customer asks for" }
                 div.ask {
                     input #why name="why_not" list="offers" value=(search) required maxlength="200" dir="auto"

@@ -19,6 +19,7 @@ events:
   - type: test.seen
     data: {mb: number, n: int, roaming: bool, note: string, at: time}
     updates: [{tag: usage, sum: data.mb, window: 30d}]
+call_reasons: [{id: cancel, title: Cancel}]
 offers:
   - id: data-xl
     owner: own
@@ -653,6 +654,13 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "filter.from",
                 "filter.to",
             ],
+        ),
+        object(
+            "reportCallReason",
+            "POST",
+            "/v1/customers/ann/calls".into(),
+            json!({"reason": "cancel", "call_id": "1"}),
+            &[],
         ),
         object(
             "beginDiagnosis",

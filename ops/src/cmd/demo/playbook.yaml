@@ -72,6 +72,10 @@ context_weights:
   - {when: "!has(c.section)", offer: travel-pass, first: true}
   - {when: "!has(c.section)", group: feedback, first: true}
 
+# The event starts the recipe save-desk.
+call_reasons:
+  - {id: cancel, title: Wants to cancel, event: cancellation.requested}
+
 pauses:
   - {id: open-complaint, when: "t.open_complaints > 0 && c.kind != 'retention'"}
 

@@ -14,6 +14,7 @@ const STATELESS: &[&str] = &[
     "best_hour",
     "billing",
     "calendar",
+    "call_reasons",
     "campaign_approvals",
     "catalogues",
     "context_weights",
