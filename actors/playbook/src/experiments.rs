@@ -39,6 +39,8 @@ pub struct Experiment {
     pub ramp_buckets: u64,
     /// If false, no customer is enrolled, from their next turn on.
     pub enabled: bool,
+    /// Whether it runs beside the others. Otherwise a customer takes part only in the first that enrols them.
+    pub overlaps: bool,
     /// The arms, whose shares sum to 1.
     pub arms: Vec<ExperimentArm>,
     /// Restricts the experiment to matching customers.
@@ -95,6 +97,11 @@ impl Experiment {
         let ranks_as_usual =
             |arm: &ExperimentArm| arm.explore.is_none() && arm.list.is_empty() && arm.levers.is_empty();
         self.arms.iter().any(|arm| !arm.content.is_empty()) && self.arms.iter().all(ranks_as_usual)
+    }
+
+    /// Whether an arm has content for this offer or [`step_key`].
+    pub fn varies(&self, subject: &str) -> bool {
+        self.arms.iter().any(|arm| arm.content.contains_key(subject))
     }
 
     /// The share of participants assigned to an arm.

@@ -56,6 +56,7 @@ pub fn reason(code: &str) -> String {
         "undersized" => "includes less than the customer uses",
         "blocked" => "blocked by an override",
         "not_purchasable" => "its acceptance would be refused",
+        "offer_stopped" => "stopped in every channel",
         "not_eligible" => "not eligible",
         "not_applicable" => "not applicable now",
         "not_suitable" => "not suitable for this customer",

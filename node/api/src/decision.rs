@@ -15,7 +15,7 @@ use engine::state::offers::recommendations::ChannelPresentation;
 use engine::turn::decision_request::DRY_RUN_ID_PREFIX;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
-use playbook::base::hold::Hold;
+use playbook::base::hold::{Hold, HoldScope};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::value_map::ValueMap;
 use playbook::{Name, Playbook, Value};
@@ -213,8 +213,11 @@ pub struct DecisionAnswer {
     /// optimised, test or control.
     #[schemars(with = "ArmWord")]
     pub arm: EnumStr,
-    /// The experiment the customer takes part in, and the arm assigned to them.
+    /// The exclusive experiment that the customer takes part in, and the arm assigned to them.
     pub experiment: Option<TreatmentAnswer>,
+    /// All of the customer's experiments and arms. Omitted unless one of them overlaps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub experiments: Vec<TreatmentAnswer>,
     /// full, context_only, or fallback.
     #[schemars(with = "BasisWord")]
     pub basis: EnumStr,
@@ -328,7 +331,7 @@ pub struct WithheldAnswer {
     /// For code `cap`: the maximum number of contacts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
-    /// For code `held`: the holds that apply.
+    /// For the codes `held` and `offer_stopped`: the holds that apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<HoldAnswer>,
     /// When the restriction ends, if it expires automatically.
@@ -377,6 +380,7 @@ impl DecisionAnswer {
             direction: decision.direction.as_str().into(),
             arm: decision.arm.as_str().into(),
             experiment: decision.experiment.as_ref().map(TreatmentAnswer::from_treatment),
+            experiments: decision.listed_arms().map(TreatmentAnswer::from_treatment).collect(),
             basis: decision.basis.as_str().into(),
             items: Vec::new(),
             withheld: decision
@@ -458,14 +462,16 @@ impl ReasonAnswer {
 impl WithheldAnswer {
     fn new(withheld: &Withheld, active_holds: &[Hold]) -> Self {
         let cap = withheld.cap.as_ref();
-        let active_holds = if *withheld.code == *holds::CODE { active_holds } else { &[] };
+        let code_of =
+            |hold: &Hold| if hold.scope == HoldScope::Stop { holds::OFFER_STOPPED } else { holds::CODE };
+        let active_holds = active_holds.iter().filter(|hold| *withheld.code == *code_of(hold));
         WithheldAnswer {
             code: withheld.code.clone(),
             offers: withheld.offers,
             cap: cap.map(|cap| cap.id.clone()),
             used: cap.map(|cap| cap.used),
             limit: cap.map(|cap| cap.limit),
-            holds: active_holds.iter().map(HoldAnswer::from_hold).collect(),
+            holds: active_holds.map(HoldAnswer::from_hold).collect(),
             next_free_at: withheld.next_free_at.or(cap.and_then(|cap| cap.next_free_at)).map(Time),
         }
     }

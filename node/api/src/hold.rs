@@ -32,6 +32,9 @@ pub struct HoldBody {
     /// Also pause the orders in this scope. They wait without expiring.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orders: bool,
+    /// Stop an offer in every channel: no decision has it, acceptances are refused, and its orders wait.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stop: bool,
 }
 
 /// The scope of a hold.
@@ -71,6 +74,13 @@ impl HoldBody {
             ));
         }
         let scope = match self.scope {
+            HoldScopeWord::Offer if self.stop => HoldScope::Stop,
+            _ if self.stop => {
+                return Err(FieldError::new(
+                    "bad_hold",
+                    "only an offer can be stopped; omit stop".to_owned(),
+                ));
+            }
             HoldScopeWord::All | HoldScopeWord::Marketing => HoldScope::All,
             HoldScopeWord::Channel => HoldScope::Channel,
             HoldScopeWord::Campaign => HoldScope::Campaign,
@@ -114,7 +124,7 @@ impl HoldBody {
             marketing_only: is_marketing,
             stops_experiment: is_experiment,
             is_recovery: false,
-            stops_orders: self.orders,
+            stops_orders: self.orders || self.stop,
         })
     }
 }
@@ -138,19 +148,24 @@ pub struct HoldAnswer {
     /// Whether orders are paused too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orders: bool,
+    /// Whether the offer is stopped in every channel.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stop: bool,
 }
 
 impl HoldAnswer {
     /// Converts a hold to its API form.
     pub fn from_hold(hold: &Hold) -> Self {
+        let stop = hold.scope == HoldScope::Stop;
         HoldAnswer {
             hold: hold.id(),
-            scope: hold.scope_name().into(),
+            scope: if stop { HoldScope::Offer.as_str() } else { hold.scope_name() }.into(),
             id: Some(Name::clone(&hold.subject)).filter(|id| !id.is_empty()),
             reason: Name::clone(&hold.reason),
             by: Name::clone(&hold.by),
             at: Time(hold.at),
-            orders: hold.stops_orders,
+            orders: hold.stops_orders || stop,
+            stop,
         }
     }
 }

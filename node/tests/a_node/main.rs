@@ -27,6 +27,8 @@ mod consumers;
 mod activations;
 mod health_check;
 mod orders;
+mod overlaps;
+mod stops;
 mod access;
 mod records;
 mod discoveries;

@@ -37,6 +37,9 @@ pub struct HoldArgs {
     /// Also pause orders, such as rewards. They wait without expiring
     #[arg(long, conflicts_with = "experiment")]
     orders: bool,
+    /// Stop the offer in every channel, refuse its acceptances, and pause its orders
+    #[arg(long, requires = "offer")]
+    stop: bool,
     /// The reason, visible to all users
     #[arg(long)]
     reason: Name,
@@ -64,8 +67,14 @@ impl HoldArgs {
 pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     let (scope, id) = args.scope();
-    let body =
-        HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()), orders: args.orders };
+    let body = HoldBody {
+        scope,
+        id,
+        reason: args.reason.clone(),
+        by: Some(args.by.clone()),
+        orders: args.orders,
+        stop: args.stop,
+    };
     let response = match client.post::<HeldAnswer>("/v1/holds", &body) {
         Err(CallError::Refused(problem)) if problem.code == "unknown_campaign" => {
             match client.post("/v1/holds", &HoldBody { scope: HoldScopeWord::Run, ..body }) {

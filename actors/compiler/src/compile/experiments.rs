@@ -43,7 +43,40 @@ pub fn experiments(
     let compile = |raw| experiment(raw, &arm_scope, cx);
     let experiments: Vec<Experiment> = source.experiments.iter().filter_map(compile).collect();
     lint_unreachable_experiments(source, &experiments, cx);
+    check_overlaps(source, &experiments, cx);
     experiments
+}
+
+/// Tests may overlap only if neither changes what the other's arms show, and their arms are drawn independently.
+fn check_overlaps(source: &Source, experiments: &[Experiment], cx: &mut CompileContext<'_>) {
+    for raw in &source.experiments {
+        let Some(test) = experiments.iter().find(|test| test.overlaps && *test.id == *raw.id.value) else {
+            continue;
+        };
+        let label = cx.enter("experiments", &raw.id.value);
+        if !test.is_content_test() {
+            let message = format!("{label} overlaps, but is no test of texts alone");
+            cx.error(raw.id.at, message, "remove overlaps, or give its arms nothing but content");
+        }
+
+        let others = || experiments.iter().filter(|other| other.id != test.id);
+        let salts = others().map(|other| (&*other.id, &*other.salt));
+        let mut salts =
+            salts.chain(source.holdouts.iter().map(|holdout| (&*holdout.id.value, &*holdout.salt.value)));
+        if let Some((other, _)) = salts.find(|(_, salt)| **salt == *test.salt) {
+            let message = format!("{label} has the salt of {other}, so both would split customers alike");
+            cx.error(raw.salt.at, message, "choose another salt");
+        }
+
+        let subjects = BTreeSet::from_iter(test.arms.iter().flat_map(|arm| arm.content.keys()));
+        for other in others().filter(|other| test.enabled && other.enabled) {
+            if let Some(subject) = subjects.iter().find(|subject| other.varies(subject)) {
+                let message =
+                    format!("{label} overlaps, and {} also changes the text of {subject}", other.id);
+                cx.error(raw.id.at, message, format!("remove or disable {} first", other.id));
+            }
+        }
+    }
 }
 
 /// The metrics that an experiment can use besides declared outcomes.
@@ -53,13 +86,14 @@ const BUILTIN_METRICS: [&str; 2] = ["accepted", "clicked"];
 fn lint_unreachable_experiments(source: &Source, experiments: &[Experiment], cx: &mut CompileContext<'_>) {
     let enrols_everyone = |experiment: &&Experiment| {
         experiment.enabled
+            && !experiment.overlaps
             && experiment.ramp_buckets >= BUCKETS
             && experiment.segment.is_none()
             && experiment.until.is_none()
     };
     let Some(first) = experiments.iter().find(enrols_everyone) else { return };
     let later = source.experiments.iter().skip_while(|raw| *raw.id.value != *first.id).skip(1);
-    for raw in later {
+    for raw in later.filter(|raw| raw.overlaps.as_ref().is_none_or(|flag| !flag.value)) {
         let message =
             format!("experiment {} gets no customers: {} takes all customers", raw.id.value, first.id);
         cx.warning(
@@ -136,6 +170,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
         salt: raw.salt.value.as_str().into(),
         ramp_buckets: (ramp_share * BUCKETS as f64).round() as u64,
         enabled: raw.enabled.as_ref().is_none_or(|flag| flag.value),
+        overlaps: raw.overlaps.as_ref().is_some_and(|flag| flag.value),
         arms,
         segment,
         until,

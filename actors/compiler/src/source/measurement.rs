@@ -90,6 +90,8 @@ maps! {
         guardrails: Vec<Text> as omitted = List(&Expression), title("list of outcomes");
         /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
         adjust_by: Option<Text> as omitted = Text, names("tags");
+        /// A test of texts that gets all its customers, whatever other experiments they are in. No other may change its offers or steps.
+        overlaps: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V6) => false;
     }
 
     /// An arm of an experiment.

@@ -62,8 +62,10 @@ impl ConversationMut<'_> {
         let second_sale =
             || self.find_second_sale(&target.subject.offer, refusable.map(|purchase| &purchase.path), turn);
         if may_refuse
-            && let Some(code) =
-                refusable.and_then(|purchase| self.recheck(purchase, turn)).or_else(second_sale)
+            && let Some(code) = self
+                .find_stop(response, &target, turn)
+                .or_else(|| self.recheck(refusable?, turn))
+                .or_else(second_sale)
         {
             return Ok(self.refuse_purchase(response, &target, code, turn, effects));
         }

@@ -27,7 +27,7 @@ use learning::uplift::{EffectModel, Rules};
 use learning::{OfferModel, PriorTable};
 use playbook::arms::{AssignedArm, find_global_holdout};
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::hold::Holds;
+use playbook::base::hold::{Hold, Holds};
 use playbook::base::sort::SharedSort;
 use playbook::contact_rules::OnQuiet;
 use playbook::experiments::{ArmLever, Holdout};
@@ -44,14 +44,18 @@ pub struct DecisionContext<'a> {
     pub holdout: Option<&'a Holdout>,
     /// The requesting campaign run, if the customer is in its own control group.
     pub withholding_run: Option<&'a Name>,
-    /// The experiment the customer takes part in.
+    /// The exclusive experiment that the customer takes part in.
     pub assignment: Option<AssignedArm<'a>>,
+    /// The customer's arms in overlapping tests of texts, each with the phase whose budget the test uses.
+    pub overlapping: Vec<(AssignedArm<'a>, u32)>,
     /// The phase whose budget and contact limit the experiment uses.
     pub(super) budget_phase: u32,
     /// Pinned offers, newest first.
     pub pins: Vec<&'a Override>,
     /// `None` if no hold applies to this request.
     pub(super) holds: Option<Arc<Holds>>,
+    /// The stops of offers. Unlike other holds, they apply to inbound requests too.
+    pub(super) stops: Vec<Hold>,
     /// The offers that holds stop individually.
     pub(super) held_offers: Vec<&'a Name>,
     /// The offers whose acceptance would be refused.
@@ -104,6 +108,12 @@ impl<'a> DecisionContext<'a> {
 
         let holds = holds_for_request(request, &env.holds);
         let assignment = open_experiment::assign(&inputs, &env.units_left);
+        let with_phase =
+            |test: AssignedArm<'a>| (test, open_experiment::budget_phase(test.experiment, &env.units_left));
+        let overlapping = open_experiment::assign_overlapping(&inputs, &env.units_left)
+            .into_iter()
+            .map(with_phase)
+            .collect();
         let features = |model: &Arc<OfferModel>| {
             model.customer_features(&request.channel, |tag| inputs.training_tag(tag))
         };
@@ -117,10 +127,12 @@ impl<'a> DecisionContext<'a> {
             holdout: find_global_holdout(&playbook.holdouts, customer.id()),
             withholding_run,
             assignment,
+            overlapping,
             budget_phase: assignment.map_or(1, |assignment| {
                 open_experiment::budget_phase(assignment.experiment, &env.units_left)
             }),
             pins,
+            stops: env.holds.stops().cloned().collect(),
             held_offers: holds
                 .as_ref()
                 .map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook, env.revision)),
@@ -164,7 +176,13 @@ impl<'a> DecisionContext<'a> {
     #[must_use]
     pub(crate) fn without_assignments(mut self) -> Self {
         self.policy.is_in_holdout = false;
-        DecisionContext { holdout: None, withholding_run: None, assignment: None, ..self }
+        DecisionContext {
+            holdout: None,
+            withholding_run: None,
+            assignment: None,
+            overlapping: Vec::new(),
+            ..self
+        }
     }
 
     /// Treats the customer as having consented to these purposes.
@@ -300,6 +318,16 @@ impl<'a> DecisionContext<'a> {
         }
         let added = levers.iter().filter(|lever| lever.scope.includes(offer));
         (1.0 + (offer.lever + added.map(|lever| lever.percent).sum::<f64>()) / 100.0).max(0.0)
+    }
+
+    /// The overlapping test of this offer's texts, with its budget's phase.
+    pub fn overlapping_test(&self, offer: &str) -> Option<(AssignedArm<'a>, u32)> {
+        self.overlapping.iter().copied().find(|(test, _)| test.experiment.varies(offer))
+    }
+
+    /// The arm that may have its own texts for this offer.
+    pub fn arm_for_texts(&self, offer: &str) -> Option<AssignedArm<'a>> {
+        self.overlapping_test(offer).map(|(test, _)| test).or(self.assignment)
     }
 
     /// The lever adjustments of the customer's experiment arm.

@@ -106,6 +106,7 @@ pub fn decide_without_turn(
         counterfactual: None,
         line: request.line.clone(),
         experiment: None,
+        overlapping: Vec::new(),
         pinned: None,
         holds: Vec::new(),
     }

@@ -31,6 +31,9 @@ impl LoggedDecision {
         msgpack::write(&mut row, &self.address);
         msgpack::write(&mut row, &self.trial);
         msgpack::write(&mut row, &self.revision);
+        if !self.decision.overlapping.is_empty() {
+            msgpack::write(&mut row, &self.decision.overlapping);
+        }
         row
     }
 
@@ -47,7 +50,7 @@ impl LoggedDecision {
 
     fn decode_standalone(row: &[u8]) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(row);
-        let logged =
+        let mut logged =
             Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
         let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();
         let time_zones = next();
@@ -56,6 +59,9 @@ impl LoggedDecision {
         let address = if input.is_at_end() { None } else { input.read().ok().flatten() };
         let trial = if input.is_at_end() { None } else { input.read().ok().flatten() };
         let revision = if input.is_at_end() { 0 } else { input.read().unwrap_or(0) };
+        if !input.is_at_end() {
+            std::sync::Arc::make_mut(&mut logged.decision).overlapping = input.read().unwrap_or_default();
+        }
         Ok(LoggedDecision { time_zones, interactions, fallback, address, trial, revision, ..logged })
     }
 }

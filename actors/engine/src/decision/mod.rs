@@ -241,11 +241,12 @@ pub fn decide_with(
         next_free_at = Some(until);
     }
 
-    let applied_holds = if withheld.iter().any(|withheld| *withheld.code == *holds::CODE) {
-        cx.holds_to_log()
-    } else {
-        Vec::new()
-    };
+    let applied_holds =
+        if withheld.iter().any(|withheld| [holds::CODE, holds::OFFER_STOPPED].contains(&&*withheld.code)) {
+            cx.holds_to_log()
+        } else {
+            Vec::new()
+        };
 
     let lead_expiries =
         [leading.current.map(|recommendation| recommendation.expires_at), pinned.map(|pin| pin.expires_at)];
@@ -269,6 +270,7 @@ pub fn decide_with(
         counterfactual: counterfactual.map(|ix| Name::clone(&playbook.offers[ix].id)),
         line: request.line.clone(),
         experiment: cx.assignment.map(|assignment| Treatment::from_assignment(&assignment)),
+        overlapping: cx.overlapping.iter().map(|(test, _)| Treatment::from_assignment(test)).collect(),
         pinned: pinned.cloned(),
         holds: applied_holds,
     };

@@ -35,10 +35,11 @@ pub(crate) fn reserve(
 
         let candidate = cx.candidate(offer);
         let mut units = cx.policy.quota_units(&candidate);
-        if let Some(assignment) = cx.assignment
-            && is_capped(&offer.purpose)
-        {
-            units.extend(taken_by_contact(assignment.experiment, cx.budget_phase, &decision.channel));
+        if is_capped(&offer.purpose) {
+            let exclusive = cx.assignment.map(|assignment| (assignment, cx.budget_phase));
+            for (assignment, phase) in exclusive.into_iter().chain(cx.overlapping_test(&offer.id)) {
+                units.extend(taken_by_contact(assignment.experiment, phase, &decision.channel));
+            }
         }
 
         let latest_expiry = decision.at.plus_ms(CONTACT_TTL_MS);

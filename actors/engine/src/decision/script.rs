@@ -101,7 +101,7 @@ pub(crate) fn content(
     let channel = &cx.inputs.request.channel;
     // If the arm's text cannot be rendered, fall back to the offer's, so that all arms present the offer to the same customers.
     let arm_content = cx
-        .assignment
+        .arm_for_texts(&offer.id)
         .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), channel));
     let arm_content = arm_content
         .and_then(|content| renderer.content(content).ok())
@@ -172,7 +172,7 @@ pub fn script(
     let renderer = renderer(cx, offer, plan, price, localiser);
     let localiser = &renderer.localiser;
     let arm_content = cx
-        .assignment
+        .arm_for_texts(&offer.id)
         .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), "desk"));
     let mut contents =
         arm_content.into_iter().chain(localiser.content(&offer.content, offer.variants(), "desk"));

@@ -36,9 +36,12 @@ pub struct Decision {
     pub counterfactual: Option<Name>,
     #[serde(default)]
     pub line: Option<Name>,
-    /// The experiment the customer takes part in.
+    /// The exclusive experiment that the customer takes part in.
     #[serde(default)]
     pub experiment: Option<Treatment>,
+    /// The customer's arms in overlapping tests. A trailing field of the logged decision. Since `ClusterVersion::V6`.
+    #[serde(skip)]
+    pub overlapping: Vec<Treatment>,
     /// The override that pinned the first item.
     #[serde(default)]
     pub pinned: Option<Override>,
@@ -161,6 +164,13 @@ pub struct Lineage {
     /// The channel and time of an earlier presentation.
     #[serde(rename = "told")]
     pub last_presented: Option<(Name, Timestamp)>,
+}
+
+impl Decision {
+    /// All arms if the customer is in an overlapping test. Otherwise none, since `experiment` says it all.
+    pub fn listed_arms(&self) -> impl Iterator<Item = &Treatment> {
+        self.experiment.iter().filter(|_| !self.overlapping.is_empty()).chain(&self.overlapping)
+    }
 }
 
 impl Item {

@@ -28,6 +28,15 @@ pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFiel
         )
 }
 
+/// Adds the list of a customer's experiments and arms, unless it is empty.
+pub(crate) fn with_experiments<'a>(
+    body: FactFields,
+    arms: impl Iterator<Item = (&'a Name, &'a Name)>,
+) -> FactFields {
+    let arms = Vec::from_iter(arms.map(|(id, arm)| FactFields::new().with("id", id).with("arm", arm)));
+    if arms.is_empty() { body } else { body.with("experiments", arms) }
+}
+
 pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest, revision: Revision) -> Fact {
     let offers = decision.items.iter().map(|item| {
         // Only the first item is learned from, and compared with its outcome.
@@ -55,6 +64,7 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest, revi
             "withheld",
             decision.withheld.iter().map(|withheld| Name::clone(&withheld.code)).collect::<Vec<_>>(),
         );
+    let body = with_experiments(body, decision.listed_arms().map(|arm| (&arm.experiment, &arm.arm)));
     let first_contact_id = decision.items.first().and_then(|item| item.contact_id.as_ref());
     let personal = FactFields::new()
         .with("decision_id", &decision.decision_id)

@@ -34,6 +34,7 @@ impl Customer {
         let env = self.decision_env(turn);
         let mut cx = DecisionContext::new(self, playbook, request, &env);
         cx.assignment = arm.or(cx.assignment.filter(|_| self.is_known()));
+        cx.overlapping.retain(|_| arm.is_none() && self.is_known());
         let writer =
             ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
         let scored =

@@ -38,7 +38,9 @@ impl MeasurementMut<'_> {
         let playbook = &*turn.active.playbook;
         self.freeze_holdout_covariates(turn);
         let mut counts = self.assign_universal_holdouts(turn);
-        counts.extend(self.expose_to_experiment(decision, request, turn));
+        for treatment in decision.experiment.iter().chain(&decision.overlapping) {
+            counts.extend(self.expose_to_experiment(treatment, decision, request, turn));
+        }
         if playbook.results.outcomes.is_empty() {
             return counts;
         }
@@ -79,11 +81,11 @@ impl MeasurementMut<'_> {
 
     fn expose_to_experiment(
         &mut self,
+        treatment: &Treatment,
         decision: &Decision,
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
-        let Some(treatment) = &decision.experiment else { return Vec::new() };
         let experiment =
             turn.active.playbook.experiments.iter().find(|experiment| experiment.id == treatment.experiment);
         let misses_tested_content = |experiment: &Experiment| {

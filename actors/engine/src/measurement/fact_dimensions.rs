@@ -3,6 +3,7 @@
 //! They are stored in the fact, so that past counts are unaffected when a price or rule changes.
 
 use crate::effects::Effects;
+use crate::effects::facts::with_experiments;
 use crate::inputs::Turn;
 use crate::measurement::attribution::acceptance_cost;
 use crate::measurement::results::{REACHED, is_holdout_report};
@@ -28,20 +29,44 @@ impl Customer {
                 body = body.with("segments", segments.clone());
             }
             // A decision fact already has its arm.
-            let counted_at = (fact.kind != FactKind::Decision).then_some(fact.at);
-            if let Some((experiment, arm)) = counted_at.and_then(|at| self.report_arm(at, turn)) {
-                body = body.with("experiment", &experiment).with("experiment_arm", &arm);
+            if fact.kind != FactKind::Decision {
+                body = self.with_arms(body, fact.at, turn);
             }
             let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
             fact.body = with_costs(body, contact, turn.active);
         }
     }
 
-    /// The experiment and arm under which activity at this time is counted.
+    fn with_arms(&self, mut body: FactFields, at: Timestamp, turn: Turn<'_>) -> FactFields {
+        let exclusive = self.report_arm(at, turn);
+        if let Some((experiment, arm)) = &exclusive {
+            body = body.with("experiment", experiment).with("experiment_arm", arm);
+        }
+
+        let tests = turn.active.playbook.experiments.iter().filter(|experiment| experiment.overlaps);
+        let overlapping =
+            Vec::from_iter(tests.filter_map(|test| self.latest_arm(at, turn, &|id| *id == *test.id)));
+        let all = exclusive.iter().filter(|_| !overlapping.is_empty()).chain(&overlapping);
+        with_experiments(body, all.map(|(experiment, arm)| (experiment, arm)))
+    }
+
+    /// The exclusive experiment and arm under which activity at this time is counted.
     pub(crate) fn report_arm(&self, at: Timestamp, turn: Turn<'_>) -> Option<(Name, Name)> {
+        let experiments = &turn.active.playbook.experiments;
+        self.latest_arm(at, turn, &|id| !experiments.iter().any(|test| test.overlaps && *test.id == *id))
+    }
+
+    fn latest_arm(
+        &self,
+        at: Timestamp,
+        turn: Turn<'_>,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Option<(Name, Name)> {
         let (experiment, arm) =
             self.experiments.results.experiment_at(at, DEFAULT_OUTCOME_WINDOW_MS, |id| {
-                !is_holdout_report(id, turn) && turn.active.phases.includes(id, at)
+                is_wanted(parse_report_id(id).0)
+                    && !is_holdout_report(id, turn)
+                    && turn.active.phases.includes(id, at)
             })?;
         Some((parse_report_id(experiment).0.into(), Name::clone(arm)))
     }

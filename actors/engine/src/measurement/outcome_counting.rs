@@ -1,6 +1,6 @@
 //! A turn's contribution to the outcome counts of offers and experiments.
 
-use crate::decision::experiments::open_experiment::{assign, experiment_states};
+use crate::decision::experiments::open_experiment::{assign, assign_overlapping, experiment_states};
 use crate::decision::objectives::best_hour::local_hour;
 use crate::decision::ranking::propensity::{affinities, history_features};
 use crate::effects::{Basis, Decision, Effects, Trial};
@@ -68,11 +68,24 @@ impl MeasurementMut<'_> {
         let inputs = DecisionInputs { basis, ..self.decision_rule_inputs(&request, turn) };
         let units_left: Vec<_> =
             turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
-        let Some(assignment) = assign(&inputs, &units_left) else { return };
-        let id = turn.active.phases.report_id(&assignment.experiment.id);
-        let arm = Name::clone(&assignment.arm.id);
-        for change in &effects.count_changes {
-            self.experiments_mut().record(&id, &arm, change.outcomes, turn.now);
+        let exclusive = assign(&inputs, &units_left);
+        let overlapping = assign_overlapping(&inputs, &units_left);
+        let arms = exclusive.into_iter().chain(overlapping);
+        let arms = Vec::from_iter(arms.map(|assigned| {
+            let experiment =
+                playbook.experiments.iter().find(|experiment| experiment.id == assigned.experiment.id);
+            (
+                experiment.filter(|test| test.overlaps),
+                turn.active.phases.report_id(&assigned.experiment.id),
+                Name::clone(&assigned.arm.id),
+            )
+        }));
+
+        for (overlapping, id, arm) in arms {
+            let changes = effects.count_changes.iter();
+            for change in changes.filter(|change| overlapping.is_none_or(|test| test.varies(&change.offer))) {
+                self.experiments_mut().record(&id, &arm, change.outcomes, turn.now);
+            }
         }
     }
 

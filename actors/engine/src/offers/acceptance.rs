@@ -5,6 +5,7 @@
 
 use crate::inputs::{Turn, find_template};
 use crate::offers::second_sale::{ALREADY_ORDERED, ALREADY_OWNED};
+use crate::policy::holds::OFFER_STOPPED;
 use crate::policy::windows::calendar_window;
 use crate::state::{Customer, JourneyRef, Order, OrderBound, OrderState, Sale};
 use playbook::base::decision_request::DecisionRequest;
@@ -48,6 +49,7 @@ pub(crate) struct OrderPath {
 pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
     Some(match code {
         OFFER_ENDED => "the offer has ended",
+        OFFER_STOPPED => "the offer is stopped, or was stopped and has another price now",
         STEP_LEFT => "the journey has left the step that made the offer",
         NOT_ELIGIBLE => "the customer is no longer eligible for the offer",
         EXCLUDED => "the customer owns or has ordered something that the offer excludes",

@@ -11,6 +11,7 @@ pub(crate) mod presented_price;
 pub mod response_window;
 pub(crate) mod targets;
 pub(crate) mod stock;
+mod stops;
 pub mod plans;
 
 use crate::state::area::area;

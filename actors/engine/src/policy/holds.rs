@@ -16,6 +16,8 @@ use std::sync::Arc;
 
 /// The reason code for offers and messages stopped by a hold.
 pub const CODE: &str = "held";
+/// The reason code for an offer that is stopped in every channel.
+pub const OFFER_STOPPED: &str = "offer_stopped";
 
 /// The hold that stops a contact.
 pub fn find_blocking_hold<'a>(

@@ -8,7 +8,7 @@ use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::{DecisionEffects, DecisionEnv};
 use crate::effects::{Decision, Effects, TakenUnit};
 use crate::inputs::Turn;
-use crate::policy::holds::CODE;
+use crate::policy::holds::{CODE, OFFER_STOPPED};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::sending::SendingMut;
 use crate::sending::deferral::spreading::PausedWork;
@@ -169,7 +169,7 @@ impl Customer {
             .iter()
             .find_map(|channel| active.holds.find_blocking(&HoldAttributes::for_channel(channel)));
         let is_offer_held = request.offer_filter.is_some()
-            && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
+            && decision.withheld.iter().any(|withheld| [CODE, OFFER_STOPPED].contains(&&*withheld.code));
         channel_hold.or(decision.holds.first().filter(|_| is_offer_held))
     }
 }

@@ -1,6 +1,6 @@
 //! The text of a message step or of an order's result: in the customer's language and experiment arm, for sending or for a preview.
 
-use crate::decision::experiments::open_experiment::{assign, experiment_states};
+use crate::decision::experiments::open_experiment::{assign, assign_overlapping, experiment_states};
 use crate::decision::reasons::main_reason::PROFILING;
 use crate::decision::reasons::reason::NO_TEXT;
 use crate::effects::{Basis, Treatment};
@@ -55,7 +55,7 @@ impl Customer {
             return Err(StepTextError::Unrenderable(RenderError::Missing));
         }
         let arm_content = |arm| localiser.arm_content(arm, &key, &message.variants, channel);
-        let assignment = assigned_arm(&inputs, turn)
+        let assignment = assigned_arm(&key, &inputs, turn)
             .filter(|assignment| assignment.experiment.arms.iter().any(|arm| arm_content(arm).is_some()));
         // The step's own text decides who gets a message, so that all arms reach the same customers.
         let arm_text = assignment.and_then(|assignment| renderer.content(arm_content(assignment.arm)?).ok());
@@ -121,7 +121,7 @@ impl Customer {
         let default_sample =
             sample(renderer.localiser.content(&default_contents, &message.variants, &request.channel)?);
         let assignment = arm.or_else(|| {
-            assigned_arm(&inputs, turn).filter(|_| self.is_known() && default_sample.missing.is_empty())
+            assigned_arm(key, &inputs, turn).filter(|_| self.is_known() && default_sample.missing.is_empty())
         });
         let arm_content = assignment.and_then(|assignment| {
             renderer.localiser.arm_content(assignment.arm, key, &message.variants, &request.channel)
@@ -210,8 +210,12 @@ fn check_only_while(message: &MessageStep, inputs: &DecisionInputs<'_>) -> Resul
     Err(StepTextError::Obsolete(if names_private_tag { "its condition holds" } else { text }.to_owned()))
 }
 
-fn assigned_arm<'a>(inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
-    assign(inputs, &Vec::from_iter(turn.units_left.iter().cloned().chain(experiment_states(turn.active))))
+/// The arm that may have its own text for this step.
+fn assigned_arm<'a>(step: &str, inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
+    let units_left = Vec::from_iter(turn.units_left.iter().cloned().chain(experiment_states(turn.active)));
+    let overlapping =
+        assign_overlapping(inputs, &units_left).into_iter().find(|test| test.experiment.varies(step));
+    overlapping.or_else(|| assign(inputs, &units_left))
 }
 
 fn renderer<'a>(

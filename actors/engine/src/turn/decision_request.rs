@@ -75,10 +75,11 @@ impl Customer {
         })
     }
 
-    /// Catches up with what has changed without a turn: the exits of journeys, and holdings that have begun or run out.
+    /// Catches up with what has changed without a turn: the exits of journeys, stops, and holdings that have begun or run out.
     fn end_outdated_offers(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         self.start_upcoming_rows(turn, effects);
         self.as_journeys().apply_exits_before_offer(turn, effects);
+        effects.changed |= self.as_offers().end_stopped_presentations(turn);
 
         let chosen_at = self.recommendations.iter().map(|recommendation| recommendation.at).min();
         if chosen_at.is_some_and(|at| self.holdings.has_lapsed_since(at, turn.now)) {

@@ -107,7 +107,9 @@ impl LoggedDecision {
             && self.decision.playbook == playbook.id
             && playbook.holdouts.iter().any(|holdout| is_in_holdout(holdout, id.as_str()))
         {
-            units_left.extend(playbook.experiments.iter().map(stopped_marker));
+            units_left.extend(
+                playbook.experiments.iter().filter(|experiment| !experiment.overlaps).map(stopped_marker),
+            );
         }
         let env = DecisionEnv {
             now: self.decision.at,
@@ -145,6 +147,7 @@ pub(crate) fn is_same_choice(decision: &Decision, other: &Decision) -> bool {
     };
     decision.arm == other.arm
         && decision.experiment == other.experiment
+        && decision.overlapping == other.overlapping
         && decision.items.len() == other.items.len()
         && decision
             .items

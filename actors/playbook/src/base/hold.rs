@@ -2,7 +2,7 @@
 //! decisions then ignore.
 //!
 //! An ordinary hold affects outbound messages only, not inbound decisions or billing events. The node distributes holds. For held
-//! messages, see `engine::sending::send_and_retry`.
+//! messages, see `engine::sending::send_and_retry`. A *stop* takes an offer out of all decisions; see `engine::offers::stops`.
 
 use crate::base::held_customers::HeldCustomers;
 use crate::base::msgpack;
@@ -35,6 +35,8 @@ crate::string_enum! {
         Journey = "journey",
         /// A campaign run, and the messages that it has decided or deferred.
         Run = "run",
+        /// An offer in every channel, with its acceptances and orders. Since `ClusterVersion::V6`.
+        Stop = "stop",
     }
 }
 
@@ -120,7 +122,7 @@ impl Hold {
             HoldScope::All => !self.marketing_only || message.needs_consent,
             HoldScope::Channel => message.channel == self.subject,
             HoldScope::Campaign => message.campaign.as_ref() == Some(&self.subject),
-            HoldScope::Offer => message.offer.as_ref() == Some(&self.subject),
+            HoldScope::Offer | HoldScope::Stop => message.offer.as_ref() == Some(&self.subject),
             HoldScope::Journey => message.journeys.contains(&self.subject),
             HoldScope::Run => message.run.as_ref() == Some(&self.subject),
         }
@@ -166,6 +168,9 @@ pub struct RunDeadline {
 /// Deadlines by run name.
 pub type RunDeadlines = BTreeMap<Name, RunDeadline>;
 
+/// When each offer's last stop was released.
+pub type ReleasedStops = BTreeMap<Name, Timestamp>;
+
 /// All active holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -178,17 +183,45 @@ pub struct Holds {
     /// Distributed with the holds, and never listed or logged with them.
     #[serde(skip)]
     deadlines: Option<Arc<RunDeadlines>>,
+    /// Distributed like the deadlines.
+    #[serde(skip)]
+    released_stops: Option<Arc<ReleasedStops>>,
 }
 
 impl Holds {
     #[inline]
     pub fn new(holds: Vec<Hold>) -> Self {
-        Holds { all: holds, customer_filters: BTreeMap::new(), deadlines: None }
+        Holds { all: holds, customer_filters: BTreeMap::new(), deadlines: None, released_stops: None }
     }
 
     #[must_use]
     pub fn with_deadlines(self, deadlines: RunDeadlines) -> Self {
         Holds { deadlines: (!deadlines.is_empty()).then(|| Arc::new(deadlines)), ..self }
+    }
+
+    #[must_use]
+    pub fn with_released_stops(self, stops: ReleasedStops) -> Self {
+        Holds { released_stops: (!stops.is_empty()).then(|| Arc::new(stops)), ..self }
+    }
+
+    #[inline]
+    pub fn stops(&self) -> impl Iterator<Item = &Hold> {
+        self.all.iter().filter(|hold| hold.scope == HoldScope::Stop)
+    }
+
+    pub fn stop_of(&self, offer: &str) -> Option<&Hold> {
+        self.stops().find(|hold| *hold.subject == *offer)
+    }
+
+    /// When the offer's last stop was released.
+    pub fn stop_released_at(&self, offer: &str) -> Option<Timestamp> {
+        self.released_stops.as_ref()?.get(offer).copied()
+    }
+
+    /// Whether any offer is stopped, or was.
+    #[inline]
+    pub fn knows_stops(&self) -> bool {
+        self.released_stops.is_some() || self.stops().next().is_some()
     }
 
     /// When a campaign run stops sending.
@@ -210,7 +243,11 @@ impl Holds {
     /// The holds that apply to the customer with these hashes.
     pub fn for_customer(&self, keys: &[u64]) -> Holds {
         let all = self.all.iter().filter(|hold| self.applies_to(hold, keys)).cloned().collect();
-        Holds { deadlines: self.deadlines.clone(), ..Holds::new(all) }
+        Holds {
+            deadlines: self.deadlines.clone(),
+            released_stops: self.released_stops.clone(),
+            ..Holds::new(all)
+        }
     }
 
     /// Whether any hold is limited to specific customers.

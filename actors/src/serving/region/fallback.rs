@@ -73,7 +73,9 @@ impl Region {
             ));
         };
         customer.refresh(playbook, now);
-        env.units_left = customer.refused_purchases(Turn::new(&active, now, ClusterVersion::active()));
+        let turn = Turn::new(&active, now, ClusterVersion::active());
+        customer.as_offers().end_stopped_presentations(turn);
+        env.units_left = customer.refused_purchases(turn);
         let request = customer.first_request(request, playbook)?;
         let request = DecisionRequest { line: request.line.clone().or(line), ..request };
         let decision = decide_without_turn(requested_id, Some(&customer), playbook, &request, &env);

@@ -273,7 +273,7 @@ impl Diagnosis<'_> {
         let Some(hold) = pause.map(|pause| pause.hold.clone()) else { return false };
 
         let text = format!(
-            "Sending was paused on {}, by {} ({}): {}.",
+            "It was paused on {}, by {} ({}): {}.",
             self.day(hold.at),
             hold.by,
             hold.id(),

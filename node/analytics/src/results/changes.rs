@@ -230,7 +230,7 @@ impl Pause {
         match self.hold.scope {
             HoldScope::All => true,
             HoldScope::Channel => channels.contains(subject),
-            HoldScope::Offer => items.contains(&Item::Offer(subject)),
+            HoldScope::Offer | HoldScope::Stop => items.contains(&Item::Offer(subject)),
             HoldScope::Journey => items.contains(&Item::Journey(subject)),
             HoldScope::Campaign | HoldScope::Run => items.contains(&Item::Campaign(subject)),
         }

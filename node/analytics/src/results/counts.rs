@@ -102,6 +102,16 @@ pub struct CountedBody {
     /// Whether a consent only repeats an earlier one. Since `ClusterVersion::V6`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     repeat: bool,
+    /// All arms of a customer who is in an overlapping test. Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    experiments: Vec<ListedArm>,
+}
+
+/// Since `ClusterVersion::V6`.
+#[derive(Clone, Debug, Deserialize)]
+struct ListedArm {
+    id: Name,
+    arm: Name,
 }
 
 impl CountedBody {
@@ -243,8 +253,14 @@ impl CountedBody {
     /// The breakdown keys that the fact counts under besides the total, such as `offer:data-xl` and `segment:young`.
     fn breakdown_keys(&self, offer: Option<&Name>) -> Vec<String> {
         let key_for = |dimension: &str, id: &Name| format!("{dimension}:{id}");
-        let arm = self.experiment.as_ref().zip(self.experiment_arm.as_ref());
-        let arm = arm.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
+        let exclusive = self
+            .experiment
+            .as_ref()
+            .zip(self.experiment_arm.as_ref())
+            .filter(|_| self.experiments.is_empty());
+        let arms =
+            exclusive.into_iter().chain(self.experiments.iter().map(|listed| (&listed.id, &listed.arm)));
+        let arm = arms.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
         let offer = offer.map(|id| key_for("offer", id));
         let order = self.order.as_ref().map(|id| key_for("order", id));
         let channel = self.credited_channel().map(|id| key_for("channel", id));

@@ -71,8 +71,11 @@ pub fn compute_kpis(
     }
     let rest = total.all.without(&attributed);
     rest_outcomes.retain(|_, remainder| remainder.events > 0);
-    // Segments overlap, so they have no remainder.
-    if by != KpisBy::Segment && (rest != ActivityCounts::default() || !rest_outcomes.is_empty()) {
+    // Rows that overlap have no remainder.
+    let has_overlapping_tests =
+        playbook.is_some_and(|playbook| playbook.experiments.iter().any(|test| test.overlaps));
+    let overlaps = by == KpisBy::Segment || by == KpisBy::Arm && has_overlapping_tests;
+    if !overlaps && (rest != ActivityCounts::default() || !rest_outcomes.is_empty()) {
         let id = if items.iter().any(|item| item.id == NONE) { "(none)" } else { NONE };
         items.push(kpi_row(id, &rest, &rest_outcomes, playbook));
     }

@@ -5,7 +5,7 @@ use crate::form::Form;
 use crate::formatting::{channel, humanize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::playbook::journey_path;
+use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
@@ -30,10 +30,12 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
         Ok(scope) if form.is_valid() => {
             let id = (!id.is_empty()).then(|| id.into());
             let by = Some(context.caller.name().into());
-            let body = HoldBody { scope, id, reason, by, orders: form.has("orders") };
+            let body =
+                HoldBody { scope, id, reason, by, orders: form.has("orders"), stop: form.has("offer") };
             match context.api.send(Method::POST, "/v1/holds", &body).await {
                 Ok(()) => {
-                    return Ok(context.redirect_with_notice(&return_path(&form), "The pause is in effect."));
+                    let notice = if body.stop { "The offer is stopped." } else { "The pause is in effect." };
+                    return Ok(context.redirect_with_notice(&return_path(&form), notice));
                 }
                 Err(error) => form.add_api_error(&error, &[("reason", "reason")]),
             }
@@ -47,7 +49,8 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
 pub async fn resume(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     context.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
-    Ok(context.redirect_with_notice(&return_path(&form), "Sending has resumed."))
+    let notice = if form.has("offer") { "The offer has resumed." } else { "Sending has resumed." };
+    Ok(context.redirect_with_notice(&return_path(&form), notice))
 }
 
 /// The hold on this particular journey, if any.
@@ -72,12 +75,41 @@ pub fn journey_button(context: &PageContext, id: &str) -> Markup {
     }
 }
 
+/// The link that stops an offer, for those who may.
+pub fn stop_button(context: &PageContext, offer: &str) -> Markup {
+    let may_stop = context.may(Right::Stop) && context.core.node.holds().stop_of(offer).is_none();
+    html! { @if may_stop { (ui::link_button(&format!("{PATH}?offer={}", encode(offer)), "Stop", "")) } }
+}
+
+/// The stop and the pause of an offer, each with the way to resume.
+pub fn offer_notices(context: &PageContext, offer: &str) -> Markup {
+    let holds = context.core.node.holds();
+    let own = holds
+        .iter()
+        .filter(|hold| matches!(hold.scope, HoldScope::Offer | HoldScope::Stop) && *hold.subject == *offer);
+    html! {
+        @for hold in own {
+            (ui::notice(Tone::Warn, html! { div.row {
+                span {
+                    strong { (if hold.scope == HoldScope::Stop { "Stopped in every channel" } else { "Its messages are paused" }) }
+                    " by " bdi { (hold.by) } ": " bdi { (hold.reason) } "."
+                    @if !context.may(Right::Release) { " Resuming needs one of the roles " (Right::Release.allowed_roles()) "." }
+                }
+                @if context.may(Right::Release) {
+                    (context.button("/console/operations/resume", "Resume", "small", &[("hold", &hold.id()), ("offer", offer)]))
+                }
+            } }))
+        }
+    }
+}
+
 /// The pauses in effect.
 pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Markup {
     html! {
         @if holds.holds.is_empty() && !context.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
         @for hold in &holds.holds {
-            @let (tone, state) = if hold.scope == "experiment" { (Tone::Neutral, " is stopped") } else { (Tone::Warn, " is paused") };
+            @let (tone, state) = if hold.scope == "experiment" { (Tone::Neutral, " is stopped") }
+                else if hold.stop { (Tone::Warn, " is stopped in every channel") } else { (Tone::Warn, " is paused") };
             (ui::notice(tone, html! { div.row {
                 span {
                     strong { (describe_scope(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) @if hold.orders { ", with orders," } }
@@ -91,7 +123,28 @@ pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Markup {
     }
 }
 
+fn stop_page(context: &PageContext, form: &Form) -> HttpResponse {
+    let offer = form.text("offer");
+    let body = html! {
+        (Header::new("Stop an offer").back(&context.formatter.offer(offer), &return_path(form)))
+        form.card.narrow method="post" action=(PATH) {
+            (context.form_fields()) (form.errors())
+            input type="hidden" name="offer" value=(offer);
+            input type="hidden" name="what" value={ "offer:" (offer) };
+            p { "Within seconds, no channel shows " bdi { (context.formatter.offer(offer)) } ", and nobody can accept it. Orders that are already placed wait." }
+            p { "Resuming needs one of the roles " (Right::Release.allowed_roles()) ". What was shown at another price stays refused afterwards." }
+            (form.field("reason", "Reason").required().text())
+            div.actions { button.primary.danger { "Stop the offer" } (ui::link_button(&return_path(form), "Cancel", "")) }
+        }
+    };
+    context.form_page("Stop an offer", MenuItem::Offers, &body, form)
+}
+
 fn page(context: &PageContext, form: &Form) -> HttpResponse {
+    if form.has("offer") {
+        return stop_page(context, form);
+    }
+
     let mut scopes = vec![("all", "")];
     if let Some(playbook) = context.formatter.playbook() {
         scopes.extend(playbook.adapters().map(|(id, _)| ("channel", id)));
@@ -116,6 +169,9 @@ fn page(context: &PageContext, form: &Form) -> HttpResponse {
 
 /// The page from which the form was opened.
 fn return_path(form: &Form) -> String {
+    if form.has("offer") {
+        return offer_path(form.text("offer"));
+    }
     if form.has("journey") { journey_path(form.text("journey")) } else { super::PATH.to_owned() }
 }
 

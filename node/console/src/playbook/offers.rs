@@ -9,12 +9,13 @@ use crate::audience::discovery;
 use crate::form::Form;
 use crate::formatting::{capitalize, id_label, percent, pluralize};
 use crate::layout::MenuItem;
+use crate::operations::pauses;
 use crate::page_context::PageContext;
 use crate::results::counted::Figures;
 use crate::results::goal::{ListResults, PERIOD_NOTE, PageResults};
 use crate::results::recent::{ListKind, PeriodFigures, SalesChanges};
 use crate::table::{Cell, Table};
-use crate::ui::{self, Header};
+use crate::ui::{self, Header, Tone};
 use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use engine::measurement::own_control::ControlGroup;
@@ -56,7 +57,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Offer", |(offer, _)| {
             Cell::link(&offer.title, offer_path(&offer.id) + &period.query).note(category(offer))
         })
-        .status("Status", |(offer, _)| status(offer, playbook, now))
+        .status("Status", |(offer, _)| status_with_stop(&context, offer))
         .column("Price", |(offer, _)| {
             Cell::money(&context.formatter, offer.price.filter(|price| *price != 0.0))
         })
@@ -117,6 +118,15 @@ fn best_first<'a>(
     rows
 }
 
+fn status_with_stop(context: &PageContext, offer: &Offer) -> (&'static str, Tone) {
+    match status(offer, context.formatter.playbook(), (context.core.clock)()) {
+        state if state != ARCHIVED && context.core.node.holds().stop_of(&offer.id).is_some() => {
+            ("Stopped", Tone::Bad)
+        }
+        state => state,
+    }
+}
+
 fn category(offer: &Offer) -> String {
     let parts =
         [&offer.group, &offer.family].into_iter().filter(|part| !part.is_empty() && **part != offer.id);
@@ -146,7 +156,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     let offer = playbook
         .offer(id)
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
-    let state = status(offer, Some(playbook), (context.core.clock)());
+    let state = status_with_stop(context, offer);
     let period = PeriodFigures::load(context, ListKind::Offers).await;
     let page_results = Box::pin(PageResults::load(context, "offer", id)).await;
     let trend = Box::pin(results::trend::section(context, "offer", id)).await;
@@ -164,6 +174,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         }
     };
     let actions = html! {
+        @if state != ARCHIVED { (pauses::stop_button(context, id)) }
         @if !playbook.declares_offer(id) { span.quiet { "Managed in the product catalogue" } }
         @else if context.may(Right::Draft) {
             (ui::menu("More", edit::actions(context, "offers", id, state == ARCHIVED)))
@@ -178,6 +189,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         .filter_map(|variant| Some((variant.tone.as_ref()?, variant)));
     let body = html! {
         (header.description(category(offer)).actions(actions))
+        (pauses::offer_notices(context, id))
         (page_results.headline)
         (period.picker)
         @if let Some(figures) = period.get(id) {

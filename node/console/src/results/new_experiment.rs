@@ -22,6 +22,7 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::arms::BUCKETS;
+use playbook::base::version::ClusterVersion;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::{Experiment, StopRule};
 use serde_json::{Value as Json, json};
@@ -234,6 +235,9 @@ fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
         arms.push(arm);
     }
     let mut item = json!({"salt": id, "share": share / 100.0, "kpi": form.text("kpi"), "arms": arms});
+    if ClusterVersion::V6.is_active() {
+        item["overlaps"] = true.into();
+    }
     for name in ["hypothesis", "stop", "until", "adjust_by"].into_iter().filter(|name| form.has(name)) {
         item[name] = form.text(name).into();
     }
@@ -278,7 +282,10 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, id_label(id)));
 
     let mut running = load_all(context).await?;
-    running.retain(|(experiment, report)| is_running(context, experiment, report.as_ref()));
+    // Once the upgrade is finalised, a new test overlaps with the others.
+    running.retain(|(experiment, report)| {
+        !ClusterVersion::V6.is_active() && is_running(context, experiment, report.as_ref())
+    });
     let enrols_all_customers = running
         .iter()
         .any(|(experiment, _)| experiment.ramp_buckets >= BUCKETS && experiment.segment.is_none());

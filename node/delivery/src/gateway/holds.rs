@@ -12,7 +12,9 @@ use node_web::Core;
 use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
-use playbook::base::hold::{HOLDS_MAX, Hold, HoldAttributes, HoldScope, Holds, RunDeadline, RunDeadlines};
+use playbook::base::hold::{
+    HOLDS_MAX, Hold, HoldAttributes, HoldScope, Holds, ReleasedStops, RunDeadline, RunDeadlines,
+};
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
@@ -31,6 +33,9 @@ const HELD_CUSTOMERS_MAX: usize = 16_000_000;
 const DEADLINE_RETENTION_MS: i64 = 31 * DAY_MS;
 /// Beyond this many deadlines the earliest are dropped, because every node reads them all.
 const DEADLINES_MAX: usize = 512;
+
+/// Beyond this many released stops the oldest are forgotten.
+const RELEASED_STOPS_MAX: usize = 1_000;
 
 /// The hold that a restore or `start_paused` has set, until it is released.
 pub fn recovery_hold(holds: &Holds) -> Option<&Hold> {
@@ -81,6 +86,9 @@ struct StoredHolds {
     holds: Holds,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     run_deadlines: RunDeadlines,
+    /// Since `ClusterVersion::V6`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    released_stops: ReleasedStops,
 }
 
 /// Format version 1 is hex-encoded MessagePack, which the store's migration writes for the holds of earlier releases.
@@ -199,6 +207,22 @@ impl HoldRegistry {
         self.document().update(edit).await
     }
 
+    /// Call this before releasing a hold that may be a stop. In that order, no failure lets an old price be accepted.
+    pub async fn note_release_of_stop(&self, id: &str, now: Timestamp) -> Result<(), StoreError> {
+        let edit = |stored: &mut StoredHolds| {
+            let Some(stop) = stored.holds.stops().find(|stop| stop.id() == id) else { return };
+            let stops = &mut stored.released_stops;
+            stops.insert(stop.subject.clone(), now.max(stop.at));
+
+            let oldest = stops.iter().min_by_key(|(_, at)| **at).map(|(offer, _)| offer.clone());
+            if let Some(oldest) = oldest.filter(|_| stops.len() > RELEASED_STOPS_MAX) {
+                stops.remove(&oldest);
+            }
+            stored.version += 1;
+        };
+        self.document().update(edit).await
+    }
+
     /// Removes a hold, so that sending resumes.
     pub async fn release(&self, id: &str, node: &NodeState) -> Result<Hold, HoldError> {
         let mut edit = |holds: &mut Holds| {
@@ -265,14 +289,17 @@ impl HoldRegistry {
 
     /// Applies stored holds to this node, unless it already has this version or a newer one.
     fn apply(&self, stored: StoredHolds, node: &NodeState) -> Arc<Holds> {
-        let StoredHolds { version, holds, run_deadlines } = stored;
+        let StoredHolds { version, holds, run_deadlines, released_stops } = stored;
         let mut applied = self.applied.lock();
         if version > applied.version {
             applied.version = version;
             applied.customer_lists.retain(|id, _| holds.get(id).is_some());
             applied.uploads.retain(|id, _| holds.get(id).is_some());
             node.set_holds(Arc::new(
-                holds.with_customer_filters(applied.customer_lists.clone()).with_deadlines(run_deadlines),
+                holds
+                    .with_customer_filters(applied.customer_lists.clone())
+                    .with_deadlines(run_deadlines)
+                    .with_released_stops(released_stops),
             ));
         }
         node.holds()

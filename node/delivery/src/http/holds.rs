@@ -6,7 +6,8 @@ use compiler::text::suggestion_suffix;
 use engine::policy::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
-use node_web::admission::audit_change;
+use node_web::access::rights::Right;
+use node_web::admission::{audit_change, require};
 use node_web::error::Problem;
 use node_web::origin_totals::was_entered;
 use node_web::reply::{self, ApiResult};
@@ -14,6 +15,7 @@ use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldScope};
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -37,6 +39,15 @@ pub async fn hold(
 ) -> ApiResult<HeldAnswer> {
     let body = body.read(&core).await?;
     let mut new_hold = body.into_hold((core.clock)())?;
+    if new_hold.scope == HoldScope::Stop {
+        require(&caller, Right::Stop)?;
+        if !ClusterVersion::V6.is_active() {
+            return Err(Problem::conflict(
+                "not_finalized",
+                "nodes of the previous release would go on selling a stopped offer",
+            ));
+        }
+    }
     if caller.token().is_some() {
         new_hold.by = caller.name().into();
     }
@@ -85,7 +96,9 @@ pub async fn add_customers(
 
 /// `DELETE /v1/holds/{hold}`
 pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResult<HoldAnswer> {
-    let released = core.state::<HoldRegistry>().release(&hold, &core.node).await?;
+    let registry = core.state::<HoldRegistry>();
+    registry.note_release_of_stop(&hold, (core.clock)()).await?;
+    let released = registry.release(&hold, &core.node).await?;
     Ok(reply::json(&HoldAnswer::from_hold(&released)))
 }
 
@@ -101,7 +114,7 @@ pub fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
             let offer_campaigns = offers().filter_map(|offer| offer.campaign());
             playbook.calendar.iter().map(|entry| &entry.id).chain(offer_campaigns).collect()
         }
-        HoldScope::Offer => offers().map(|offer| &offer.id).collect(),
+        HoldScope::Offer | HoldScope::Stop => offers().map(|offer| &offer.id).collect(),
         HoldScope::Journey if hold.stops_experiment => {
             playbook.experiments.iter().map(|experiment| &experiment.id).collect()
         }
@@ -116,7 +129,7 @@ pub fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
         HoldScope::Journey if hold.stops_experiment => Problem::invalid("unknown_experiment", detail),
         HoldScope::Journey => Problem::invalid("unknown_journey", detail),
         HoldScope::Campaign => Problem::invalid("unknown_campaign", detail),
-        HoldScope::Offer => Problem::invalid("unknown_offer", detail),
+        HoldScope::Offer | HoldScope::Stop => Problem::invalid("unknown_offer", detail),
         HoldScope::Channel | HoldScope::All | HoldScope::Run => Problem::invalid("unknown_channel", detail),
     })
 }

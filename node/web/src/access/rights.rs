@@ -110,6 +110,8 @@ table_of_rights! {
     SeeMessages: "see_messages", &["agent", "publisher", "operator"];
     /// Pause sending.
     Hold: "hold", &["agent", "marketer", "publisher", "operator"];
+    /// Stop an offer in every channel.
+    Stop: "stop", &["marketer", "publisher", "operator"];
     /// Resume sending and resend messages.
     Release: "release", &["publisher", "operator"];
     /// Read reports and model cards.

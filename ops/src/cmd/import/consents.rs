@@ -181,6 +181,7 @@ fn place_hold(
         reason: reason.into(),
         by: Some("rapport import consents".into()),
         orders: false,
+        stop: false,
     };
     let mut response = client.post::<HeldAnswer>("/v1/holds", &body)?;
     for _ in 0..POLLS_MAX {

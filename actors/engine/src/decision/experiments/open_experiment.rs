@@ -37,11 +37,20 @@ pub fn stopped_marker(experiment: &Experiment) -> UnitsLeft {
     UnitsLeft { name: format!("{STOPPED_PREFIX}{}", experiment.id).into(), units: 0 }
 }
 
-/// The customer's experiment and arm.
+/// The customer's exclusive experiment and arm.
 pub fn assign<'a>(inputs: &DecisionInputs<'a>, units_left: &[UnitsLeft]) -> Option<AssignedArm<'a>> {
     assign_arm(&inputs.playbook.experiments, inputs.customer.id(), |experiment| {
-        is_open(experiment, inputs, units_left)
+        !experiment.overlaps && is_open(experiment, inputs, units_left)
     })
+}
+
+/// The customer's arms in the tests that overlap.
+pub fn assign_overlapping<'a>(inputs: &DecisionInputs<'a>, units_left: &[UnitsLeft]) -> Vec<AssignedArm<'a>> {
+    let tests = inputs.playbook.experiments.iter().filter(|experiment| experiment.overlaps);
+    let assign = |test| {
+        assign_arm(std::slice::from_ref(test), inputs.customer.id(), |test| is_open(test, inputs, units_left))
+    };
+    tests.filter_map(assign).collect()
 }
 
 /// The phase whose budget and contact limit the experiment uses.

@@ -147,6 +147,7 @@ fn stable_part(logged: &LoggedDecision) -> LoggedDecision {
         counterfactual: decision.counterfactual.clone(),
         line: decision.line.clone(),
         experiment: decision.experiment.clone(),
+        overlapping: decision.overlapping.clone(),
         pinned: decision.pinned.clone(),
         holds: decision.holds.clone(),
         ..*decision

@@ -383,6 +383,10 @@ fn describe_exclusion(
             let description = cx.sending_pause_for(offer).map_or_else(String::new, |hold| hold.description());
             mismatch("not on hold".to_owned(), description)
         }
+        ExclusionReason::Stopped => {
+            let description = cx.stop_of(offer).map_or_else(String::new, |hold| hold.description());
+            mismatch("not stopped".to_owned(), description)
+        }
         ExclusionReason::NotFinite => mismatch(
             format!("a finite number for {}", cx.inputs.playbook.kpi),
             format!(

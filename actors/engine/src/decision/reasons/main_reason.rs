@@ -18,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason for each code that a decision reports.
-const REASONS: [ExclusionReason; 51] = [
+const REASONS: [ExclusionReason; 52] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -59,6 +59,7 @@ const REASONS: [ExclusionReason; 51] = [
     ExclusionReason::Blocked(Timestamp::MIN),
     ExclusionReason::NotPurchasable,
     ExclusionReason::Held,
+    ExclusionReason::Stopped,
     ExclusionReason::Cap(0),
     ExclusionReason::ContactsFull,
     ExclusionReason::QuietHours(Timestamp::MIN),

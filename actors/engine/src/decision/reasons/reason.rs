@@ -94,6 +94,8 @@ pub enum ExclusionReason {
     NotPurchasable,
     /// A hold has paused sending.
     Held,
+    /// The offer is stopped in every channel.
+    Stopped,
     /// The cap at this index in `ContactPolicy::caps` is full.
     Cap(usize),
     /// The contact history is full, and none of its entries can be evicted yet.
@@ -190,6 +192,7 @@ impl ExclusionReason {
             ExclusionReason::Blocked(_) => (DecisionStage::Refusal, "blocked"),
             ExclusionReason::NotPurchasable => (DecisionStage::Refusal, "not_purchasable"),
             ExclusionReason::Held => (DecisionStage::Refusal, holds::CODE),
+            ExclusionReason::Stopped => (DecisionStage::Refusal, holds::OFFER_STOPPED),
             ExclusionReason::Cap(_) => (DecisionStage::Caps, "cap"),
             ExclusionReason::ContactsFull => (DecisionStage::Caps, CONTACTS_FULL),
             ExclusionReason::QuietHours(_) => (DecisionStage::QuietHours, "quiet_hours"),

@@ -131,6 +131,10 @@ impl<'a> DecisionContext<'a> {
     /// Checks refusals, suppressions, blocking overrides, per-offer holds, and that the offer can be bought. Depends on the offer's id, family,
     /// group, owner, order and price plan.
     pub fn find_refusal_or_block(&self, offer: &Offer) -> Option<ExclusionReason> {
+        if self.stop_of(offer).is_some() {
+            return Some(ExclusionReason::Stopped);
+        }
+
         let candidate = &self.candidate(offer);
         if let Some(refusal) = self.policy.refusal(candidate) {
             return Some(refusal.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed));
@@ -142,6 +146,10 @@ impl<'a> DecisionContext<'a> {
             return Some(ExclusionReason::NotPurchasable);
         }
         self.held_offers.contains(&&offer.id).then_some(ExclusionReason::Held)
+    }
+
+    pub fn stop_of(&self, offer: &Offer) -> Option<&Hold> {
+        self.stops.iter().find(|stop| stop.subject == offer.id)
     }
 
     /// The sending pause that stops the offer.
@@ -162,8 +170,22 @@ impl<'a> DecisionContext<'a> {
         holds.find_blocking(&HoldAttributes { campaign: offer.campaign().cloned(), needs_consent, ..base })
     }
 
-    /// The holds to log, which suffice to replay the decision. A hold on the whole channel makes the others irrelevant.
+    /// The holds to log, which suffice to replay the decision.
     pub fn holds_to_log(&self) -> Vec<Hold> {
+        let is_valid = |stop: &&Hold| {
+            self.inputs.playbook.offer(&stop.subject).is_some_and(|offer| self.passes_validity(offer).is_ok())
+        };
+        // The log's fields are positional, so a flag can't be written without those before it.
+        let stops =
+            self.stops.iter().filter(is_valid).map(|stop| Hold { stops_orders: false, ..stop.clone() });
+
+        let mut holds = self.pauses_to_log();
+        holds.extend(stops);
+        holds
+    }
+
+    /// A hold on the whole channel makes the other pauses irrelevant.
+    fn pauses_to_log(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
         if let Some(hold) = holds.find_blocking(&HoldAttributes::for_channel(&self.inputs.request.channel)) {
             return vec![hold.clone()];
@@ -181,7 +203,7 @@ impl<'a> DecisionContext<'a> {
                     self.inputs.playbook.offers.iter().any(is_stopped)
                 }
                 HoldScope::All => hold.marketing_only && self.inputs.playbook.offers.iter().any(is_stopped),
-                HoldScope::Channel | HoldScope::Run => false,
+                HoldScope::Channel | HoldScope::Run | HoldScope::Stop => false,
             }
         };
         holds.iter().filter(stops).cloned().collect()
@@ -189,7 +211,14 @@ impl<'a> DecisionContext<'a> {
 
     /// The offers that overrides and holds block individually.
     pub fn blocked_offers(&self) -> impl Iterator<Item = &'a Name> + use<'a, '_> {
-        self.policy.blocks.iter().map(|block| &block.offer).chain(self.held_offers.iter().copied())
+        let playbook = self.inputs.playbook;
+        let stopped = self.stops.iter().filter_map(|stop| Some(&playbook.offer(&stop.subject)?.id));
+        self.policy
+            .blocks
+            .iter()
+            .map(|block| &block.offer)
+            .chain(self.held_offers.iter().copied())
+            .chain(stopped)
     }
 
     /// Checks contact capacity, caps and quiet hours. Depends on the offer's purpose, and on the offer fields that the rules of caps and

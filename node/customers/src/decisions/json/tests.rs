@@ -99,6 +99,7 @@ proptest! {
             counterfactual: None,
             line: None,
             experiment: None,
+            overlapping: Vec::new(),
             pinned: None,
             holds: Vec::new(),
         };
