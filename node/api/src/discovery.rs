@@ -46,6 +46,9 @@ pub struct DiscoveryAnswer {
     pub threshold: Option<f64>,
     /// Customers in the sample.
     pub sampled: u64,
+    /// With `underserved`: the customers who were left out besides, because they are in the control group, lack consent, or are paused.
+    #[serde(default)]
+    pub barred: u64,
     /// The scanned fraction of all customers; null: unknown.
     pub share: Option<f64>,
     /// Customers in the holdout.

@@ -189,6 +189,10 @@ fn groups(
                     }
                     _ => { "are underserved: they get no offer." }
                 }
+                @if response.barred > 0 {
+                    " This leaves out the " (percent(response.barred as f64 / (response.barred + response.sampled) as f64))
+                    " who may get no offers: the control group, those without consent, and those for whom sales are paused."
+                }
             }
         }
         @if response.groups.is_empty() { (ui::card("", ui::empty("No groups found", &why_no_groups(response), ""))) }

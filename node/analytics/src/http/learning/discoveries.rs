@@ -51,6 +51,8 @@ struct DiscoverySearch {
     playbook: Arc<Playbook>,
     target: Target,
     sample: DiscoverySample,
+    /// The customers who were passed over, because they may get no offers.
+    barred: u64,
 }
 
 /// `POST /v1/audiences/discoveries`
@@ -71,8 +73,12 @@ pub async fn discover(core: web::Data<Core>, body: Body<DiscoveryRequest>) -> Ap
         let overloaded = TurnError::Overloaded { queue: "discoveries", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
-    let search =
-        DiscoverySearch { playbook: Arc::clone(&playbook), target, sample: DiscoverySample::default() };
+    let search = DiscoverySearch {
+        barred: 0,
+        playbook: Arc::clone(&playbook),
+        target,
+        sample: DiscoverySample::default(),
+    };
     let is_full = |search: &DiscoverySearch| search.sample.customer_count() >= SAMPLE_SIZE_MAX;
     let (search, share) =
         sample::fold_for(&core, SAMPLE_TIME, &playbook, search, DiscoverySearch::record, is_full).await?;
@@ -134,7 +140,11 @@ impl DiscoverySearch {
                     .push(customer.owns(offer, now) || customer.latest_purchases().get(offer).is_some());
             }
             Target::Underserved { forecast, propensities, .. } => {
-                propensities.push(forecast.evaluate(customer, now));
+                let Some(propensity) = forecast.evaluate(customer, now) else {
+                    self.barred += 1;
+                    return;
+                };
+                propensities.push(propensity);
             }
         }
         self.sample.add(profile);
@@ -177,6 +187,7 @@ impl DiscoverySearch {
         };
 
         DiscoveryAnswer {
+            barred: self.barred,
             groups: found.groups.iter().map(to_answer).collect(),
             threshold,
             sampled,
