@@ -6,6 +6,8 @@ use playbook::statistics::difference::planned_detectable_effect;
 
 /// The audience's own rate is unknown beforehand, so the estimate covers the usual range.
 const BASELINE_PERCENTS: [f64; 3] = [1.0, 5.0, 20.0];
+/// Few campaigns triple a rate of 5 %.
+const USUAL_EFFECT_MAX: f64 = 0.1;
 
 /// A note on one round that contacts `treated` customers. It is empty without a control group.
 pub(super) fn note(treated: f64, control_share: Option<f64>) -> Markup {
@@ -16,8 +18,10 @@ pub(super) fn note(treated: f64, control_share: Option<f64>) -> Markup {
         (detected < 100.0).then(|| format!("from {baseline} to {}\u{a0}%", format_decimal(detected, 1)))
     });
     let rises = Vec::from_iter(rises);
+    let is_too_small = planned_detectable_effect(0.05, sizes).is_none_or(|effect| effect > USUAL_EFFECT_MAX);
     html! {
         p.quiet {
+            @if is_too_small { strong { "The control group is too small to show a usual effect. " } }
             "With about " (format_count(sizes[1])) " in the control group, one round "
             @if rises.is_empty() { "cannot detect any effect." }
             @else { "can detect that an outcome rises " (rises.join(", or ")) ". Smaller effects will be inconclusive." }
@@ -33,6 +37,10 @@ mod tests {
     fn the_note_depends_on_the_size_of_the_control_group() {
         assert!(note(90_000.0, Some(0.1)).0.contains("from 5 to 6."));
         assert!(note(9.0, Some(0.1)).0.contains("cannot detect"));
+        assert_eq!(
+            [200.0, 90_000.0].map(|size| note(size, Some(0.1)).0.contains("too small")),
+            [true, false]
+        );
         assert!(note(90_000.0, None).0.is_empty());
     }
 }
