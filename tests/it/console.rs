@@ -22,6 +22,7 @@ mod recipes;
 mod reports;
 mod search;
 mod settings;
+mod steering;
 mod strategy;
 mod uploads;
 mod visitors;

@@ -1,0 +1,112 @@
+//! A week's steering, each job in the role that would do it.
+
+use super::agent::start;
+use super::browser::Browser;
+use crate::harness::{Client, until};
+use serde_json::{Value as Json, json};
+
+const PLAYBOOK: &str = r#"
+edition: 3
+tenant: {zone: UTC, currency: EUR}
+kpi: {active: clv}
+explore: {start: 0, steady: 0, ramp: 1d}
+tags: [{id: age, type: int, text: age}, {id: notices, type: int}]
+events: [{type: notice, updates: [{tag: notices, add: 1}]}]
+call_reasons: [{id: cancel, title: Wants to cancel, event: notice}]
+context_weights: [{when: "has(c.reason)", offer: stay, first: true}]
+channels: {app: {kind: inbound}, desk: {kind: inbound}}
+offers:
+  - {id: pass, title: Day pass, price: 4.9, value: {clv: 300}, content: {app: {body: Pass}}}
+  - {id: games, title: Games, value: {clv: 200, lines: 1}, rules: {eligible: t.age < 50}, content: {app: {body: Play}}}
+  - {id: music, title: Music, value: {clv: 100, lines: 1}, content: {app: {body: Listen}}}
+  - id: stay
+    title: Loyalty discount
+    value: {clv: 900, lines: 1}
+    rules: {applicable: "has(c.reason) && c.reason == 'cancel'"}
+"#;
+
+fn sign_in(browser: &Browser, client: &Client, role: &str, path: &str) {
+    let token = client.json("POST", "/v1/access/tokens", &json!({"name": role, "role": role})).ok();
+    browser.open("/console/sign-in");
+    browser.fill("Token", token["token"].as_str().unwrap());
+    browser.press("Sign in");
+    browser.see("Sign out");
+    browser.open(path);
+}
+
+fn visit(client: &Client, customer: &str, age: u32) -> Json {
+    client.grant(customer);
+    client.tag(customer, &json!({"age": age})).ok();
+    client.decide(customer, &json!({"channel": "app"})).ok()
+}
+
+#[test]
+fn a_team_steers_without_an_engineer() {
+    tests::needs!("browser");
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
+    for number in 0..120 {
+        visit(&client, &format!("c-{number}"), [20, 70][number % 2]);
+    }
+
+    sign_in(&browser, &client, "agent", "/console/customers/c-0");
+    assert!(!browser.text().contains("Loyalty discount"));
+    browser.press("Wants to cancel");
+    browser.see("I can offer you “Loyalty discount”");
+    browser.check_page("call-reason");
+    browser.open("/console/frame/c-1?reason=cancel");
+    browser.see("Loyalty discount");
+    assert_eq!(["c-0", "c-1"].map(|customer| client.value(customer, "notices")), [json!(1), Json::Null]);
+    let report =
+        |reason| client.json("POST", "/v1/customers/c-2/calls", &json!({"reason": reason, "call_id": "7"}));
+    assert_eq!(["cancel", "cancel", "other"].map(|reason| report(reason).status), [204, 204, 422]);
+    assert_eq!(client.value("c-2", "notices"), 1);
+
+    sign_in(&browser, &client, "marketer", "/console/reports/fairness");
+    browser.choose("Compare customers by", "Age");
+    browser.press("Compare");
+    browser.see("Games");
+    browser.check_page("fairness");
+    assert!(!browser.text().contains("Day pass"));
+
+    browser.open("/console/offers/id/pass");
+    browser.press("Stop");
+    browser.fill("Reason", "It costs 49");
+    browser.check_page("stop-offer");
+    browser.press("Stop the offer");
+    browser.see("Resuming needs one of the roles");
+    assert_eq!(visit(&client, "during", 20)["items"][0]["offer"], "games");
+
+    sign_in(&browser, &client, "publisher", "/console/offers/id/pass");
+    browser.check_page("stopped-offer");
+    browser.press("Edit");
+    browser.fill("Price", "5.9");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.press("Resume");
+    browser.see("The offer has resumed");
+    assert_eq!(visit(&client, "after", 20)["items"][0]["price"], 5.9);
+
+    for offer in ["pass", "games", "music"] {
+        browser.open(&format!("/console/offers/id/{offer}"));
+        browser.press("Add variant");
+        browser.fill("Name", &format!("Test {offer}"));
+        browser.fill("Body", "Shorter");
+        browser.press("Review");
+        browser.press("Publish");
+        browser.see("Too early to tell");
+    }
+    until("a customer is in all three tests", || {
+        (visit(&client, "tested", 20)["experiments"].as_array()?.len() == 3).then_some(())
+    });
+
+    browser.open("/console/settings/strategy");
+    browser.choose("KPI", "Lines");
+    browser.press("Review");
+    browser.see("pass stops, because it has no value in the KPI lines");
+    browser.check_page("review-of-a-kpi");
+    browser.run("document.querySelector('[formtarget]').removeAttribute('formtarget')");
+    browser.press("See what would change");
+    browser.see("Top offer changes");
+    browser.check_page("what-if-from-review");
+}
