@@ -139,7 +139,7 @@ maps! {
         when: Option<Text> = Expression, title("rule");
     }
 
-    /// A reason for a call.
+    /// A reason for a call. Since `ClusterVersion::V6`.
     CALL_REASON: CallReason, named("call reason") {
         /// The value of `c.reason` in the decisions of such a call.
         id: Text = Text, required;

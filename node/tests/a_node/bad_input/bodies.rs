@@ -513,8 +513,15 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "POST",
             "/v1/playbooks/preflight".into(),
             json!({"files": [file], "customers_max": 1, "customers_per_second": 100, "reach_min": 1, "starved_max": 1,
-                   "decision_us_max": 1_000_000}),
-            &["customers_max", "customers_per_second", "reach_min", "starved_max", "decision_us_max"],
+                   "decision_us_max": 1_000_000, "compare_by": "age"}),
+            &[
+                "customers_max",
+                "customers_per_second",
+                "reach_min",
+                "starved_max",
+                "decision_us_max",
+                "compare_by",
+            ],
         ),
         object(
             "importModel",
@@ -744,8 +751,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "holdSending",
             "POST",
             "/v1/holds".into(),
-            json!({"scope": "channel", "id": "sms", "reason": "a wrong price", "by": "desk-7", "orders": true}),
-            &["by", "orders"],
+            json!({"scope": "channel", "id": "sms", "reason": "a wrong price", "by": "desk-7", "orders": true, "stop": false}),
+            &["by", "orders", "stop"],
         ),
     ]
 }

@@ -20,8 +20,9 @@ use std::sync::Arc;
 /// Appended to an id to rename it. No recipe contains it.
 const SUFFIX: &str = "zq9";
 /// One item of each section, which the scenarios use.
-const SAMPLE: [(&str, &str); 15] = [
+const SAMPLE: [(&str, &str); 16] = [
     ("audiences", "price-rise"),
+    ("call_reasons", "slow-data"),
     ("caps", "coupon-month"),
     ("channels", "crm"),
     ("events", "bill.paid"),
