@@ -10,6 +10,7 @@ edition: 3
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}
+learning: {enabled: false}
 tags: [{id: age, type: int, text: age}, {id: notices, type: int}]
 events: [{type: notice, updates: [{tag: notices, add: 1}]}]
 call_reasons: [{id: cancel, title: Wants to cancel, event: notice}]
@@ -85,7 +86,11 @@ fn a_team_steers_without_an_engineer() {
     browser.press("Publish");
     browser.press("Resume");
     browser.see("The offer has resumed");
-    assert_eq!(visit(&client, "after", 20)["items"][0]["price"], 5.9);
+    let resumed = until("the offer is back", || {
+        let decision = visit(&client, "after", 20);
+        decision["items"].as_array()?.iter().find(|item| item["offer"] == "pass").cloned()
+    });
+    assert_eq!(resumed["price"], 5.9);
 
     for offer in ["pass", "games", "music"] {
         browser.open(&format!("/console/offers/id/{offer}"));
