@@ -105,7 +105,8 @@ pub struct JourneyReach {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchFinding {
     /// `no_links_url`, `no_unsubscribe_link`, `no_language_tag`, `id_is_no_address`, `empty_audience`, `no_recipients`, `list_not_loaded`,
-    /// `small_sample`, `no_profiling`, `no_values`, `messages_to_file`, `orders_to_file`, `unconfirmed_order`, or the code of a campaign's warning.
+    /// `small_sample`, `no_profiling`, `no_values`, `missing_values`, `messages_to_file`, `orders_to_file`, `unconfirmed_order`, or
+    /// the code of a campaign's warning.
     pub code: EnumStr,
     /// The problem and its fix.
     pub text: String,

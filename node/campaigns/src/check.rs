@@ -60,6 +60,8 @@ struct Tally {
     misaddressed: BTreeMap<Name, u64>,
     /// The recipients who have not consented to profiling.
     unprofiled: u64,
+    /// The customers whom only a missing value keeps out of the audience.
+    without_value: u64,
 }
 
 /// `POST /v1/campaign-checks`
@@ -93,7 +95,7 @@ pub async fn check(
     let next_round = next_round.map(|at| run.quiet_wait(at, &dry_run.active.playbook).unwrap_or(at));
     let dry_run = Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run });
     let roundings = dry_run.roundings(&request, &mask, None)?;
-    let Tally { mut check, pseudonyms, misaddressed, unprofiled } =
+    let Tally { mut check, pseudonyms, misaddressed, unprofiled, without_value } =
         Box::pin(sample(&core, &dry_run, roundings, SampleQuery { search_seconds: query.search_seconds }))
             .await?;
 
@@ -124,6 +126,7 @@ pub async fn check(
                 .map(|(channel, count)| faults::misaddressed(channel, *count, recipients, playbook)),
         );
         check.findings.extend(profiling::warning(&run.spec, playbook, unprofiled, recipients));
+        check.findings.extend(faults::missing_values(without_value, check.scanned));
     }
     check.findings.extend(faults::in_reach(&check));
     check.findings.extend(Box::pin(excluded_lists::never_loaded(&core, &run.spec, &dry_run)).await?);
@@ -158,6 +161,7 @@ async fn sample(
         sampler.advance(scanned, next);
 
         tally.check.without_consent += forecasts.without_consent;
+        tally.without_value += forecasts.without_value;
         for (customer, forecast) in forecasts.members {
             tally.add(&customer, forecast, dry_run);
         }

@@ -9,7 +9,7 @@ use engine::forecast::run_hours;
 use engine::inputs::Turn;
 use engine::inputs::addresses::AddressLookups;
 use engine::journeys::entry::RunEntry;
-use engine::profile::segment::CampaignSegment;
+use engine::profile::segment::{CampaignSegment, Membership};
 use engine::rendering::links::link_chars;
 use engine::state::Customer;
 use futures_util::future::{join_all, try_join_all};
@@ -49,6 +49,8 @@ pub enum Candidate {
     Member(Box<Customer>),
     /// The segment reads tags, and the customer has not consented to profiling.
     NoConsent,
+    /// Only a missing value keeps the customer out.
+    MissingValue,
 }
 
 /// The forecasts for one page of customers.
@@ -57,6 +59,8 @@ pub struct ForecastPage {
     pub members: Vec<(Customer, RunForecast)>,
     /// Customers whose tags the segment may not read.
     pub without_consent: u64,
+    /// Customers whom only a missing value keeps out of the segment.
+    pub without_value: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -112,10 +116,11 @@ impl DryRun {
         let channel = &self.request.channel;
         let segment =
             CampaignSegment { rule: self.segment.as_ref(), channel, is_notice: self.request.is_notice() };
-        match segment.contains(&customer, playbook, self.now) {
-            None => return Some(Candidate::NoConsent),
-            Some(false) => return None,
-            Some(true) => {}
+        match segment.membership(&customer, playbook, self.now) {
+            Membership::NoConsent => return Some(Candidate::NoConsent),
+            Membership::MissingValue => return Some(Candidate::MissingValue),
+            Membership::Outsider => return None,
+            Membership::Member => {}
         }
 
         // A scan checks only the sections that it reads, and a turn may read any.
@@ -136,6 +141,7 @@ impl DryRun {
             match candidate {
                 Candidate::Member(customer) => members.push(*customer),
                 Candidate::NoConsent => page.without_consent += 1,
+                Candidate::MissingValue => page.without_value += 1,
             }
         }
 

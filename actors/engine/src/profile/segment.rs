@@ -17,17 +17,38 @@ pub struct CampaignSegment<'a> {
     pub is_notice: bool,
 }
 
+/// The result of a segment's rule for one customer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Membership {
+    Member,
+    Outsider,
+    /// An outsider, but only because a value that the rule needs is missing.
+    MissingValue,
+    /// The rule may not read the customer's tags.
+    NoConsent,
+}
+
 impl CampaignSegment<'_> {
     /// `None` if the rule may not read the customer's tags.
     pub fn contains(self, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Option<bool> {
-        let Some(rule) = self.rule else { return Some(true) };
+        let membership = self.membership(customer, playbook, now);
+        (membership != Membership::NoConsent).then_some(membership == Membership::Member)
+    }
+
+    pub fn membership(self, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Membership {
+        let Some(rule) = self.rule else { return Membership::Member };
         let may_read_tags =
             self.is_notice || customer.consents.permits_profiling(self.channel, playbook, now);
         let basis = if may_read_tags { Basis::Full } else { Basis::ContextOnly };
         let request = DecisionRequest::new(Name::clone(self.channel), Direction::Outbound);
         let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
-        let is_member = rule.holds(&inputs) == Some(true);
-        (is_member || may_read_tags || !rule.is_profiling()).then_some(is_member)
+
+        match rule.holds(&inputs) {
+            Some(true) => Membership::Member,
+            _ if !may_read_tags && rule.is_profiling() => Membership::NoConsent,
+            Some(false) => Membership::Outsider,
+            None => Membership::MissingValue,
+        }
     }
 }
 

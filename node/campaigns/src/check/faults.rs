@@ -104,6 +104,15 @@ pub fn in_reach(check: &LaunchCheck) -> Option<LaunchFinding> {
     }
 }
 
+/// Warns of the customers that a rule such as `t.visits == 0` omits, because they have never had a value.
+pub fn missing_values(count: u64, scanned: u64) -> Option<LaunchFinding> {
+    let text = format!(
+        "{count} of {scanned} sampled customers are left out only because they have no value in an attribute that the audience reads; \
+         to include them, add the alternative that it is unknown"
+    );
+    (count > 0).then(|| finding("missing_values", text, false))
+}
+
 fn in_message(message: &Message<'_>, channel: &Name, playbook: &Playbook) -> Vec<LaunchFinding> {
     let name = message.offer.map_or(&message.key, |offer| &offer.title);
     let contents = Vec::from_iter(message.texts.iter().filter_map(|text| text.for_channel(channel)));
