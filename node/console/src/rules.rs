@@ -4,6 +4,7 @@
 //! fragments.
 //! Reading order: rows and their code ([`rows`]), rules in English ([`sentences`]), markup ([`view`]).
 
+mod event_fields;
 mod rows;
 mod sentences;
 mod view;
@@ -52,6 +53,7 @@ pub struct RuleField {
     name: String,
     /// The rule that the form was opened with.
     original: String,
+    event: RuleEvent,
     input: Input,
     /// Empty: no condition.
     rule: Result<String, String>,
@@ -62,6 +64,14 @@ pub struct RuleField {
     reach_request: ReachBody,
 }
 
+/// The event on which a rule is checked. Both names are empty for a rule without one.
+#[derive(Default)]
+pub struct RuleEvent {
+    /// The form's field in which the event is chosen.
+    pub field: String,
+    pub kind: String,
+}
+
 enum Input {
     Rows(Rows),
     Code(String),
@@ -70,16 +80,23 @@ enum Input {
 impl RuleField {
     /// Creates the field from a stored rule, which may be empty.
     pub fn new(context: &PageContext, name: &str, rule: &str) -> RuleField {
+        RuleField::on_event(context, name, rule, RuleEvent::default())
+    }
+
+    /// Like [`Self::new`], for a rule that may read the event's data.
+    pub fn on_event(context: &PageContext, name: &str, rule: &str, event: RuleEvent) -> RuleField {
         let rule = rule.trim();
         let mut field = RuleField {
             name: name.to_owned(),
             original: rule.to_owned(),
-            input: Input::from_rule(context, rule),
+            event,
+            input: Input::Code(String::new()),
             rule: Ok(String::new()),
             row_errors: RowErrors::new(),
             action: String::new(),
             reach_request: reach::default_request(context),
         };
+        field.input = field.to_input(context, rule);
         field.validate(context);
         field
     }
@@ -89,8 +106,11 @@ impl RuleField {
         let subfield = |key: &str| form.text(&format!("{name}.{key}")).to_owned();
         let mode = subfield("mode");
         let original = if mode.is_empty() { form.text(name).to_owned() } else { subfield("original") };
-        let mut field = RuleField { action: subfield("do"), ..RuleField::new(context, name, &original) };
-        match (mode.as_str(), RuleVocabulary::from_context(context)) {
+        let event_field = subfield("event_field");
+        let event = RuleEvent { kind: form.text(&event_field).to_owned(), field: event_field };
+        let mut field =
+            RuleField { action: subfield("do"), ..RuleField::on_event(context, name, &original, event) };
+        match (mode.as_str(), field.vocabulary(context)) {
             ("rows", Some(vocabulary)) => {
                 field.input = Input::Rows(Rows::from_form(&vocabulary, name, form, &field.action));
             }
@@ -100,7 +120,7 @@ impl RuleField {
         field.validate(context);
         match (field.action.as_str(), &field.rule) {
             ("code", Ok(rule)) => field.input = Input::Code(rule.clone()),
-            ("rows", Ok(rule)) => field.input = Input::from_rule(context, rule),
+            ("rows", Ok(rule)) => field.input = field.to_input(context, rule),
             _ => {}
         }
         let request = &mut field.reach_request;
@@ -156,7 +176,9 @@ impl RuleField {
     fn summary(&self, context: &PageContext) -> Markup {
         html! {
             @match &self.rule {
-                Ok(rule) => p.rule-sentence { bdi { (sentence(context, rule)) } },
+                Ok(rule) => p.rule-sentence {
+                    bdi { (self.vocabulary(context).map_or_else(|| rule.clone(), |vocabulary| vocabulary.sentence(rule))) }
+                },
                 Err(error) => p.rule-sentence.warn { (error) },
             }
         }
@@ -173,7 +195,7 @@ impl RuleField {
 
     fn validate(&mut self, context: &PageContext) {
         self.row_errors.clear();
-        let Some(vocabulary) = RuleVocabulary::from_context(context) else {
+        let Some(vocabulary) = self.vocabulary(context) else {
             self.rule = Err("Publish a playbook first: it declares the attributes of customers.".to_owned());
             return;
         };
@@ -202,12 +224,13 @@ impl RuleField {
             _ => Ok(code),
         });
     }
-}
 
-impl Input {
-    fn from_rule(context: &PageContext, rule: &str) -> Input {
-        let rows =
-            RuleVocabulary::from_context(context).and_then(|vocabulary| Rows::parse(&vocabulary, rule));
+    fn vocabulary<'a>(&self, context: &'a PageContext) -> Option<RuleVocabulary<'a>> {
+        Some(RuleVocabulary::from_context(context)?.with_event(&self.event.kind))
+    }
+
+    fn to_input(&self, context: &PageContext, rule: &str) -> Input {
+        let rows = self.vocabulary(context).and_then(|vocabulary| Rows::parse(&vocabulary, rule));
         rows.map_or_else(|| Input::Code(rule.to_owned()), Input::Rows)
     }
 }

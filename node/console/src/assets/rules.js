@@ -88,6 +88,7 @@ function enhance(rule) {
   form.addEventListener("change", (event) => {
     const key = /** @type {HTMLInputElement} */ (event.target).name;
     if (["channel", "audience", "offer", "use_case"].includes(key)) summarise(0);
+    if (key === control(`${name}.event_field`)?.value) rebuild("update");
     if (!key.startsWith(`${name}.`) || !/\.(subject|operator)$/.test(key)) return;
     if (key.endsWith(".subject")) {
       // The operator and the values were those of another attribute.

@@ -1,5 +1,6 @@
 //! The rows of the rule builder, and their translation to and from the rule language.
 
+use super::event_fields::{self, EventFields};
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::numbers::{self, to_input_value};
@@ -77,13 +78,15 @@ pub struct RuleVocabulary<'a> {
     pub mask: TagMask,
     /// A partner may refer only to attributes, not to audiences, products or responses.
     pub is_partner: bool,
+    /// The event on which the rule is checked.
+    pub event: Option<EventFields<'a>>,
 }
 
 /// A condition, or the head of a group whose members follow one level deeper.
 #[derive(Clone, Debug, Default)]
 pub struct Row {
     pub depth: usize,
-    /// `t.ID`, one of the constants above, or empty.
+    /// `t.ID`, `data.ID`, one of the constants above, or empty.
     pub subject: String,
     /// A key of [`RuleVocabulary::operators`].
     pub operator: String,
@@ -242,7 +245,14 @@ impl<'a> RuleVocabulary<'a> {
             playbook: context.formatter.playbook()?,
             mask: TagMask::from_request(&context.request, &context.core),
             is_partner: context.caller.partner().is_some(),
+            event: None,
         })
+    }
+
+    /// Adds the fields of an event, if it is declared.
+    pub fn with_event(self, kind: &str) -> Self {
+        let event = self.playbook.events.get(kind).filter(|_| !self.is_partner).map(EventFields::new);
+        RuleVocabulary { event, ..self }
     }
 
     /// The scope in which rules are compiled. Compile errors suggest names, so a partner's scope has only the tags that it may see.
@@ -250,13 +260,18 @@ impl<'a> RuleVocabulary<'a> {
         let visible = self.playbook.tags.values().filter(|tag| !self.mask.hides(tag));
         if self.is_partner {
             Scope::from_tags(&self.playbook.dictionary, visible)
+        } else if let Some(event) = &self.event {
+            self.playbook.scope().with_data(event.declared)
         } else {
             self.playbook.scope()
         }
     }
 
-    /// The tag that `t.ID` refers to, unless it is hidden from the user.
-    pub fn tag(&self, subject: &str) -> Option<&'a Tag> {
+    /// The tag that `t.ID` refers to, unless it is hidden from the user, or the event's field `data.ID`.
+    pub fn tag(&self, subject: &str) -> Option<&Tag> {
+        if let Some(id) = subject.strip_prefix(event_fields::PREFIX) {
+            return self.event.as_ref()?.tags.iter().find(|tag| *tag.id == *id);
+        }
         self.playbook.tag(subject.strip_prefix("t.")?).filter(|tag| !self.mask.hides(tag))
     }
 

@@ -1,3 +1,4 @@
+use super::event_fields::EventFields;
 use super::rows::{Rows, RuleVocabulary};
 use super::to_single_line;
 use crate::form::Form;
@@ -16,6 +17,7 @@ tags:
   - {id: city, type: string}
   - {id: end, type: time, text: contract end}
   - {id: risk, type: number, private: true}
+events: [{type: topup, data: {amount: number}}]
 audiences: [{id: vip, list: true, title: Top customers}]
 offers: [{id: m, title: Data M, value: {clv: 1}}]
 ";
@@ -25,6 +27,7 @@ fn with_terms(test: impl Fn(&RuleVocabulary<'_>)) {
     let playbook = Arc::new(compile(&files, &Dictionary::default()).expect("a valid playbook").playbook);
     test(&RuleVocabulary {
         is_partner: false,
+        event: Some(EventFields::new(&playbook.events["topup"])),
         playbook: &playbook,
         mask: TagMask::new(Caller::Unauthenticated, Some(Arc::clone(&playbook))),
     });
@@ -34,7 +37,7 @@ fn with_terms(test: impl Fn(&RuleVocabulary<'_>)) {
 fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
     with_terms(|terms| {
         let check = |rule: &str, sentence: &str| {
-            assert!(Rule::compile(rule, &terms.playbook.scope()).is_ok(), "{rule}");
+            assert!(Rule::compile(rule, &terms.scope()).is_ok(), "{rule}");
             assert_eq!(Rows::parse(terms, rule).expect(rule).to_code(terms).as_deref(), Ok(rule));
             assert_eq!(terms.sentence(rule), sentence);
         };
@@ -45,6 +48,7 @@ fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
             "!t.app && (!has(t.bill) || t.bill > 19.9)",
             "“uses the app” does not apply and (bill is unknown or bill is more than 19.90)",
         );
+        check("data.amount >= 20 && t.app", "The event's amount is at least 20 and uses the app");
         check("t.bill != 1.125", "Bill is not 1.125");
         check("!(t.age > 10000)", "Not (age is more than 10,000)");
         check("!(owns('m') || !owns('x'))", "Not (owns “Data M” or does not own “x”)");

@@ -1,7 +1,7 @@
 //! The markup of the rule builder.
 
 use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, RuleVocabulary};
-use super::{Input, RuleField};
+use super::{Input, RuleField, event_fields};
 use crate::audience;
 use crate::form::OFFERS_MAX;
 use crate::formatting::{capitalize, id_label};
@@ -18,7 +18,7 @@ type Options = Vec<(String, String)>;
 
 pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Markup {
     let name = &field.name;
-    let vocabulary = RuleVocabulary::from_context(context);
+    let vocabulary = field.vocabulary(context);
     let button = |action: &str, class: &str, label: &str| {
         html! { button class=(class) name={ (name) ".do" } value=(action) formnovalidate { (label) } }
     };
@@ -28,6 +28,7 @@ pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Markup
             // The Enter key presses a form's first button, which must not be one that removes a row.
             button hidden name={ (name) ".do" } value="update" formnovalidate { "Refresh" }
             input type="hidden" name={ (name) ".original" } value=(field.original);
+            @if !field.event.field.is_empty() { input type="hidden" name={ (name) ".event_field" } value=(field.event.field); }
             @match &field.input {
                 Input::Rows(rows) => {
                     input type="hidden" name={ (name) ".mode" } value="rows";
@@ -122,6 +123,14 @@ impl View<'_> {
         html! {
             select name=(self.name(index, "subject")) {
                 option value="" { "Choose…" }
+                @if let Some(event) = self.vocabulary.event.as_ref().filter(|event| !event.tags.is_empty()) {
+                    optgroup label="Event" {
+                        @for tag in &event.tags {
+                            @let key = format!("{}{}", event_fields::PREFIX, tag.id);
+                            option value=(key) selected[key == *selected] { (capitalize(&tag.text)) }
+                        }
+                    }
+                }
                 @if !self.vocabulary.is_partner {
                     optgroup label="Behaviour" {
                         @for (key, label) in behaviour { option value=(key) selected[key == selected] { (label) } }

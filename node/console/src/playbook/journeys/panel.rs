@@ -9,14 +9,13 @@ use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
 use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, placement_label};
 use crate::playbook::offer_settings::purposes;
-use crate::rules::RuleField;
+use crate::rules::{RuleEvent, RuleField};
 use maud::{Markup, html};
-use playbook::{Playbook, Rule, Tag, TagKind};
+use playbook::{Playbook, Tag, TagKind};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
 const STEP_NAME: &str = "steps-name";
-const EVENT_RULE: &str = "entry-data";
 const NEW_TAG: &str = "steps-attribute";
 
 pub(super) struct Panel<'a> {
@@ -96,7 +95,7 @@ impl<'a> Panel<'a> {
     fn add_entry_fields(&mut self, form: &Form) {
         let hint = "Not set: customers enter when a change of an attribute makes the condition true.";
         self.add_input("entry.on", "Entry event", hint, self.events());
-        self.add_rule("entry.when", "Entry condition", form);
+        self.add_event_rule("entry.when", Some("entry.on"), "Entry condition", form);
         let hint = "Such as 10:00, instead of an event. For conditions that become true as time passes.";
         self.add_input("entry.daily", "Check daily at", hint, Kind::Text);
         let reentry_options = [
@@ -158,11 +157,7 @@ impl<'a> Panel<'a> {
             );
             let rule_key = format!("exit_on.{index}.when");
             let rule_label = format!("Exit {number}: condition");
-            if self.item["exit_on"][index]["on"].is_string() {
-                self.add_input(&rule_key, &rule_label, "Optional, such as `data.amount >= 20`.", Kind::Lines);
-            } else {
-                self.add_rule(&rule_key, &rule_label, form);
-            }
+            self.add_event_rule(&rule_key, Some(&format!("exit_on.{index}.on")), &rule_label, form);
             let hint = "Optional. Reports count the customers who reach it.";
             self.add_input(
                 &format!("exit_on.{index}.goal"),
@@ -311,7 +306,7 @@ impl<'a> Panel<'a> {
                 self.add_input("on_ignore.from", "The wait counts from", hint, starts);
             }
             "event" => {
-                self.add_input("wait.when", "Event condition", "Such as `data.amount >= 20`.", Kind::Lines);
+                self.add_event_rule("wait.when", Some("wait.event"), "Event condition", form);
             }
             _ => {}
         }
@@ -410,19 +405,21 @@ impl<'a> Panel<'a> {
         )
     }
 
-    /// Adds a rule builder, or a code field for a rule on event data, which the builder does not support.
     fn add_rule(&mut self, key: &str, legend: &str, form: &Form) {
+        self.add_event_rule(key, None, legend, form);
+    }
+
+    /// Adds a rule builder, with the fields of the event that is chosen at `event_key`.
+    fn add_event_rule(&mut self, key: &str, event_key: Option<&str>, legend: &str, form: &Form) {
         let path = self.path(key);
         let name = path.join("-");
-        let rule = text(value_at(&self.item, &path));
-        if !rule.is_empty() && Rule::compile(&rule, &self.playbook.scope()).is_err() {
-            self.add_input(key, legend, "Conditions on an event's data are written as code.", Kind::Lines);
-            return;
-        }
         let builder = if form.has(&format!("{name}.mode")) {
             RuleField::from_form(self.context, &name, form)
         } else {
-            RuleField::new(self.context, &name, &rule)
+            let event = event_key.map(|key| self.path(key)).map_or_else(RuleEvent::default, |path| {
+                RuleEvent { kind: text(value_at(&self.item, &path)), field: path.join(".") }
+            });
+            RuleField::on_event(self.context, &name, &text(value_at(&self.item, &path)), event)
         };
         self.add(Control::Rule { builder: Box::new(builder), path, legend: legend.to_owned() });
     }
@@ -467,16 +464,6 @@ impl<'a> Panel<'a> {
         let mut item = self.item.clone();
         self.fields.iter().for_each(|field| field.apply(form, &mut item));
         let Some(index) = self.step else {
-            if form.has(EVENT_RULE) {
-                let rule = item["entry"]["when"]
-                    .as_str()
-                    .map(|rule| format!("({rule}) && ({})", form.text(EVENT_RULE)));
-                inputs::set(
-                    &mut item,
-                    &["entry", "when"],
-                    rule.as_deref().unwrap_or(form.text(EVENT_RULE)).into(),
-                );
-            }
             apply_exit_button(form.text("do"), &mut item);
             return item;
         };
@@ -557,9 +544,6 @@ impl<'a> Panel<'a> {
             @if !others.is_empty() {
                 details open[others.iter().any(needs_attention)] {
                     summary { "More settings " span.note { (if step.is_some() { "Paths and conditions" } else { "Re-entry, purpose and priority" }) } }
-                    @if step.is_none() {
-                        (form.field(EVENT_RULE, "Add a condition on the event").hint("Such as `data.amount >= 20`.").text())
-                    }
                     @for field in others { (field.render(self.context, form)) }
                 }
             }
