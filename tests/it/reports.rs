@@ -215,6 +215,9 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
         (ledger["amount"].as_f64().expect("a number") - f64::from(leads) * 0.4).abs() < 1e-9,
         "{ledger:#}"
     );
+    let report = client.get("/console/reports?csv=partners");
+    let owed = f64::from(leads * 4) / 10.0;
+    assert!(String::from_utf8_lossy(&report.body).contains(&format!("Cafe,{leads},{owed}")), "{report}");
     let rounded = client.get("/v1/proposals/cafe/leads").ok();
     let shown = rounded["leads"][ledger["items"][0]["offer"].as_str().expect("an id")].as_f64();
     assert_eq!(shown, Some(f64::from(leads - leads % 10)).filter(|count| *count > 0.0), "{rounded}");

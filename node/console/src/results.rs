@@ -5,6 +5,7 @@ pub mod goal;
 pub mod recent;
 pub mod trend;
 pub mod uplift;
+pub mod what_if;
 mod activity;
 mod attention;
 mod experiments;
@@ -14,11 +15,11 @@ mod learning;
 mod lift;
 mod audiences;
 mod new_experiment;
+mod partners;
 mod period;
 mod report;
 mod revenue;
 mod strategy;
-mod what_if;
 mod why;
 mod tested_text;
 mod use_cases;
@@ -59,8 +60,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/experiments/id/{id}/winner", web::post().to(winner::adopt))
         .route("/settings/strategy", web::get().to(strategy::show))
         .route("/settings/strategy", web::post().to(strategy::submit))
-        .route("/settings/strategy/what-if/{id}", web::get().to(what_if::show))
-        .route("/settings/strategy/what-if/{id}", web::post().to(what_if::cancel));
+        .route("/what-ifs/{id}", web::get().to(what_if::fragment));
 }
 
 /// The path of a report's page. `kind` is the API's name for the kind of report.

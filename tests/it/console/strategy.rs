@@ -71,20 +71,22 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
     browser.press("Strategy");
     browser.fill("Growth", "100");
     browser.check_page("strategy");
+    browser.press("Review");
     browser.press("See what would change");
     browser.see("360 logged decisions");
     browser.see("Better");
     browser.screenshot("what-if-lever");
 
-    browser.press("Adjust");
+    browser.press("Go back");
     assert_eq!(browser.value("Growth"), "100");
     browser.choose("KPI", "Contracts");
     browser.choose("Another offer", "<script>Line");
     browser.fill("Its boost", "5,5");
     browser.choose("Learning objective", "Incremental value");
-    browser.press("See what would change");
+    browser.press("Review");
     assert!(browser.error_at("Incremental value").contains("learning"));
     browser.choose("Learning objective", "Expected value");
+    browser.press("Review");
     browser.press("See what would change");
     browser.see("360 logged decisions");
     for figure in
@@ -96,8 +98,6 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
     browser.check_page("what-if");
     assert_eq!(item(&client, "kpi/kpi")["active"], "clv");
 
-    browser.press("Review");
-    browser.screenshot("strategy-review");
     browser.press("Publish");
     browser.see("Switch the KPI to Contracts");
     assert_eq!((browser.value("Growth"), browser.value("<script>Line")), ("100".into(), "5.5".into()));
@@ -159,6 +159,6 @@ fn a_what_if_finds_a_known_effect_and_none_where_there_is_none() {
     assert!(state != "running" && client.get(&cancelled).ok()["state"] == state);
     assert_eq!(begin("kpi", "other", json!({"active": "clv"})).status, 400);
     assert_eq!(begin("kpi", "kpi", json!({"active": "nps"})).status, 422);
-    let expired = client.get("/console/settings/strategy/what-if/gone?kpi=contracts");
-    assert!(String::from_utf8_lossy(&expired.body).contains("Run again"), "{expired}");
+    let expired = client.get("/console/what-ifs/gone");
+    assert!(String::from_utf8_lossy(&expired.body).contains("Run the what-if again"), "{expired}");
 }

@@ -65,6 +65,7 @@ function replaceContent(old, fresh) {
 
 /**
  * Replaces a part: `data-load` with the fragment at that address, `data-refresh` with the same element of this page.
+ * A fragment that contains `data-final` is not loaded again.
  * @param {HTMLElement} part
  */
 async function load(part) {
@@ -81,6 +82,7 @@ async function load(part) {
     const open = [...part.querySelectorAll("details")].map((one) => one.open);
     replaceContent(part, Object.assign(document.createElement("template"), { innerHTML: html }).content);
     part.querySelectorAll("details").forEach((one, at) => { one.open = open[at] ?? one.open; });
+    if (part.querySelector("[data-final]")) part.dataset.final = "true";
   }
   part.classList.toggle("old", html === undefined);
   part.removeAttribute("aria-busy");
@@ -124,6 +126,7 @@ document.addEventListener("click", (event) => {
   if (link instanceof HTMLAnchorElement && part instanceof HTMLElement && link.pathname !== location.pathname) {
     event.preventDefault();
     part.dataset.load = link.href;
+    delete part.dataset.final;
     load(part);
   }
 });

@@ -10,6 +10,7 @@ use crate::form::{Form, describe_error};
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
+use crate::results::what_if;
 use crate::ui::{self, Header};
 use crate::used_by;
 use actix_web::HttpResponse;
@@ -21,7 +22,6 @@ use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
 use node_api::url::{encode, with_query};
-use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_playbooks::PlaybookFiles;
 use node_playbooks::versions::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
@@ -157,7 +157,7 @@ pub(super) async fn save_version(
 
 /// Whether the form was sent for [`submit`], and not by one of the page's own buttons.
 pub(crate) fn is_submitted(form: &Form) -> bool {
-    matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch" | "forecast")
+    matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch" | what_if::ACTION)
 }
 
 /// Reviews, submits or publishes a change, depending on the pressed button.
@@ -209,14 +209,6 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
             "Submitted for review. Nothing changes until it is published.",
         ));
     }
-    if action == "forecast" {
-        let request = WhatIfRequest { edits: working_draft::with_edits(context, &edits) };
-        let started: WhatIfAnswer = context.api.post("/v1/what-ifs", &request).await?;
-        return Ok(redirect_to(&format!(
-            "/console/settings/strategy/what-if/{}?for=review",
-            started.what_if
-        )));
-    }
 
     let edit = PlaybookEdit {
         edits,
@@ -251,8 +243,11 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
             .any(|draft_edit| working_draft::touches(&edit.edits, &draft_edit.section, &draft_edit.id));
         draft.state != DraftState::Scheduled && !overlaps
     });
-    let launch = Checked::run(context, &working_draft::with_edits(context, &edit.edits)).await;
-    Ok(review_page(context, form, &summary, &checked, &launch, &open_drafts))
+
+    let edits = working_draft::with_edits(context, &edit.edits);
+    let launch = Checked::run(context, &edits).await;
+    let what_if = if action == what_if::ACTION { Some(what_if::start(context, edits).await?) } else { None };
+    Ok(review_page(context, form, &summary, &checked, &launch, what_if.as_deref(), &open_drafts))
 }
 
 /// Like [`submit`], but turns a rejection into an error page. For buttons without a form to return to.
@@ -273,16 +268,13 @@ pub(crate) async fn submit_or_fail(
     })
 }
 
-/// The sections whose changes can put another offer first.
-const RANKING_SECTIONS: [&str; 8] =
-    ["offers", "catalogues", "kpi", "context_weights", "learning", "caps", "suppress", "pauses"];
-
 fn review_page(
     context: &PageContext,
     form: &Form,
     summary: &str,
     checked: &EditAnswer,
     launch: &Checked,
+    what_if: Option<&str>,
     open_drafts: &[DraftAnswer],
 ) -> HttpResponse {
     let choices =
@@ -311,12 +303,9 @@ fn review_page(
             (advice::warnings(&checked.playbook.warnings, &checked.items))
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
-            @if checked.items.iter().any(|item| RANKING_SECTIONS.contains(&item.section.as_str())) {
-                (ui::card("Effect on the ranking", html! {
-                    p { "A what-if decides for a sample of customers, and replays logged decisions. It opens in a new tab." }
-                    button name="do" value="forecast" formtarget="_blank" formnovalidate { "See what would change" }
-                }))
-            }
+            (what_if::section(&checked.items, what_if, &html! {
+                button name="do" value=(what_if::ACTION) formnovalidate { (what_if::BUTTON) }
+            }))
             (review::patch(&checked.patch))
             (review::acknowledgement(&checked.items, &checked.playbook.breaks))
             @if launch.is_blocked() { p.bad { (capitalize(launch_check::BLOCKED)) "." } }

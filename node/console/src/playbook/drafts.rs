@@ -7,6 +7,7 @@ use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
+use crate::results::what_if;
 use crate::ui::{self, Confirm, Header, Tone};
 use crate::used_by;
 use actix_web::http::Method;
@@ -82,6 +83,11 @@ pub(super) async fn handle_action(
         "continue" => {
             let editor = editor_path(section, item).unwrap_or_else(|| MenuItem::Offers.path());
             return Ok(working_draft::set(&context, &id, redirect_to(&editor)));
+        }
+        what_if::ACTION => {
+            let draft: DraftAnswer = context.api.get(&api_path(&id, "")).await?;
+            let started = what_if::start(&context, draft.edits).await?;
+            return Ok(redirect_to(&format!("{draft_path}?what_if={}#what-if", encode(&started))));
         }
         "leave" => return Ok(working_draft::set(&context, "", redirect_to(&draft_path))),
         "discard" if !form.is_confirmed() => {
@@ -210,6 +216,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                 }))
                 @if context.may(Right::Publish) { (ui::card("Decision", decision(context, &draft, form, &items, &launch))) }
             }
+        }
+        @if context.may(Right::Draft) && draft.conflicts.is_empty() {
+            @let started = context.query().optional::<String>("what_if");
+            (what_if::section(&items, started.as_deref(), &button(what_if::BUTTON, "", what_if::ACTION)))
         }
     };
     Ok(context.form_page(&draft.name, MenuItem::Drafts, &body, form))

@@ -2,7 +2,7 @@
 
 use super::counted::{self, Figures};
 use super::period::format_day;
-use super::{rate, revenue};
+use super::{rate, report_path, revenue};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, id_label, percent};
 use crate::page_context::PageContext;
@@ -12,6 +12,7 @@ use jiff::ToSpan;
 use jiff::civil::Date;
 use maud::{Markup, html};
 use node_api::report::{KpiAnswer, KpiOutcomeAnswer, KpisAnswer};
+use std::collections::BTreeMap;
 
 /// The days from `from` to `to` in buckets of `step` days: the first day of each, and its sums of `counts`.
 pub(super) fn buckets(
@@ -84,6 +85,33 @@ pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) ->
     let name = |row: &KpiAnswer| Cell::text(capitalize(&channel(&row.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
     columns(table, context).empty(empty_state()).render(context)
+}
+
+/// Sums the figures by origin into one row for each journey and campaign. Empty if there is none.
+pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Markup {
+    let mut sums = BTreeMap::<(&str, &str), Figures>::new();
+    for row in origins.iter().filter(|row| is_active(row)) {
+        let key = match row.id.split_once(':') {
+            Some(("journey", step)) => ("journey", step.split('/').next().unwrap_or(step)),
+            Some(("campaign", run)) => ("campaign", run),
+            _ => ("", ""),
+        };
+        let sum = sums.entry(key).or_default();
+        *sum = sum.plus(Figures::from_kpis(row));
+    }
+    if sums.keys().all(|(kind, _)| kind.is_empty()) {
+        return html! {};
+    }
+
+    let rows = Vec::from_iter(sums);
+    let table =
+        Table::new("programmes", &rows).title("By programme").column("Programme", |((kind, id), _)| {
+            match *kind {
+                "" => Cell::text("Offers outside journeys and campaigns"),
+                _ => Cell::link(id_label(id), report_path(kind, id)).note(capitalize(kind)),
+            }
+        });
+    counted::columns(table, context, |(_, figures)| Some(*figures), |_| false).render(context)
 }
 
 /// False for the row of decisions without an offer.

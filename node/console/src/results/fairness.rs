@@ -12,7 +12,7 @@ use crate::ui::{self, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::playbook::PlaybookFilesAnswer;
+use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
 use node_api::preflight::{PreflightAnswer, TagGroupsAnswer};
 use node_web::access::rights::Right;
 use node_web::masks::TagMask;
@@ -33,7 +33,7 @@ pub(super) async fn start(context: PageContext, payload: web::Payload) -> Result
     let form = context.read_form(payload).await?;
     let path = format!("/v1/playbooks/{}/files", active_playbook(&context)?.id);
     let active: PlaybookFilesAnswer = context.api.get(&path).await?;
-    let files = Vec::from_iter(active.files.iter().map(|file| json!({"name": file.name, "text": file.text})));
+    let files = Vec::from_iter(active.files.into_iter().map(PlaybookFile::from));
 
     let request =
         json!({"files": files, "customers_max": CUSTOMERS_MAX, "compare_by": form.text("attribute")});

@@ -2,13 +2,13 @@
 
 use super::experiments::{is_running, load_all};
 use super::report_path;
-use super::strategy::active_playbook;
 use super::tested_text::{self, by_language, translation};
 use crate::api_client::ApiError;
 use crate::form::{self, Field, Form};
 use crate::formatting::{capitalize, channel, id_label};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
+use crate::playbook::active_playbook;
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;

@@ -4,7 +4,7 @@ use super::counted::Figures;
 use super::lift::{self, Lift};
 use super::period::{LIFETIME, Period, WITH_WEEKS, format_day_range};
 use super::uplift::Uplift;
-use super::{activity, goal, load_kpis, load_previous, load_report, reports_header};
+use super::{activity, goal, load_kpis, load_previous, load_report, partners, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize, id_label, pluralize};
@@ -14,7 +14,7 @@ use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use engine::state::measurement::results::OPTIMISED;
-use futures_util::future::join3;
+use futures_util::future::{join, join3};
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
@@ -40,6 +40,10 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
     let previous = match &days {
         Ok(days) if segment.is_none() => load_previous(&context, None, &period, days).await,
         _ => None,
+    };
+    let splits = match segment {
+        None => Box::pin(by_programme_and_partner(&context, &period)).await,
+        Some(_) => html! {},
     };
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     let mut choices = vec![(String::new(), "All customers".to_owned())];
@@ -75,6 +79,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                     (activity::drifts(&context, &days))
                     (activity::outcomes(&context, &days.total))
                     (activity::by_channel(&context, breakdown.items))
+                    (splits)
                     @if !days.items.is_empty() { (activity::trend(&context, &days.items, [&days.from, &days.to])) }
                     (activity::by_day(&context, &days.items))
                 }
@@ -82,6 +87,18 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
         }
     };
     Ok(context.page("Reports", MenuItem::Reports, &body))
+}
+
+async fn by_programme_and_partner(context: &PageContext, period: &Period) -> Markup {
+    let (origins, partners) =
+        join(load_kpis(context, period, "origin"), partners::table(context, period)).await;
+    html! {
+        @match origins {
+            Ok(origins) => (activity::by_programme(context, &origins.items)),
+            Err(error) => (error_notice("The figures by programme", &error)),
+        }
+        (partners)
+    }
 }
 
 /// The report of the universal holdout, if there is one.

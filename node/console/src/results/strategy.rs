@@ -1,4 +1,4 @@
-//! The strategy: the KPI, the learning objective and the levers. A change is tried in a what-if before it is published.
+//! The strategy: the KPI, the learning objective and the levers.
 
 use super::new_experiment::offer_field;
 use super::signed;
@@ -9,30 +9,28 @@ use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
-use crate::playbook::{edit, working_draft};
+use crate::playbook::{active_playbook, edit};
+use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
-use node_api::url::with_query;
 use node_api::value::plain_text;
-use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_web::access::rights::Right;
-use node_web::error::Problem;
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) const PATH: &str = "/console/settings/strategy";
+const PATH: &str = "/console/settings/strategy";
 /// The maximum number of groups, and of offers, whose levers are listed.
 const LEVERS_MAX: usize = 24;
 const OBJECTIVES: [(&str, &str); 2] =
     [("acceptance", "Expected value"), ("incremental", "Incremental value")];
 
 /// The change that one field of the form makes.
-pub(super) enum StrategyChange<'a> {
+enum StrategyChange<'a> {
     Kpi(&'a str),
     Objective(&'a str),
     /// A new KPI, with the first offer that has a value in it, and that value.
@@ -43,7 +41,7 @@ pub(super) enum StrategyChange<'a> {
 }
 
 impl StrategyChange<'_> {
-    pub fn describe(&self, context: &PageContext) -> String {
+    fn describe(&self, context: &PageContext) -> String {
         let lever = |name: String, before_after: &[f64; 2]| {
             let [old, new] = before_after.map(|percent| signed(percent, usize::from(percent.fract() != 0.0)));
             format!("Priority boost of {name} from {old}\u{a0}% to {new}\u{a0}%")
@@ -59,12 +57,6 @@ impl StrategyChange<'_> {
             StrategyChange::Offer(offer, before_after) => lever(context.formatter.offer(offer), before_after),
         }
     }
-}
-
-pub(super) fn active_playbook(context: &PageContext) -> Result<&Playbook, ApiError> {
-    context.require(Right::SeePlaybooks)?;
-    let detail = "no playbook is active yet, so there is no strategy to show";
-    context.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
 }
 
 fn objective(playbook: &Playbook) -> &'static str {
@@ -83,7 +75,7 @@ fn group_levers(playbook: &Playbook) -> BTreeMap<&str, f64> {
 }
 
 /// The fields that differ from the active playbook. Records their errors.
-pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, StrategyChange<'a>)> {
+fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<StrategyChange<'a>> {
     let groups = group_levers(playbook);
     let lever = |name: &str, old: f64| {
         let new = form.number(name).unwrap_or_default();
@@ -109,7 +101,7 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
             ("offer", id) => StrategyChange::Offer(id, lever(name, playbook.offer(id)?.lever)?),
             _ => return None,
         };
-        Some((name.as_str(), setting))
+        Some(setting)
     };
     form.pairs().iter().filter_map(read).collect()
 }
@@ -117,10 +109,10 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
 async fn edits(
     context: &PageContext,
     form: &Form,
-    changes: &[(&str, StrategyChange<'_>)],
+    changes: &[StrategyChange<'_>],
 ) -> Result<Vec<ItemEdit>, ApiError> {
     let mut items = BTreeMap::<(&str, &str), Json>::new();
-    for (_, setting) in changes.iter().take(LEVERS_MAX * 3) {
+    for setting in changes.iter().take(LEVERS_MAX * 3) {
         let key @ (section, id) = match setting {
             StrategyChange::Kpi(_) => ("kpi", "kpi"),
             StrategyChange::Objective(_) => ("learning", "learning"),
@@ -170,7 +162,7 @@ fn add_weight(weights: &Json, group: &str, delta: f64) -> Json {
     weights.into()
 }
 
-/// `GET /console/settings/strategy`. The query holds the changes of a what-if.
+/// `GET /console/settings/strategy`. The query may preselect values.
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     page(&context, context.query())
 }
@@ -182,30 +174,19 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
     let mut form = context.read_form(payload).await?;
     add_lever(playbook, &mut form);
     let changes = changes(playbook, &form);
-    let is_what_if = form.text("do") == "what-if";
     if changes.is_empty() && form.is_valid() && form.text("do") == "publish" {
         // Publish was clicked twice, and the change is already active.
         return Ok(redirect_to(PATH));
     }
-    if !form.is_valid() || !is_what_if && !change::is_submitted(&form) {
+    if !form.is_valid() || !change::is_submitted(&form) {
         return page(&context, form);
     }
     let edits = edits(&context, &form, &changes).await?;
     let fields = [("objective", "objective"), ("KPI", "kpi")];
     if edits.is_empty() {
         form.fail("", "Change the KPI, the objective or a priority first.");
-    } else if is_what_if {
-        let edits = working_draft::with_edits(&context, &edits);
-        match context.api.post::<WhatIfAnswer>("/v1/what-ifs", &WhatIfRequest { edits }).await {
-            Ok(started) => {
-                let query = Vec::from_iter(changes.iter().map(|(name, _)| (*name, form.text(name))));
-                return Ok(redirect_to(&with_query(&format!("{PATH}/what-if/{}", started.what_if), &query)));
-            }
-            Err(error) => form.add_api_error(&error, &fields),
-        }
     } else {
-        let summary =
-            Vec::from_iter(changes.iter().map(|(_, setting)| setting.describe(&context))).join("; ");
+        let summary = Vec::from_iter(changes.iter().map(|setting| setting.describe(&context))).join("; ");
         match change::submit(&context, &form, Change { summary, edits, success_path: PATH.to_owned() })
             .await?
         {
@@ -328,8 +309,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
 
     let may_edit = context.may(Right::Draft);
     let actions = html! { @if may_edit {
-        button.primary name="do" value="what-if" { "See what would change" }
-        button name="do" value="review" { "Review" }
+        button.primary name="do" value="review" { "Review" }
     } };
     let header = Header::new("Strategy").back_to(MenuItem::Settings);
     let body = html! {
@@ -354,7 +334,7 @@ fn weights_table(context: &PageContext, playbook: &Playbook) -> Markup {
             let name = scope.offer.as_ref().or(scope.family.as_ref()).or(scope.group.as_ref());
             Cell::text(name.map_or_else(|| "All".to_owned(), |name| id_label(name)))
         })
-        .column("Applies when", |(_, weight)| Cell::text(weight.when.public_text()))
+        .column("Applies when", |(_, weight)| Cell::text(rules::sentence(context, weight.when.public_text())))
         .column("Effect", |(_, weight)| {
             Cell::text(if weight.is_first {
                 "Come first".to_owned()

@@ -1,28 +1,31 @@
-//! The what-if page for a change of the strategy: the offer mix, the expected value, underserved customers, and a backtest.
+//! The what-if in a review: the offer mix, the expected value, underserved customers, and a backtest.
 
-use super::strategy::{PATH, StrategyChange, active_playbook, changes};
 use super::{rate, signed};
 use crate::api_client::ApiError;
 use crate::chart;
-use crate::form::Form;
 use crate::formatting::{capitalize, format_count, format_decimal, format_duration, id_label, pluralize};
-use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
-use crate::playbook::change;
 use crate::table::{Cell, Table};
-use crate::ui::{self, Header, Tone};
-use actix_web::http::Method;
+use crate::ui::{self, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::backtest::{BacktestReport, OfferShift, PolicyAnswer};
 use node_api::code_labels::reason;
+use node_api::playbook_edit::{ItemChange, ItemEdit};
 use node_api::url::encode;
-use node_api::what_if::{WhatIfAnswer, WhatIfSample, WhatIfState};
+use node_api::what_if::{WhatIfAnswer, WhatIfRequest, WhatIfSample, WhatIfState};
 use node_playbooks::versions::catalogue_versions::authored_id;
-use node_web::access::rights::Right;
+use node_web::page_session::CONSOLE_PREFIX;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+/// The value of the field `do` that starts a what-if.
+pub const ACTION: &str = "forecast";
+pub const BUTTON: &str = "See what would change";
+
+/// The sections whose changes can put another offer first.
+const RANKING_SECTIONS: [&str; 8] =
+    ["offers", "catalogues", "kpi", "context_weights", "learning", "caps", "suppress", "pauses"];
 /// Rows of the chart of the offer mix.
 const BARS_MAX: usize = 8;
 /// An offer with fewer first places may lose them all by chance.
@@ -30,79 +33,79 @@ const DECISIONS_MIN: u64 = 10;
 const NOW: &str = "Now";
 const CHANGED: &str = "With the change";
 
-/// `GET /console/settings/strategy/what-if/{id}`. The query holds the changed fields of the strategy.
-pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let playbook = active_playbook(&context)?;
-    let query = context.query();
-    let response = match context.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
-        Err(error) if error.status == 404 => None,
-        response => Some(response?),
-    };
-    let changes = changes(playbook, &query);
-    let mut fields = Form::default();
-    changes.iter().for_each(|(name, _)| fields.set(name, query.text(name)));
-    let is_running = response.as_ref().is_some_and(|what_if| what_if.state == WhatIfState::Running);
-    let published = context.core.node.require_playbook().map_err(node_web::error::Problem::from)?.playbook;
-    let is_current =
-        response.as_ref().is_some_and(|what_if| authored_id(&what_if.baseline) == authored_id(&published.id));
-    let problem = match &response {
-        None => Some("These results are no longer available."),
-        Some(_) if !is_current => Some("The playbook has changed since this what-if was run."),
-        Some(what_if) if what_if.state == WhatIfState::Stopped => Some("This what-if was cancelled."),
-        Some(what_if) => what_if.detail.as_deref(),
-    };
-    let page_url = context.request.uri().to_string();
-    let actions = html! {
-        @if is_running { (context.button(&page_url, "Cancel", "", &[])) }
-        @if !query.has("for") { form.actions method="post" action=(PATH) {
-            (context.form_fields()) (change::base_field(&context, None)) (fields.hidden(&[]))
-            button name="do" value="edit" { "Adjust" }
-            @if !changes.is_empty() && context.may(Right::Draft) {
-                @if problem.is_some() { button name="do" value="what-if" { "Run again" } }
-                button.primary name="do" value="review" { "Review" }
-            }
-        } }
-    };
-    let description = html! { @for (_, setting) in &changes { bdi { (setting.describe(&context)) } ". " } "A what-if publishes nothing." };
-    let body = html! {
-        div #what-if data-refresh=[is_running.then_some(1)] {
-            @let header = Header::new("What would change");
-            @let header = if query.has("for") { header } else { header.back("Strategy", PATH) };
-            (header.description(description).actions(actions))
-            @if let Some(problem) = problem { (ui::notice(Tone::Warn, capitalize(problem))) }
-            @if changes.iter().any(|(_, setting)| matches!(setting, StrategyChange::Objective("incremental"))) {
-                (ui::notice(Tone::Info, "The incremental model learns from trials after the objective is published. \
-                                         Until it is ready, offers rank by expected value, as they do here."))
-            }
-            @if let Some(response) = &response {
-                @if is_running {
-                    (ui::notice(Tone::Info, html! {
-                        (if response.sample.is_none() { "Deciding for a sample of customers… " } else { "Replaying logged decisions… " })
-                        a.no-js href=(page_url) { "Refresh" }
-                    }))
-                }
-                @match &response.sample {
-                    Some(sample) if sample.customers > 0 => { (results(&context, response, sample)) }
-                    Some(_) => { (ui::card("", ui::empty("No customers yet", "A what-if needs customers to decide for.", ""))) }
-                    None => {}
-                }
-            }
-        }
-    };
-    Ok(context.page("What would change", MenuItem::Settings, &body))
+/// Returns the what-if's id.
+pub async fn start(context: &PageContext, edits: Vec<ItemEdit>) -> Result<String, ApiError> {
+    let started: WhatIfAnswer = context.api.post("/v1/what-ifs", &WhatIfRequest { edits }).await?;
+    Ok(started.what_if)
 }
 
-/// `POST` to the same address cancels it.
-pub(super) async fn cancel(
-    context: PageContext,
-    id: web::Path<String>,
-    payload: web::Payload,
-) -> Result<HttpResponse, ApiError> {
-    context.read_form(payload).await?;
-    match context.api.send(Method::DELETE, &format!("/v1/what-ifs/{}", encode(&id)), &()).await {
-        Err(error) if error.status != 404 => Err(error),
-        _ => Ok(redirect_to(&context.request.uri().to_string())),
+/// The part of a review with the what-if `id`, and the `button` that starts one. Empty if the items can't affect the ranking.
+pub fn section(items: &[ItemChange], id: Option<&str>, button: &Markup) -> Markup {
+    if !items.iter().any(|item| RANKING_SECTIONS.contains(&item.section.as_str())) {
+        return html! {};
     }
+    let is_incremental = |side: &Option<serde_json::Value>| {
+        side.as_ref().is_some_and(|item| item["objective"] == "incremental")
+    };
+    let turns_incremental =
+        items.iter().any(|item| is_incremental(&item.after) && !is_incremental(&item.before));
+
+    html! {
+        (ui::card("Effect on the ranking", html! {
+            p { "A what-if decides for a sample of customers, and replays logged decisions. It publishes nothing." }
+            @if turns_incremental {
+                p {
+                    "The incremental model learns from trials after the objective is published. "
+                    "Until it is ready, offers rank by expected value, as they do in the what-if."
+                }
+            }
+            (button)
+        }))
+        @if let Some(id) = id {
+            @let path = format!("{CONSOLE_PREFIX}/what-ifs/{}", encode(id));
+            div #what-if data-load=(path) data-every="1" {
+                p.quiet.js-only { "Starting…" }
+                a.no-js href=(path) target="_blank" { "Show its results" }
+            }
+        }
+    }
+}
+
+/// `GET /console/what-ifs/{id}`: the contents of [`section`].
+pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let ended = |problem: &str| html! { div data-final { (ui::notice(Tone::Warn, capitalize(problem))) } };
+    let response = match context.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
+        Err(error) if error.status == 404 => {
+            return Ok(
+                context.respond(&ended("These results are no longer available. Run the what-if again."))
+            );
+        }
+        response => response?,
+    };
+
+    let active = context.core.node.playbook();
+    let is_current =
+        active.is_some_and(|active| authored_id(&response.baseline) == authored_id(&active.playbook.id));
+    let problem = match response.state {
+        _ if !is_current => Some("The playbook has changed since this what-if was run. Run it again."),
+        WhatIfState::Stopped => Some("Newer what-ifs have displaced this one. Run it again."),
+        _ => response.detail.as_deref(),
+    };
+
+    let is_running = response.state == WhatIfState::Running;
+    Ok(context.respond(&html! {
+        @if let Some(problem) = problem { (ended(problem)) }
+        div data-final[!is_running] {
+            @if is_running {
+                (ui::notice(Tone::Info, if response.sample.is_none() { "Deciding for a sample of customers…" } else { "Replaying logged decisions…" }))
+            }
+            @match &response.sample {
+                Some(sample) if sample.customers > 0 => { (results(&context, &response, sample)) }
+                Some(_) => { (ui::card("", ui::empty("No customers yet", "A what-if needs customers to decide for.", ""))) }
+                None => {}
+            }
+        }
+    }))
 }
 
 fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {

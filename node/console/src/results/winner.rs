@@ -1,10 +1,10 @@
 //! Ends an A/B test of texts by copying one variant's texts to the offers and journeys.
 
-use super::strategy::active_playbook;
 use super::{report_path, tested_text};
 use crate::api_client::ApiError;
 use crate::formatting::id_label;
 use crate::page_context::PageContext;
+use crate::playbook::active_playbook;
 use crate::playbook::change::{self, Change};
 use actix_web::{HttpResponse, web};
 use node_api::playbook_edit::ItemEdit;

@@ -49,6 +49,29 @@ fn the_check_counts_what_the_run_then_sends_and_shows_addresses_only_to_those_wh
         Some(team.get("/v1/campaigns/spring")).filter(|run| run["state"] == "ended")
     });
     assert_eq!([&run["counts"]["reasons"], &run["counts"]["parts"]], [&check["excluded"], &check["parts"]]);
+
+    super::until("the report has the run", || {
+        team.open("ann", "/console/reports?csv=programmes").html.contains("Spring,3,").then_some(())
+    });
+    team.stop();
+}
+
+#[test]
+fn the_check_counts_the_customers_whom_only_a_missing_value_excludes() {
+    let team = Team::with_links("");
+    team.add_customer("no-name", &json!({"phone": "+491705550110"}), &["marketing", "profiling"]);
+    let warning = |segment: &str| {
+        let mut campaign = campaign("sms");
+        campaign["segment"] = json!(segment);
+        let check = team.ok("ann", "POST", CHECK, &campaign);
+        let finding =
+            check["findings"].as_array().unwrap().iter().find(|found| found["code"] == "missing_values");
+        finding.map(|finding| finding["text"].as_str().unwrap().to_owned())
+    };
+
+    assert!(warning("t.name != 'Jo'").unwrap().starts_with("1 of 5 sampled"));
+    assert_eq!(warning("!has(t.name) || t.name != 'Jo'"), None);
+    assert_eq!(warning("t.name != 'Jo' && t.phone != '+491705550110'"), None);
     team.stop();
 }
 

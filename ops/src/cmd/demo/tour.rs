@@ -105,7 +105,7 @@ fn segment_stop(findings: &Findings) -> Option<TourStop> {
 fn kpi_stop(playbook: &Playbook) -> Option<TourStop> {
     let others = playbook.kpis.iter().filter(|(id, _)| **id != playbook.kpi);
     let (kpi, _) = others.max_by_key(|(_, offer_count)| **offer_count)?;
-    let text = "One setting decides what all offers are ranked by. Press “See what would change” to try the other KPI on these customers.";
+    let text = "One setting decides what all offers are ranked by. Press “Review” and then “See what would change” to try the other KPI on these customers.";
 
     Some(stop("The KPI switch", text, format!("/console/settings/strategy?kpi={}", encode(kpi))))
 }
