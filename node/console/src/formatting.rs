@@ -160,6 +160,11 @@ pub fn id_label(id: &str) -> String {
     capitalize(&humanize(id))
 }
 
+/// The label of an offer's `owner`, which for a partner is its name.
+pub fn owner_label(owner: &str) -> String {
+    id_label(owner.trim_start_matches("partner:"))
+}
+
 /// Formats an integer with thousands separators: `1,234,567`.
 pub fn format_count(number: u64) -> String {
     let digits = number.to_string();

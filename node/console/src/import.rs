@@ -213,7 +213,7 @@ fn kept_notice(context: &PageContext, upload: &Upload, consents: &[ProposedMappi
     }
 }
 
-/// Applies what the user has said about the values of the status, and about the purpose and the channel of consents.
+/// Applies the user's choices for the values of the status, and for the purpose and the channel of consents.
 async fn read_meanings(upload: &Upload, mapping: &mut ProposedMapping, form: &mut Form) -> Vec<Meanings> {
     let (export, copy) = (upload.export.clone(), mapping.clone());
     let is_named_like_a_choice = |index: usize| ConsentGuess::from_name(&upload.columns()[index]).is_some();

@@ -59,7 +59,7 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
         .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL, OFFER_STARTS].contains(&&*breakage.code));
     html! {
         @for (breakage, others) in side_effects {
-            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) (others) "." }))
+            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "." }))
         }
         @if !breakages.is_empty() {
             (ui::notice(Tone::Warn, html! {
@@ -67,12 +67,18 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
                 ul { @for (breakage, others) in breakages {
                     li {
                         @if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " }
-                        (id_label(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) (others) "."
+                        (id_label(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "."
                     }
                 } }
             }))
         }
     }
+}
+
+/// The API's text may begin with the item's id, which the link before it replaces.
+fn without_id(breakage: &Breakage) -> &str {
+    let rest = breakage.text.strip_prefix(&*breakage.id).and_then(|rest| rest.strip_prefix(' '));
+    rest.unwrap_or(&breakage.text)
 }
 
 fn link(kind: &str, id: &str, title: &str) -> Markup {

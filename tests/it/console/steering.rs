@@ -108,10 +108,55 @@ fn a_team_steers_without_an_engineer() {
     browser.open("/console/settings/strategy");
     browser.choose("KPI", "Lines");
     browser.press("Review");
-    browser.see("pass stops, because it has no value in the KPI lines");
+    browser.see("Offer Day pass: stops, because it has no value in the KPI lines");
     browser.check_page("review-of-a-kpi");
-    browser.run("document.querySelector('[formtarget]').removeAttribute('formtarget')");
     browser.press("See what would change");
     browser.see("Top offer changes");
-    browser.check_page("what-if-from-review");
+    browser.see("would no longer come first in any replayed decision");
+    browser.check_page("what-if-in-the-review");
+
+    browser.press("Save as draft");
+    browser.press("See what would change");
+    browser.see("Top offer changes");
+    browser.check_page("what-if-in-a-draft");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_marketer_adds_a_kpi_boosts_any_group_and_reads_the_amount_of_an_event() {
+    tests::needs!("browser");
+    let offer = |number| format!("  - {{id: o{number}, group: g{number:02}, value: {{clv: 1}}}}\n");
+    let playbook = PLAYBOOK.replace("events: [", "events: [{type: topup, data: {amount: number}}, ");
+    let (_node, client, _gateway) = start(&(playbook + &String::from_iter((0..30).map(offer))));
+    let item = |path: &str| client.get(&format!("/v1/playbooks/active/items/{path}")).ok()["item"].take();
+    let browser = Browser::start(client.server());
+
+    browser.open("/console/settings/strategy");
+    browser.see("Reason is known");
+    browser.choose("Another group", "G29");
+    browser.press("Show its boost");
+    browser.fill("G29", "20");
+    browser.press("Add a KPI");
+    browser.fill("Name of the new KPI", "margin");
+    browser.choose("First offer with a value", "Music");
+    browser.fill("That value", "3");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.see("Margin (no value for 33 offers)");
+    assert_eq!(item("context_weights/context_weights")["entries"][1]["group"], "g29");
+
+    browser.open("/console/journeys/new");
+    browser.fill("Journey name", "Thanks");
+    browser.choose("Entry event", "topup");
+    browser.choose("Attribute 1", "The event's amount");
+    browser.choose("Operator 1", "is at least");
+    browser.fill("Value 1", "20");
+    browser.see("The event's amount is at least 20");
+    browser.check_page("journey-event-rule");
+    browser.press("Add a step after Entry");
+    browser.press("Goal");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.see("Published");
+    assert_eq!(item("journeys/thanks")["entry"]["when"], "data.amount >= 20");
 }

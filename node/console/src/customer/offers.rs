@@ -155,7 +155,7 @@ fn reasons(
             @if let Some(plan) = &item.plan { li { (plans::offered(context, plan)) } }
             @for selling_point in selling_points { li { bdi { (capitalize(selling_point)) } } }
             @if let Some(note) = best_seller_note(context, item) { li { (note) } }
-            @if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
+            @else if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(presented) = presented {
                 li { "Already presented by " (channel(&presented.channel)) ", " (formatter.timestamp(presented.sent_at)) }
             }

@@ -218,7 +218,7 @@ fn keys(medium: Medium, content: &Json) -> Vec<Option<&str>> {
     let mut keys = match medium {
         Medium::Sms => vec![body("text")],
         Medium::Push => vec!["title", body("text")],
-        Medium::Card => vec!["title", body("body"), "image", "button"],
+        Medium::Card => vec!["title", body("body"), "image", "button", "link"],
         Medium::Mail => [["subject", "preheader", body("body"), "html"], LAYOUT_KEYS].concat(),
         Medium::Speech(default_key) => vec![body(default_key)],
     };

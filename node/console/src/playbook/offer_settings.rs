@@ -104,7 +104,10 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (_, Json::Object(_)) => return None,
         (["kind"], _) => choice(["offer", "service", "retention", "info", "survey", "nothing"]),
         (["purpose"], _) => purposes(playbook),
-        (["owner"], _) => choice(playbook.partners.iter().map(|partner| format!("partner:{}", partner.id))),
+        (["owner"], _) => {
+            let owner = |id: &str| (format!("partner:{id}"), id_label(id));
+            Kind::Choice(playbook.partners.iter().map(|partner| owner(&partner.id)).collect())
+        }
         (["use_case"], _) => choice(playbook.use_cases.iter().map(|use_case| &use_case.id)),
         (["order"] | [_, "on_reversal"], _) => choice(playbook.orders.keys()),
         ([_, "event" | "reversed_by"], _) => choice(playbook.events.keys()),

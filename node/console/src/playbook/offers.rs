@@ -7,7 +7,7 @@ use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
 use crate::audience::discovery;
 use crate::form::Form;
-use crate::formatting::{capitalize, id_label, percent, pluralize};
+use crate::formatting::{capitalize, id_label, owner_label, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::operations::pauses;
 use crate::page_context::PageContext;
@@ -240,7 +240,7 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_respon
         ("Ends", time_or(offer.valid.to(), "Open")),
         ("Control group", html! { (control.as_deref().unwrap_or("None of its own")) }),
         ("Purpose", html! { (id_label(&offer.purpose)) }),
-        ("Owner", html! { bdi { (id_label(&offer.owner)) } }),
+        ("Owner", html! { bdi { (owner_label(&offer.owner)) } }),
         ("ID", html! { code { (offer.id) } }),
     ];
     if !has_responses {

@@ -4,7 +4,7 @@ use super::inputs::{self, label};
 use super::journeys::duration;
 use super::setting::{Setting, view};
 use crate::form::Form;
-use crate::formatting::{capitalize, channel, humanize, id_label, percent, pluralize};
+use crate::formatting::{capitalize, channel, humanize, id_label, owner_label, percent, pluralize};
 use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
@@ -308,6 +308,7 @@ fn format_value(context: &PageContext, path: &[&str], value: &Json) -> String {
         (["steps", _, "offer"], Json::String(id), _) => context.formatter.offer(id),
         (["steps", .., "channel" | "send"], Json::String(id), _) => capitalize(&channel(id)),
         ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::humanize(value),
+        (["owner"], Json::String(owner), _) => owner_label(owner),
         (["channels"], Json::Array(channels), _) => {
             capitalize(&Vec::from_iter(channels.iter().map(|id| channel(&plain_text(id)))).join(", "))
         }

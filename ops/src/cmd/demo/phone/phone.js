@@ -149,8 +149,10 @@ function showOffers(decision) {
     buy.onclick = () => act(() => respond(decision, item, "accepted"));
     decline.onclick = () => act(() => respond(decision, item, "rejected"));
 
-    const { title = item.title, text = "", body = text } = item.content;
-    return create("li", "", create("strong", "", title), create("p", "", body), create("div", "actions", buy, decline));
+    const { title = item.title, text = "", body = text, image = "" } = item.content;
+    // The console loads no pictures from other sites.
+    const pictures = image.startsWith("/") ? [Object.assign(create("img", ""), { src: image, alt: "" })] : [];
+    return create("li", "", ...pictures, create("strong", "", title), create("p", "", body), create("div", "actions", buy, decline));
   });
   const codes = decision.withheld.map(({ code }) => code).join(", ");
   element("offers").replaceChildren(...(cards.length ? cards : [create("li", "", `No offers. Rapport withheld them: ${codes}.`)]));
