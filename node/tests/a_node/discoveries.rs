@@ -103,6 +103,23 @@ fn discovered_groups_are_segments_of_permitted_features() {
 }
 
 #[test]
+fn the_control_group_is_not_underserved() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) =
+        start_with(dir.path(), &format!("{PLAYBOOK}holdouts: [{{id: all, share: 0.3, salt: all}}]"));
+    import_customers(&client);
+    let held_out = (0..400).filter(|n| playbook::arms::bucket("all", &format!("c{n}")) < 3_000).count();
+
+    let found = client.json("POST", PATH, &json!({"underserved": true, "threshold": 0.005})).json();
+    assert_eq!(
+        [&found["targets"], &found["barred"], &found["sampled"]],
+        [0, held_out, 400 - held_out],
+        "{found}"
+    );
+    node.stop().unwrap();
+}
+
+#[test]
 fn the_console_shows_whom_an_offer_suits_and_who_is_underserved() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);

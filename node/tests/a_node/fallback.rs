@@ -72,3 +72,32 @@ fn a_request_sets_its_own_deadline() {
     gate.open();
     cluster.stop().unwrap();
 }
+
+#[test]
+fn a_fallback_leaves_out_a_stopped_offer() {
+    let options = NodeOptions { deadline_ms: 600_000, shard_count: 4, ..test_options() };
+    let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
+    let cluster = site.start(1);
+    let client = RawClient(cluster.nodes[0].address());
+    let decide = |request: Json| client.json("POST", "/v1/customers/ann/decisions", &request).json();
+    let granted = |purpose: &str| json!({"purpose": purpose, "channel": "any", "state": "granted"});
+    client.json("PUT", "/v1/customers/ann/consents", &json!([granted("marketing"), granted("profiling")]));
+    assert_eq!(decide(json!({"channel": "app"}))["items"][0]["offer"], "data-xl");
+
+    let gate = Gate::new();
+    site.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
+    let fallback_offers = || {
+        let fallback = decide(json!({"channel": "web", "fallback": true, "deadline_ms": 1_000}));
+        assert_eq!(fallback["basis"], "fallback", "{fallback}");
+        Vec::from_iter(fallback["items"].as_array().unwrap().iter().map(|item| item["offer"].clone()))
+    };
+    assert!(fallback_offers().contains(&json!("bill-help")));
+
+    for offer in ["data-xl", "bill-help"] {
+        let stop = json!({"scope": "offer", "id": offer, "stop": true, "reason": "wrong price"});
+        assert_eq!(client.json("POST", "/v1/holds", &stop).status, 200);
+    }
+    assert_eq!(fallback_offers(), [Json::Null; 0]);
+    gate.open();
+    cluster.stop().unwrap();
+}
