@@ -3,6 +3,7 @@
 //! Input is untrusted, so size, depth and repetition are bounded. YAML aliases are rejected before the parser can expand them.
 
 mod sink;
+mod surrogates;
 mod yaml;
 pub mod offer_list;
 pub(crate) mod paths;
@@ -270,6 +271,18 @@ mod tests {
             .iter()
             .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
             .collect()
+    }
+
+    #[test]
+    fn json_may_escape_an_emoji_as_a_surrogate_pair() {
+        let parse = |text: &str| read(0, text, &mut DiagnosticSink::lenient());
+        let escaped = parse(r#"{"a": "\u00e9 \ud83d\ude00\uD83C\uDF89!", "b": 1}"#).expect("valid JSON");
+        assert_eq!(escaped.get("a").and_then(Node::as_text), Some("é 😀🎉!"));
+        assert_eq!(escaped.get("b").map(|node| node.at.column), Some(48));
+
+        let literal = parse(r"{a: '\ud83d\ude00'}").expect("valid YAML");
+        assert_eq!(literal.get("a").and_then(Node::as_text), Some(r"\ud83d\ude00"));
+        assert_eq!(parse(r#"{"a": "\ud83d"}"#), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Builds nodes from YAML parser events in one pass. For input limits, see [`super::read`].
 
-use super::{DEPTH_MAX, DiagnosticSink, FilePosition, Node, NodeKind};
+use super::{DEPTH_MAX, DiagnosticSink, FilePosition, Node, NodeKind, surrogates};
+use playbook::base::version::ClusterVersion;
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 use std::collections::{BTreeSet, HashSet};
 
@@ -9,9 +10,21 @@ const SMALL_MAP_KEYS_MAX: usize = 16;
 
 /// Parses a single YAML document and reports its errors. Returns `None` if it is unreadable.
 pub(super) fn document(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node> {
+    let masked = surrogates::mask(text);
+    if masked.is_some() {
+        diagnostics.require_version(
+            FilePosition::line(file, 1),
+            "an escaped surrogate pair",
+            ClusterVersion::V6,
+        );
+    }
+
     let mut tree = TreeBuilder { file, diagnostics, stack: Vec::new(), root: None, documents: 0 };
-    for event in Parser::new_from_str(text) {
+    for event in Parser::new_from_str(masked.as_deref().unwrap_or(text)) {
         match event {
+            Ok((Event::Scalar(text, style, anchor, tag), span)) if masked.is_some() => {
+                tree.on_event(Event::Scalar(surrogates::unmask(&text).into(), style, anchor, tag), span)?;
+            }
             Ok((event, span)) => tree.on_event(event, span)?,
             Err(error) => {
                 let at = FilePosition::line(file, line(error.marker().line()));
