@@ -110,7 +110,7 @@ fn read_inputs(args: &InitArgs, existing: &PlaybookFiles) -> Result<Inputs, Fail
         args.path_of(kind).map(|path| open_export(path, &mapping, &TableSchema::plain(kind))).transpose()
     };
 
-    // An update keeps what the user was told to set.
+    // An update keeps the settings that the user was asked to fill in.
     let kept = (!existing.is_empty()).then(|| conventions(existing));
     let table_file = read_table(existing, CATALOGUE).ok().map(|(name, _)| name);
     Ok(Inputs {
