@@ -1,4 +1,4 @@
-# For a tag such as v0.4.0: runs the gate, drafts a release with the binary and the Debian package, and pushes the image.
+# For a tag such as v0.7.0: runs CI and the gate, drafts a release with the binary and the Debian package, and pushes the image.
 name: Release
 
 on:
@@ -10,17 +10,20 @@ permissions:
   packages: write
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+
   gate:
     uses: ./.github/workflows/gate.yaml
 
   release:
-    needs: gate
+    needs: [ci, gate]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
 
       - name: Check the tag
         run: |
@@ -30,6 +33,10 @@ jobs:
 
       - name: Build the image, with profile-guided optimisation
         run: docker build --file deploy/Dockerfile --build-arg RAPPORT_COMMIT="$GITHUB_SHA" --tag "$IMAGE" .
+
+      # The image's user, libraries and directories differ from those of the tests.
+      - name: Run the demo in the image
+        run: docker run --rm "$IMAGE" demo --customers 500 --offers 500 --http 127.0.0.1:0 --exit
 
       # One build serves all three, and its binary runs on Debian 12, which is older than the runner.
       - name: Package the image's binary
