@@ -44,7 +44,7 @@ secrets:
   channels: ""
   channelClient: ""             # keys `tls.crt` and `tls.key`, for gateways that require a client certificate
   oidc: ""                      # key `client-secret`: the console's secret at the single sign-on provider
-  attention: ""                 # key `url`: the chat webhook that is told what needs attention
+  attention: ""                 # key `url`: the chat webhook that receives what needs attention
   journalKey: ""                # key `key`: the journal's key
   journalOldKeys: ""            # key `keys`: its former keys, one per line
 

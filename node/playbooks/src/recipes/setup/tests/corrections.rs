@@ -77,7 +77,7 @@ fn a_return_flag_is_the_state_and_a_price_is_multiplied() {
 }
 
 #[test]
-fn what_reports_will_lack_is_said() {
+fn what_reports_will_lack_is_remarks() {
     let setup =
         Setup::new(&of(PEOPLE, PLANS, "Kunde,SKU,Datum,Menge\nann,s,2026-01-05,1\nann,s,2026-01-09,-1\n"))
             .unwrap();
@@ -86,9 +86,9 @@ fn what_reports_will_lack_is_said() {
             && !setup.files[0].1.contains("refunds")
     );
 
-    let said = [setup.notes, setup.warnings].concat().concat();
+    let remarks = [setup.notes, setup.warnings].concat().concat();
     for expected in ["reports show no revenue", "reports deduct none", "count as no refund"] {
-        assert!(said.contains(expected), "{expected}: {said}");
+        assert!(remarks.contains(expected), "{expected}: {remarks}");
     }
 }
 
