@@ -304,7 +304,8 @@ fn review_page(
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
             (what_if::section(&checked.items, what_if, &html! {
-                button name="do" value=(what_if::ACTION) formnovalidate { (what_if::BUTTON) }
+                // The focus scrolls the page that follows to the results.
+                button name="do" value=(what_if::ACTION) formnovalidate autofocus[what_if.is_some()] { (what_if::BUTTON) }
             }))
             (review::patch(&checked.patch))
             (review::acknowledgement(&checked.items, &checked.playbook.breaks))
