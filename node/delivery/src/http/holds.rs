@@ -44,7 +44,8 @@ pub async fn hold(
         if !ClusterVersion::V6.is_active() {
             return Err(Problem::conflict(
                 "not_finalized",
-                "nodes of the previous release would go on selling a stopped offer",
+                "a stop needs cluster version 6, because older nodes would go on selling the offer; \
+                 pause its messages for now, or finish the upgrade with `rapport cluster finalize`",
             ));
         }
     }
