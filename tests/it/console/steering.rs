@@ -146,6 +146,7 @@ fn a_marketer_adds_a_kpi_boosts_any_group_and_reads_the_amount_of_an_event() {
     assert_eq!(item("context_weights/context_weights")["entries"][1]["group"], "g29");
 
     browser.open("/console/journeys/new");
+    browser.press("Blank journey");
     browser.fill("Journey name", "Thanks");
     browser.choose("Entry event", "topup");
     browser.choose("Attribute 1", "The event's amount");
