@@ -110,6 +110,18 @@ fn the_demo_keyspace_of_0_6_0_opens_whole_and_replays() {
     check_keyspace("0.6.0");
 }
 
+#[test]
+fn the_demo_store_of_0_7_0_opens_whole_and_replays() {
+    check_embedded_with_playbook_ids("0.7.0");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_demo_keyspace_of_0_7_0_opens_whole_and_replays() {
+    tests::needs!("cql");
+    check_keyspace("0.7.0");
+}
+
 fn check_embedded_with_playbook_ids(release: &str) {
     let dir = demo_dir(release);
     let home = check_embedded(&dir);
