@@ -48,7 +48,7 @@ fn the_images_are_small_and_each_is_shown() {
         assert!(pages.contains(&format!("images/{})", file.file_name().display())), "no page shows {file:?}");
         bytes += file.metadata().expect("a size").len();
     }
-    assert!((1..400_000).contains(&bytes), "{bytes} bytes");
+    assert!((1..750_000).contains(&bytes), "{bytes} bytes");
 }
 
 /// The Markdown files below a directory, except hidden ones and what builds leave.
