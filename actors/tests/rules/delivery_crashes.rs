@@ -3,14 +3,15 @@
 //! cap is exceeded, and nothing is sent without consent.
 
 use crate::delivery::{to_deliver, with_channels};
-use crate::fixture::{Subject, gateway_report};
+use crate::fixture::{Subject, gateway_report, grant};
 use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::Response;
 use engine::policy::windows::calendar_window;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::Timestamp;
-use playbook::base::consent::ConsentState;
+use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::Value;
@@ -86,7 +87,8 @@ impl World {
                 self.consented = !self.consented;
                 self.ann.wait(1);
                 let state = if self.consented { ConsentState::Granted } else { ConsentState::Withdrawn };
-                self.ann.consent("marketing", "any", state);
+                let record = ConsentRecord { state, ..grant("marketing", self.ann.now) };
+                self.apply(&Command::PutConsents(vec![record]));
             }
             // A crash after a save loses in-flight messages and reports.
             7 => {
@@ -101,7 +103,8 @@ impl World {
             }
             9 if !self.taken.is_empty() => {
                 let key = self.taken.keys().nth(draw % self.taken.len()).cloned().unwrap_or_default();
-                self.ann.receipt(&key, ResponseKind::Delivered);
+                let receipt = Response::to_contact(&key, ResponseKind::Delivered, self.ann.now);
+                self.apply(&Command::Respond(receipt));
             }
             _ => {}
         }
