@@ -51,7 +51,7 @@ fn the_check_counts_what_the_run_then_sends_and_shows_addresses_only_to_those_wh
     assert_eq!([&run["counts"]["reasons"], &run["counts"]["parts"]], [&check["excluded"], &check["parts"]]);
 
     super::until("the report has the run", || {
-        team.open("ann", "/console/reports?csv=programmes").html.contains("Spring,3,").then_some(())
+        team.open("ann", "/console/reports?csv=programmes").html.contains("Spring,Campaign,3,").then_some(())
     });
     team.stop();
 }
