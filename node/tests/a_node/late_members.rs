@@ -86,9 +86,10 @@ fn a_rollback_cancels_the_publication_that_still_waits() {
 fn no_schedule_retries_a_publication_that_a_rollback_has_cancelled() {
     let setup = start(3);
     let first = active(setup.client());
-    upload(setup.client(), &json!("2031-03-10T12:01:00Z")).ok();
+    // Members compile five minutes ahead, and one that had done so would not be late.
+    upload(setup.client(), &json!("2031-03-10T12:10:00Z")).ok();
     let reads = stall_compilations(&setup);
-    setup.site.clock.advance(std::time::Duration::from_secs(120));
+    setup.site.clock.advance(std::time::Duration::from_secs(660));
     wait_until("a late member is asked again", || reads() >= 5);
 
     roll_back_and_heal(&setup, &first);
@@ -102,16 +103,20 @@ fn no_schedule_retries_a_publication_that_a_rollback_has_cancelled() {
     setup.cluster.stop().unwrap();
 }
 
-/// Keeps n1 and n2 from reading playbooks. The result counts the attempts of n1 from now on.
+/// Keeps n1 and n2 from reading playbooks. The result counts the attempts from now on, of the one that has made more: either
+/// may own the schedule's job, and then asks nobody else.
 fn stall_compilations(setup: &Setup) -> impl Fn() -> u64 + use<> {
-    let store = setup.cluster.handles[1].clone().expect("the node runs");
-    let reads = move || store.calls(Operation::Playbook);
+    let stores = [1, 2].map(|number| setup.cluster.handles[number].clone().expect("the node runs"));
+    let reads = move || stores.each_ref().map(|store| store.calls(Operation::Playbook));
     for number in [1, 2] {
         fail(setup, number, Operation::Playbook);
     }
 
     let before = reads();
-    move || reads() - before
+    move || {
+        let now = reads();
+        (now[0] - before[0]).max(now[1] - before[1])
+    }
 }
 
 /// Rolls back through the only node that can read playbooks, and then lets the others read too.
