@@ -1,4 +1,4 @@
-# docker build -f deploy/Dockerfile -t rapport:0.7.0 --build-arg RAPPORT_COMMIT="$(git rev-parse --short HEAD)" .
+# docker build -f deploy/Dockerfile -t rapport:0.8.0 --build-arg RAPPORT_COMMIT="$(git rev-parse --short HEAD)" .
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .

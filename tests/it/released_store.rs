@@ -78,7 +78,7 @@ fn a_cluster_that_is_founded_on_a_keyspace_without_a_version_starts_finalised() 
 #[ignore = "long"]
 fn offline_commands_copy_the_version_to_a_keyspace_and_raise_only_an_outdated_one() {
     tests::needs!("cql");
-    for (release, expected) in [("0.6.0", ClusterVersion::V5), ("0.5.0", ClusterVersion::LATEST)] {
+    for (release, expected) in [("0.7.0", ClusterVersion::V6), ("0.6.0", ClusterVersion::LATEST)] {
         let home = demo::embedded(&released().join(format!("open-work-{release}")));
         let data_dir = home.path().join("data");
         let (server, keyspace) = keyspace();

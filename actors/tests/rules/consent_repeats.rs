@@ -11,7 +11,6 @@ use playbook::base::consent::ConsentState::{Denied, Granted, Unknown, Withdrawn}
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 use proptest::prelude::*;
 
 const PLAYBOOK: &str = "
@@ -60,10 +59,6 @@ impl Pair {
 
     fn history(&self, person: usize) -> Vec<ConsentRecord> {
         self.customer(person).consents.history().to_vec()
-    }
-
-    fn set_version(&mut self, version: ClusterVersion) {
-        self.people.iter_mut().for_each(|subject| subject.version = Some(version));
     }
 
     fn reply(&mut self, text: &str) {
@@ -145,22 +140,20 @@ fn an_undated_grant_follows_its_sources_denial_from_a_fast_clock_and_no_other_op
 }
 
 #[test]
-fn the_repeats_of_the_previous_release_are_folded_and_return_to_their_owners() {
+fn the_repeats_of_an_earlier_release_are_folded_and_return_to_their_owners() {
     for survivor in [ANN, BOB] {
         let mut pair = Pair::new(PLAYBOOK);
-        pair.set_version(ClusterVersion::V5);
         for _ in 0..100 {
             for (person, channel) in [(ANN, "sms"), (BOB, "sms"), (BOB, "push")] {
                 pair.wait(HOUR_MS);
-                assert_eq!(pair.put(person, &[undated(channel, Granted, "crm")]).len(), 1);
+                let mut customer = pair.customer(person);
+                customer.consents.add(record(channel, Granted, "crm", pair.now()));
+                pair.people[person].snapshot = customer.encode();
             }
         }
         let ends = |history: Vec<ConsentRecord>| [history[0].clone(), history[history.len() - 1].clone()];
         let anns = ends(pair.history(ANN));
         pair.merge_into(survivor);
-        assert_eq!(pair.history(ANN).len(), 300);
-
-        pair.set_version(ClusterVersion::V6);
         pair.wait(DAY_MS);
         pair.people[survivor].tag("age", playbook::Value::Int(30));
         assert_eq!(pair.history(ANN).len(), 6);
@@ -214,7 +207,7 @@ fn opt_outs_for_undeclared_channels_are_bounded_and_keep_their_effect() {
     assert!(pair.permits(ANN, "push"));
 }
 
-/// A pair that folds, beside one of the previous cluster version, which keeps the full history.
+/// A pair that folds, beside one that keeps the full history.
 struct Twins {
     folded: Pair,
     full: Pair,
@@ -243,14 +236,21 @@ impl Twins {
             self.assert_grant_is_redundant(person, record);
             return;
         }
-        self.full.put(person, std::slice::from_ref(record));
+        self.put_unfolded(person, record);
+    }
+
+    /// Records with different proofs form no series, so each time gets a proof of its own.
+    fn put_unfolded(&mut self, person: usize, record: &ConsentRecord) {
+        let at = if record.at == ConsentRecord::undated() { self.full.now() } else { record.at };
+        self.full
+            .put(person, &[ConsentRecord { text_version: Some(at.to_string().into()), ..record.clone() }]);
     }
 
     fn assert_grant_is_redundant(&mut self, person: usize, record: &ConsentRecord) {
         let holder = self.full.holder(person);
         let snapshot = self.full.people[holder].snapshot.clone();
         let before = Twins::permissions(&self.full, person, HOUR_MS);
-        self.full.put(person, std::slice::from_ref(record));
+        self.put_unfolded(person, record);
         assert_eq!(Twins::permissions(&self.full, person, HOUR_MS), before, "{record:?} is dropped");
         self.full.people[holder].snapshot = snapshot;
     }
@@ -296,8 +296,7 @@ impl Twins {
 fn play(seed: u64) -> [usize; 2] {
     let mut rng = SplitMix64::new(seed);
     let mut pick = move |count: usize| (rng.next_u64() % count as u64) as usize;
-    let [folded, mut full] = [PLAYBOOK; 2].map(Pair::new);
-    full.set_version(ClusterVersion::V5);
+    let [folded, full] = [PLAYBOOK; 2].map(Pair::new);
     let mut twins = Twins { folded, full, backup: Default::default(), journal: Vec::new() };
     [ANN, BOB].into_iter().for_each(|person| twins.put(person, &undated("push", Denied, "shop")));
     twins.back_up();

@@ -207,13 +207,13 @@ fn a_replay_differs_by_arm_offer_rank_priority_probability_or_price() {
 
 #[test]
 fn a_decision_logs_the_revision_of_the_cluster_version() {
-    for number in 1..=6 {
+    for number in 1..=7 {
         assert_eq!(Revision::for_version(ClusterVersion(number.into())), Revision(number));
     }
     let mut ann = Subject::consenting(crate::fixture::playbook());
     ann.decide("app", Direction::Inbound);
     let logged = LoggedDecision::decode(&ann.logged[0].encode()).expect("readable");
-    assert_eq!(Revision(logged.revision), Revision::R6);
+    assert_eq!(Revision(logged.revision), Revision::R7);
 }
 
 mod slow {

@@ -10,7 +10,6 @@ use playbook::Value;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC}
@@ -245,21 +244,18 @@ fn an_unmerge_repeats_no_order() {
 
 #[test]
 fn a_merge_keeps_the_instance_that_is_further() {
-    for version in [ClusterVersion::V5, ClusterVersion::V6] {
-        // Bob has not reached the text, waits for the gateway, or enters after Ann's instance has finished.
-        for (ahead_ms, behind_ms) in [(2 * HOUR_MS, 0), (2 * HOUR_MS, 2 * HOUR_MS), (2 * DAY_MS, 0)] {
-            let play = |world: &mut World, survivor| {
-                world.pair.people.iter_mut().for_each(|subject| subject.version = Some(version));
-                world.send(ANN, "overdue", "a");
-                world.run_for(ahead_ms);
-                world.is_up = false;
-                world.send(BOB, "overdue", "a");
-                world.run_for(behind_ms);
-                world.pair.merge_into(survivor);
-            };
-            let last = if ahead_ms > DAY_MS { "ann: Pay a, ann: Last a" } else { "ann: Pay a, *: Last a" };
-            check(BY_BILL, play, lines(last));
-        }
+    // Bob has not reached the text, waits for the gateway, or enters after Ann's instance has finished.
+    for (ahead_ms, behind_ms) in [(2 * HOUR_MS, 0), (2 * HOUR_MS, 2 * HOUR_MS), (2 * DAY_MS, 0)] {
+        let play = |world: &mut World, survivor| {
+            world.send(ANN, "overdue", "a");
+            world.run_for(ahead_ms);
+            world.is_up = false;
+            world.send(BOB, "overdue", "a");
+            world.run_for(behind_ms);
+            world.pair.merge_into(survivor);
+        };
+        let last = if ahead_ms > DAY_MS { "ann: Pay a, ann: Last a" } else { "ann: Pay a, *: Last a" };
+        check(BY_BILL, play, lines(last));
     }
 }
 

@@ -13,7 +13,6 @@ use engine::turn::Command;
 use playbook::Name;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 
 fn ann() -> Subject {
     let mut ann = Subject::consenting(with_channels(&[]));
@@ -31,14 +30,8 @@ fn not_sent(reason: &str) -> DispatchResult {
 
 #[test]
 fn wait_reason_follows_the_last_attempts_result() {
-    check_wait_reasons(ClusterVersion::V4);
-    check_wait_reasons(ClusterVersion::V5);
-}
-
-fn check_wait_reasons(version: ClusterVersion) {
     let check = |result: Option<DispatchResult>, expected: Option<WaitReason>| {
         let mut ann = ann();
-        ann.version = Some(version);
         let decided_at = ann.now;
         let sent = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).effects.dispatches.remove(0);
         ann.wait(1_000);
@@ -108,17 +101,14 @@ fn messages_deferred_by_quiet_hours_are_listed() {
 
 #[test]
 fn a_request_keeps_its_reason_after_quiet_hours_are_removed() {
-    for version in [ClusterVersion::V4, ClusterVersion::V5] {
-        let mut ann = ann();
-        ann.version = Some(version);
-        ann.now = at("2026-11-10T22:00:00Z");
-        ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
+    let mut ann = ann();
+    ann.now = at("2026-11-10T22:00:00Z");
+    ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
 
-        let without_quiet_hours =
-            crate::fixture::playbook_of("tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]");
-        let waiting = ann.customer().pending_dispatches(&without_quiet_hours, ann.now);
-        assert_eq!(waiting[0].reason, WaitReason::QuietHours, "{version:?}");
-    }
+    let without_quiet_hours =
+        crate::fixture::playbook_of("tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]");
+    let waiting = ann.customer().pending_dispatches(&without_quiet_hours, ann.now);
+    assert_eq!(waiting[0].reason, WaitReason::QuietHours);
 }
 
 /// A channel that admits everything, or nothing.
@@ -210,28 +200,22 @@ fn a_message_that_a_hold_finds_in_the_queue_waits_for_the_hold_and_not_for_its_r
 }
 
 #[test]
-fn a_parked_message_has_the_released_sentence_until_v5_and_leaves_under_either_version() {
+fn a_parked_message_that_has_only_the_released_sentence_is_listed_and_leaves() {
     const SENTENCE: &str = "it waited for its gateway to recover";
-    let [old, new] = [ClusterVersion::V4, ClusterVersion::V5];
-    for (parked_under, sent_under) in [(old, old), (old, new), (new, new)] {
+    for is_old in [true, false] {
         let mut ann = ann();
-        ann.version = Some(parked_under);
-        apply(
-            &mut ann,
-            &Command::Decide(Box::new(to_deliver("sms"))),
-            &Channel(Err(WaitReason::GatewayDown)),
-        );
+        let decide = Command::Decide(Box::new(to_deliver("sms")));
+        apply(&mut ann, &decide, &Channel(Err(WaitReason::GatewayDown)));
+        if is_old {
+            let contact_id = pending(&ann).remove(0).contact_id;
+            let mut customer = ann.customer();
+            let stored = customer.outbox.message_mut(&contact_id.expect("an id")).expect("a message");
+            (stored.last_error, stored.status) = (Some(SENTENCE.into()), None);
+            ann.snapshot = customer.encode();
+        }
 
-        let stored = ann.customer().outbox.waiting().next().expect("a message").clone();
-        let is_old = parked_under == old;
-        assert_eq!(
-            (stored.last_error.as_deref(), stored.status.is_none()),
-            (is_old.then_some(SENTENCE), is_old)
-        );
         let listed = pending(&ann).remove(0);
         assert_eq!((listed.reason, listed.last_error.as_deref()), (WaitReason::GatewayDown, Some(SENTENCE)));
-
-        ann.version = Some(sent_under);
         assert_eq!(wake(&mut ann, &Channel(Ok(false))).len(), 1);
         assert_eq!((pending(&ann)[0].reason, ann.customer().places().len()), (WaitReason::InFlight, 0));
     }

@@ -31,7 +31,6 @@ use learning::history::{
     PurchaseStrengths, ReportDetails, WEIGHTS_MAX,
 };
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, TagNumber, Timestamp};
 use sample::JUDGED_MAX;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,9 +38,11 @@ use unsold::Sales;
 
 /// The latest one in this many purchases is held out.
 const HELD_OUT_DIVISOR: usize = 5;
+/// Raise it when the method changes: a table is compared only with one of the same method.
+const METHOD_VERSION: u16 = 6;
 
 /// The default is a first training, on request.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct TrainingOptions<'a> {
     /// These are used even if they seem to follow from a purchase or a response.
     pub kept_tags: &'a [TagNumber],
@@ -49,19 +50,6 @@ pub struct TrainingOptions<'a> {
     pub previous: Option<&'a HistoryTable>,
     /// Whether nobody reads the report, so that the model is compared with `previous`.
     pub is_scheduled: bool,
-    /// Selects the table's format, and the revision of the method.
-    pub version: ClusterVersion,
-}
-
-impl Default for TrainingOptions<'_> {
-    fn default() -> Self {
-        TrainingOptions {
-            kept_tags: &[],
-            previous: None,
-            is_scheduled: false,
-            version: ClusterVersion::LATEST,
-        }
-    }
 }
 
 impl HistorySample {
@@ -103,9 +91,7 @@ impl HistorySample {
         let sales = (buyer_count >= CUSTOMERS_MIN).then(|| self.learn_purchases(&tags, options, &mut body));
         self.write_unsold(sales.as_ref(), options, &mut body);
         drop(sales);
-        if options.version >= ClusterVersion::V5 {
-            self.add_details(&tags, options, &mut body.report);
-        }
+        self.add_details(&tags, options, &mut body.report);
 
         let purchases = HistoryModel::new(&self.playbook, &body, None);
         let responses = responses::train(&self, &purchases, &tags, options.kept_tags, &mut body.report);
@@ -151,15 +137,13 @@ impl HistorySample {
                 });
                 coefficients = if body.report.is_fallback { blend::FALLBACK } else { fitted };
 
-                if options.version >= ClusterVersion::V6 {
-                    let days = days[..days.partition_point(|day| *day < held_out_from)].to_vec();
-                    let sales = Sales { components: earlier, coefficients, days };
-                    let mut earlier_body = body.clone();
-                    weights::write(self, &sales.components, &coefficients, &mut earlier_body);
-                    self.write_unsold(Some(&sales), options, &mut earlier_body);
-                    body.report.served =
-                        Some(served::test(self, &sales.components, &coefficients, &earlier_body, &customers));
-                }
+                let days = days[..days.partition_point(|day| *day < held_out_from)].to_vec();
+                let sales = Sales { components: earlier, coefficients, days };
+                let mut earlier_body = body.clone();
+                weights::write(self, &sales.components, &coefficients, &mut earlier_body);
+                self.write_unsold(Some(&sales), options, &mut earlier_body);
+                body.report.served =
+                    Some(served::test(self, &sales.components, &coefficients, &earlier_body, &customers));
             }
         }
 
@@ -174,11 +158,9 @@ impl HistorySample {
     fn write_unsold(&self, sales: Option<&Sales<'_>>, options: TrainingOptions<'_>, body: &mut HistoryBody) {
         let ids = self.playbook.offers.iter().map(|offer| &offer.id);
         body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
-        if options.version >= ClusterVersion::V5 {
-            body.unsold = unsold::list(body, options.previous);
-            if let Some(sales) = sales {
-                unsold::lower(self, sales, body);
-            }
+        body.unsold = unsold::list(body, options.previous);
+        if let Some(sales) = sales {
+            unsold::lower(self, sales, body);
         }
     }
 
@@ -191,7 +173,7 @@ impl HistorySample {
             }
         }
         let details = ReportDetails {
-            version: options.version.0,
+            version: METHOD_VERSION,
             newest_purchase_at: self.last_reported_day.map(|day| Timestamp::from_ms(i64::from(day) * DAY_MS)),
             purchase_age_tags: purchase_age_tags.into_values().collect(),
             lost_lead: None,

@@ -7,7 +7,6 @@ use super::{EVICTIONS_SINCE, Eviction, Health, PlaybookHealth, Sickness, StoreHe
 use crate::command::Command;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Phase};
-use crate::release::V4;
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -86,8 +85,7 @@ impl Monitor {
         node: &NodeId,
         incarnation: Incarnation,
     ) -> Option<Command> {
-        let is_due = state.finalized.version >= V4
-            && self.lapses.is_repeated(node, incarnation)
+        let is_due = self.lapses.is_repeated(node, incarnation)
             && !self.are_lapses_common(state)
             && !state.members.is_evicted(node)
             && is_below_limit(state);
@@ -120,7 +118,7 @@ impl Monitor {
         }
         let is_store_up = 2 * served_count >= running_count && now_ms >= self.store_outage_until_ms;
         let loaded_count = reports.values().filter(|health| health.playbook.is_current()).count();
-        let is_playbook_due = 2 * loaded_count >= running_count && state.finalized.version >= V4;
+        let is_playbook_due = 2 * loaded_count >= running_count;
         // A member without shards may take its time to start.
         let is_late = |node: &NodeId, health: &Health| match health.playbook {
             PlaybookHealth::Current => false,

@@ -13,7 +13,6 @@ use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -39,7 +38,7 @@ struct Findings {
 pub(crate) fn start_job(core: &Arc<Core>) {
     let last_search = Cell::new(None::<(Timestamp, Name)>);
     core.singleton(Job::periodic("attention", INTERVAL).retry_after(INTERVAL), async move |core, job| {
-        let Some(active) = core.node.playbook().filter(|_| ClusterVersion::V6.is_active()) else {
+        let Some(active) = core.node.playbook() else {
             return Ok(());
         };
         Changes::update(core).await?;

@@ -8,7 +8,6 @@ use engine::state::profile::holdings::Holding;
 use engine::turn::view::PurchaseView;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -61,11 +60,6 @@ impl PurchaseLine {
             (_, Some(PurchaseEnds::Complete)) => RowMeaning::Complete,
             _ => RowMeaning::Partial,
         };
-        if (!meaning.is_partial() || self.amount.is_some()) && !ClusterVersion::V5.is_active() {
-            let detail = "undone purchases, `ends` and `amount` need release 0.6; run `rapport cluster finalize` first";
-            return Err(FieldError::new("not_finalized", detail));
-        }
-
         if meaning != RowMeaning::Undone && self.ended_at.is_some_and(|ended_at| ended_at < self.at) {
             return Err(FieldError::new("bad_request", "ended_at is before at; check the two columns"));
         }

@@ -15,7 +15,6 @@ use node_web::Core;
 use playbook::Name;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::timestamp::HOUR_MS;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,7 +71,7 @@ async fn exchange_counts(
     own: &Refusals,
     versions: &RowVersions,
 ) -> JobResult<Vec<Refusals>> {
-    if core.router.peers().is_none() || !ClusterVersion::V6.is_active() {
+    if core.router.peers().is_none() {
         return Ok(Vec::new());
     }
 

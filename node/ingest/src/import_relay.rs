@@ -19,7 +19,6 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
-use playbook::base::version::ClusterVersion;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -116,8 +115,7 @@ pub(super) async fn distribute(
 ) -> Result<(), Problem> {
     tally.take_header(&mut lines)?;
     let format = tally.format();
-    let is_too_new = matches!(format, ImportFormat::Source { .. }) && !ClusterVersion::V5.is_active();
-    if core.router.peers().is_none() || is_too_new {
+    if core.router.peers().is_none() {
         return tally.apply(core, lines).await;
     }
 
@@ -129,7 +127,7 @@ pub(super) async fn distribute(
         by_node.entry(owner.unwrap_or_else(|| ownership.node().clone())).or_default().push(line);
     }
     let local_lines = by_node.remove(ownership.node()).unwrap_or_default();
-    let timeout_ms = ClusterVersion::V6.is_active().then(|| core.router.relay_timeout().as_millis() as u64);
+    let timeout_ms = Some(core.router.relay_timeout().as_millis() as u64);
     let relays = by_node.iter().map(|(node, lines)| {
         let lines = lines.iter().filter_map(|line| Some((line.index, text_of(line)?.into()))).collect();
         core.router.relay(

@@ -204,7 +204,7 @@ pub struct Playbooks {
     upload_lock: tokio::sync::Mutex<()>,
     /// Serialises changes of the active playbook.
     change_lock: tokio::sync::Mutex<()>,
-    /// The rollbacks through this node that the cluster does not count.
+    /// The rollbacks of a standalone node.
     own_rollback_count: AtomicU64,
     /// Stored playbooks, for explaining decisions.
     cache: Recent<Arc<Playbook>>,

@@ -8,7 +8,6 @@ use super::{Located, Text};
 use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -237,13 +236,6 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The items of a key that takes a map, and since this version also a list.
-    pub fn list_since(&mut self, key: &'static str, since: ClusterVersion) -> &'a [Node] {
-        let Some(node) = self.node(key).filter(|_| !self.is_map(key)) else { return &[] };
-        self.diagnostics.borrow_mut().require_version(node.at, &format!("a list for {key}"), since);
-        self.list(key)
-    }
-
     /// The items of a list; none when it is absent.
     pub fn list(&mut self, key: &'static str) -> &'a [Node] {
         let Some(node) = self.node_as(key, Shape::List(&Shape::Any)) else { return &[] };
@@ -431,14 +423,10 @@ mod tests {
     }
 
     #[test]
-    fn new_keys_and_new_lists_wait_for_their_version() {
-        for (text, is_new) in [
-            ("channels: {sms: {kind: http, retry: {status: 402}}}", false),
-            ("channels: {sms: {kind: http, retry: [{status: 402}]}}", true),
-            ("offers: [{id: plan, replaces: family}]", true),
-        ] {
-            assert_eq!(needs_newer_version(text, ClusterVersion::V5), is_new, "{text}");
-            assert!(!needs_newer_version(text, ClusterVersion::V6), "{text}");
-        }
+    fn a_key_that_an_offering_can_have_keeps_its_version() {
+        let text = "offers: [{id: plan, replaces: family}]";
+        assert!(
+            needs_newer_version(text, ClusterVersion::V5) && !needs_newer_version(text, ClusterVersion::V6)
+        );
     }
 }

@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -116,9 +115,11 @@ pub type TextMap = Located<BTreeMap<String, Text>>;
 fn finish_http(http: &mut HttpKeys, fields: &mut Fields<'_>) -> Option<()> {
     if fields.is_map("retry") {
         http.retry = fields.inner("retry").and_then(Fields::read);
-    }
-    for item in fields.list_since("retry", ClusterVersion::V6) {
-        http.retry_list.extend(fields.open_below("retry", item, "a rule of retry").and_then(Fields::read));
+    } else {
+        for item in fields.list("retry") {
+            http.retry_list
+                .extend(fields.open_below("retry", item, "a rule of retry").and_then(Fields::read));
+        }
     }
 
     if let Some(mut receipts) = fields.inner("receipts") {

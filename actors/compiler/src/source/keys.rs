@@ -35,7 +35,7 @@ keys! {
         /// Geofences, which the update `dwell` uses to detect presence.
         "fences" = List(&Object(&profile::FENCE));
         /// The reasons that an agent can choose for a call. The choice is `c.reason` in the page's decisions.
-        "call_reasons" = List(&Object(&profile::CALL_REASON)), since(ClusterVersion::V6);
+        "call_reasons" = List(&Object(&profile::CALL_REASON));
         /// Named sets of customers, from a rule or an imported list. Rules read them by `in_audience('ID')`.
         "audiences" = List(&Object(&profile::AUDIENCE));
         /// The offer catalogue: offers, service messages and surveys.

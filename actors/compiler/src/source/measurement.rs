@@ -91,7 +91,7 @@ maps! {
         /// A tag that [narrows the intervals](../results.md#adjusting-for-earlier-behaviour). Adding it later needs a new salt.
         adjust_by: Option<Text> as omitted = Text, names("tags");
         /// A test of texts that gets all its customers, whatever other experiments they are in. No other may change its offers or steps.
-        overlaps: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V6) => false;
+        overlaps: Option<Located<bool>> as omitted = Flag => false;
     }
 
     /// An arm of an experiment.
@@ -152,8 +152,7 @@ maps! {
         /// What it gains, or loses if negative, in the tenant's currency. Reports add it to the net incremental value. May read `data`.
         worth: Option<Text> as omitted = Expression, title("formula");
         /// Counts imported purchases, or their refunds, in place of an event. Their `data` has `product`, and `amount` if the purchase has one.
-        from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]), since(ClusterVersion::V5),
-            values_since(&[("refunds", ClusterVersion::V6)]);
+        from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]);
     }
 
     /// A segment.

@@ -5,7 +5,6 @@ use super::extras::{EXTRAS, Extras};
 use super::fields::Fields;
 use super::{Located, Text};
 use playbook::base::value::Value;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -69,7 +68,7 @@ maps! {
         /// Shifts only when the tag has this value. Instead of `center` and `scale`.
         equals: Option<Located<Value>> = Any;
         /// Shifts when this product is among the customer's latest purchases. Instead of `tag`.
-        bought: Option<Text> as omitted = Expression, title("product"), since(ClusterVersion::V3);
+        bought: Option<Text> as omitted = Expression, title("product");
     }
 
     /// A text, by channel.

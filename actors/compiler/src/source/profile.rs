@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -68,7 +67,7 @@ maps! {
         /// Placeholders and the choice of language read it without consent to profiling. Not for private, derived or model tags.
         personalises: Option<Located<bool>> as omitted = Flag => false;
         /// `false`: no reason, script or talking point names it. Models and rules still read it, and so may a text's placeholder.
-        explain: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V5) => true;
+        explain: Option<Located<bool>> as omitted = Flag => true;
     }
 
     /// A tag's texts in another language.

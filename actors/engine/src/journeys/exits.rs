@@ -10,7 +10,7 @@ use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::journey::RecentExit;
-use crate::state::{Customer, JourneyInstance, JourneyRef, NotSentCode, Order, Revision, UnsentMessage};
+use crate::state::{Customer, JourneyInstance, JourneyRef, NotSentCode, Order, UnsentMessage};
 use playbook::base::command_error::CommandError;
 use playbook::base::origin::Origin;
 use playbook::base::word::InternedStr;
@@ -77,9 +77,7 @@ impl JourneysMut<'_> {
 
     /// Takes the exits that time or an import has made true, before a journey's offer is shown or accepted.
     pub(crate) fn apply_exits_before_offer(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        if Revision::for_version(turn.version) >= Revision::R4
-            && self.journeys.running().any(|instance| instance.offer.is_some())
-        {
+        if self.journeys.running().any(|instance| instance.offer.is_some()) {
             self.apply_exit_conditions(None, turn, effects);
         }
     }

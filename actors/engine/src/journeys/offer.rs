@@ -22,7 +22,6 @@ use crate::state::{Deferral, JourneyInstance, NotSentCode, UnsentMessage};
 use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::{Action, OfferStep};
 use playbook::offer::Offer;
@@ -228,7 +227,6 @@ impl JourneysMut<'_> {
             None => retry_later,
         };
         let is_closed = NotSentCode::from(code) == NotSentCode::Expired
-            && turn.version >= ClusterVersion::V6
             && !self.has_delay_outlasted_trigger(instance, offer, &request, turn);
         (next, Some(if is_closed { NotSentCode::TriggerClosed.as_str() } else { code }.into()))
     }

@@ -11,7 +11,6 @@ use crate::profile::event::AppliedEvent;
 use crate::profile::products::ImportedPurchase;
 use crate::state::measurement::results::CountedPurchase;
 use crate::state::profile::holdings::{Report, ReportKind};
-use playbook::base::version::ClusterVersion;
 use playbook::outcomes::{LATE_PURCHASE_MS, OutcomeSource};
 use playbook::{Playbook, Timestamp, Value};
 
@@ -47,7 +46,7 @@ impl MeasurementMut<'_> {
                 .filter_map(|rule| self.attribute_outcome(rule, occurrence, &applied, turn, effects)),
         );
 
-        if !credited.is_empty() && turn.version >= ClusterVersion::V6 {
+        if !credited.is_empty() {
             let mut reports = credited.concat();
             reports.sort_unstable();
             reports.dedup();

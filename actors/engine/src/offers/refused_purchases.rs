@@ -7,7 +7,7 @@ use crate::decision::stages::purchasable::{PurchaseScope, refusal_marker};
 use crate::inputs::{Turn, UnitsLeft, find_template};
 use crate::offers::acceptance::PLAN_NOT_ISSUED;
 use crate::profile::journey_inputs::{JourneyInputs, choose_branch};
-use crate::state::{Customer, JourneyInstance, OrderBound, Revision};
+use crate::state::{Customer, JourneyInstance, OrderBound};
 use playbook::Name;
 use playbook::base::word::InternedStr;
 use playbook::journeys::Action;
@@ -20,9 +20,6 @@ impl Customer {
     pub fn refused_purchases(&self, turn: Turn<'_>) -> Vec<UnitsLeft> {
         let playbook = &*turn.active.playbook;
         let mut markers = Vec::new();
-        if Revision::for_version(turn.version) < Revision::R3 {
-            return markers;
-        }
 
         if !playbook.index.with_plans.is_empty()
             && (self.is_billing_behind(playbook) || !self.plans.has_capacity(turn.now))

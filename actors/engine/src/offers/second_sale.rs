@@ -3,7 +3,7 @@
 use crate::inputs::Turn;
 use crate::offers::acceptance::OrderPath;
 use crate::state::profile::holdings::{Report, ReportKind};
-use crate::state::{Customer, Order, OrderState, Revision};
+use crate::state::{Customer, Order, OrderState};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::word::InternedStr;
 use playbook::{Name, Timestamp};
@@ -32,10 +32,7 @@ impl Customer {
             };
         }
 
-        if Revision::for_version(turn.version) < Revision::R4
-            || !path?.needs_recheck
-            || !offer.excludes_owners()
-        {
+        if !path?.needs_recheck || !offer.excludes_owners() {
             return None;
         }
         let mut orders = self.orders().all().iter().filter(|order| order.offer.as_ref() == Some(id));

@@ -34,7 +34,7 @@ impl OrdersMut<'_> {
         let customer = self.id.clone();
         let Some(first) = self.billing_mut().waiting.first_mut() else { return };
         let key = first.instruction.key();
-        let admission = first.update_attempts(turn.version, |attempts| {
+        let admission = first.update_attempts(|attempts| {
             if attempts.await_result(&key, turn) {
                 return None;
             }
@@ -85,7 +85,7 @@ impl PendingInstruction {
         turn: Turn<'_>,
     ) -> OutboundMessage {
         let key = self.instruction.key();
-        self.update_attempts(turn.version, |attempts| attempts.start(&key, &admission, adapter, turn.now));
+        self.update_attempts(|attempts| attempts.start(&key, &admission, adapter, turn.now));
 
         let plan = match &self.instruction.entry {
             LedgerEntry::Issued(issued) => Name::clone(&issued.terms.offer),
@@ -112,6 +112,6 @@ impl PendingInstruction {
         };
 
         let report = DispatchReport { result, ..report.clone() };
-        self.update_attempts(turn.version, |attempts| attempts.record(&report, turn));
+        self.update_attempts(|attempts| attempts.record(&report, turn));
     }
 }

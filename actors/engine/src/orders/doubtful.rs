@@ -10,7 +10,7 @@ use playbook::base::origin::Origin;
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
-    pub(crate) fn claim_order(&mut self, claim: &AttemptClaim, turn: Turn<'_>) -> bool {
+    pub(crate) fn claim_order(&mut self, claim: &AttemptClaim) -> bool {
         let Some(order) = self.billing_mut().orders.get_mut(&claim.contact_id) else { return false };
         let claim = |attempts: &mut Attempts| {
             let is_granted = attempts.claim(claim.attempt);
@@ -18,7 +18,7 @@ impl OrdersMut<'_> {
             attempts.time_out();
             is_granted
         };
-        order.state == OrderState::Waiting && order.update_attempts(turn.version, claim)
+        order.state == OrderState::Waiting && order.update_attempts(claim)
     }
 
     /// Lists an order that may have been fulfilled as unsent, until its result is reported.

@@ -155,7 +155,7 @@ impl OrdersMut<'_> {
             self.orders().all().iter().filter(|order| order.place().is_some_and(|(own, _)| own == *place));
         for key in Vec::from_iter(parked.map(|order| Name::clone(&order.key))) {
             let Some(order) = self.billing_mut().orders.get_mut(&key) else { continue };
-            order.update_attempts(turn.version, |attempts| attempts.unpark(turn.now));
+            order.update_attempts(|attempts| attempts.unpark(turn.now));
             effects.changed = true;
         }
     }
@@ -179,13 +179,13 @@ impl OrdersMut<'_> {
         let adapter = turn.active.playbook.adapter(&order.channel);
 
         if order.state == OrderState::Waiting
-            && order.update_attempts(turn.version, |attempts| attempts.await_result(key, turn))
+            && order.update_attempts(|attempts| attempts.await_result(key, turn))
         {
             return;
         }
 
         // Without a result, the system may have fulfilled the order.
-        order.update_attempts(turn.version, Attempts::time_out);
+        order.update_attempts(Attempts::time_out);
         order.is_doubtful |= order.state == OrderState::Taken;
 
         if let Some(adapter) = adapter
@@ -220,8 +220,8 @@ impl OrdersMut<'_> {
         let channel = Name::clone(&order.channel);
         let admit =
             |attempts: &mut Attempts| attempts.admit(key, &channel, Lane::Service, ProbeGroup::Orders, turn);
-        let Some(admission) = order.update_attempts(turn.version, admit) else { return };
-        order.update_attempts(turn.version, |attempts| attempts.start(key, &admission, adapter, turn.now));
+        let Some(admission) = order.update_attempts(admit) else { return };
+        order.update_attempts(|attempts| attempts.start(key, &admission, adapter, turn.now));
 
         if address.is_none() && playbook.address_source(&order.channel).is_some() {
             // Retry later, since the address may still be supplied.
@@ -392,7 +392,7 @@ impl Order {
         if hold.is_some() || self.is_paused() {
             let next_at = hold.map_or(turn.now, |hold| hold.next_check_at(&self.key, turn.now));
             self.give_up_at = next_at.plus_ms(adapter.give_up_after_ms);
-            self.update_attempts(turn.version, |attempts| {
+            self.update_attempts(|attempts| {
                 attempts.wait(WaitReason::Held, next_at);
                 attempts.last_error = hold.map(|hold| hold.description().into());
             });
@@ -406,7 +406,7 @@ impl Order {
     fn record_result(&mut self, report: &DispatchReport, turn: Turn<'_>) {
         let result = &report.result;
         let now = turn.now;
-        self.update_attempts(turn.version, |attempts| attempts.record(report, turn));
+        self.update_attempts(|attempts| attempts.record(report, turn));
 
         match (result, self.report_within_ms) {
             (DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. }, _) => {}

@@ -12,7 +12,6 @@ use crate::state::{Customer, Fact};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp, Vocabulary};
 use std::collections::BTreeSet;
 
@@ -152,9 +151,7 @@ impl ProfileMut<'_> {
 
                 // With a new time, it would beat the withdrawals that are still on their way.
                 let owner = self.merge_of_link(turn.link_number);
-                if turn.version >= ClusterVersion::V6
-                    && self.consents.restates(&grant, owner, self.series_rules(turn))
-                {
+                if self.consents.restates(&grant, owner, self.series_rules(turn)) {
                     continue;
                 }
             }
@@ -163,7 +160,7 @@ impl ProfileMut<'_> {
             }
         }
 
-        self.check_room(&new_grants, turn)?;
+        self.check_room(&new_grants)?;
         let changes =
             new_grants.into_iter().map(|grant| usize::from(self.record_consent(grant, turn, recording)));
         Ok((changes.sum(), prevailing_opt_outs))
@@ -171,15 +168,8 @@ impl ProfileMut<'_> {
 
     /// Returns whether the record is a change.
     fn record_consent(&mut self, record: ConsentRecord, turn: Turn<'_>, recording: &mut Recording) -> bool {
-        let novelty = if turn.version >= ClusterVersion::V6 {
-            let owner =
-                self.merge_of_link(turn.link_number).filter(|_| record.state == ConsentState::Granted);
-            self.consents.novelty(&record, owner, self.series_rules(turn))
-        } else if self.consents.is_new(&record) {
-            Novelty::Change
-        } else {
-            Novelty::Known
-        };
+        let owner = self.merge_of_link(turn.link_number).filter(|_| record.state == ConsentState::Granted);
+        let novelty = self.consents.novelty(&record, owner, self.series_rules(turn));
 
         match novelty {
             Novelty::Known => return false,
@@ -211,18 +201,14 @@ impl Customer {
         self.consents.reversal_time(grant, playbook, turn.now)
     }
 
-    fn check_room(&self, new_grants: &[ConsentRecord], turn: Turn<'_>) -> Result<(), CommandError> {
-        let (is_full, limit) = if turn.version >= ClusterVersion::V6 {
-            (self.consents.lacks_room_for(new_grants.iter()), "pairs of purpose and channel can be granted")
-        } else {
-            (self.consents.history().len() + new_grants.len() > RECORDS_MAX, "consent records are kept")
-        };
-        if new_grants.is_empty() || !is_full {
+    fn check_room(&self, new_grants: &[ConsentRecord]) -> Result<(), CommandError> {
+        if new_grants.is_empty() || !self.consents.lacks_room_for(new_grants.iter()) {
             return Ok(());
         }
 
         let detail = format!(
-            "at most {RECORDS_MAX} {limit} for one customer; a denial or withdrawal is always recorded"
+            "at most {RECORDS_MAX} pairs of purpose and channel can be granted for one customer; a denial or withdrawal \
+             is always recorded"
         );
         Err(CommandError { code: "too_many_consents", detail })
     }

@@ -5,7 +5,6 @@
 //! operator reports its result.
 
 use crate::effects::Effects;
-use crate::inputs::Turn;
 use crate::sending::SendingMut;
 use crate::state::{NotSentCode, Retried, UnsentMessage};
 use playbook::{Adapter, Playbook, Timestamp};
@@ -30,14 +29,14 @@ pub(crate) fn detail(last_error: Option<&str>) -> String {
 
 impl SendingMut<'_> {
     /// Grants the claim if the attempt is the latest one of a message that has certainly not been sent.
-    pub(crate) fn claim_message(&mut self, claim: &AttemptClaim, turn: Turn<'_>) -> bool {
+    pub(crate) fn claim_message(&mut self, claim: &AttemptClaim) -> bool {
         // An order's claim must not mark the outbox as changed.
         if !self.outbox.is_definitely_unsent(&claim.contact_id) {
             return false;
         }
 
         let Some(message) = self.outbox_mut().message_mut(&claim.contact_id) else { return false };
-        message.update_attempts(turn.version, |attempts| attempts.claim(claim.attempt))
+        message.update_attempts(|attempts| attempts.claim(claim.attempt))
     }
 
     /// Lists an order as unsent, because its result is unknown. Reports count it if it has an origin.

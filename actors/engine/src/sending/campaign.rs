@@ -58,7 +58,7 @@ impl SendingMut<'_> {
         };
         let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
         let next_at = self.next_pause_check(hold, paused, turn);
-        self.outbox_mut().defer(DeferredRequest { next_at, ..deferred }.with_reason(WaitReason::Held, turn));
+        self.outbox_mut().defer(DeferredRequest { next_at, ..deferred }.with_reason(WaitReason::Held));
         None
     }
 }

@@ -50,7 +50,7 @@ impl SendingMut<'_> {
         let id = &report.contact_id;
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox_mut().message_mut(id) else { return };
-        message.update_attempts(turn.version, |attempts| attempts.record(report, turn));
+        message.update_attempts(|attempts| attempts.record(report, turn));
 
         match &report.result {
             DispatchResult::Sent | DispatchResult::NotSent { .. } => {}

@@ -94,7 +94,7 @@ impl SendingMut<'_> {
                 Delay::for_pause(check_at, 0)
             };
             let deferral = delay.plan(pending.since, pending.give_up_at, turn)?;
-            let paused = DeferredRequest::new(request.clone(), deferral).with_reason(delay.reason, turn);
+            let paused = DeferredRequest::new(request.clone(), deferral).with_reason(delay.reason);
             self.outbox_mut().defer(DeferredRequest { message: Some(deferred), ..paused });
             Ok(())
         });
@@ -211,7 +211,7 @@ impl SendingMut<'_> {
             let since = earlier.map_or(turn.now, |earlier| earlier.since);
             let deferral = delay.plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
 
-            let mut deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason, turn);
+            let mut deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason);
             deferred.message = Some(Box::new(DeferredMessage {
                 key: message.key.clone(),
                 journey: Name::clone(&message.subject),
@@ -237,7 +237,7 @@ impl SendingMut<'_> {
             status: None,
         });
         if let Some(check_at) = route.pause_check_at {
-            self.delay_message(&contact.id, WaitReason::Held, check_at, turn);
+            self.delay_message(&contact.id, WaitReason::Held, check_at);
         }
         if step.is_some() {
             self.outbox_mut().insert_draft(MessageDraft {

@@ -128,7 +128,7 @@ impl SendingMut<'_> {
             latest = latest.min(deferral.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
         }
 
-        let deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason, turn);
+        let deferred = DeferredRequest::new(request, deferral).with_reason(delay.reason);
         self.defer_in_slot(deferred, latest, turn);
     }
 
@@ -176,7 +176,7 @@ impl SendingMut<'_> {
                     self.send_to_adapter(contact_id, admission, adapter, turn, effects);
                 }
             }
-            Verdict::Wait(reason, until) => self.delay_message(contact_id, reason, until, turn),
+            Verdict::Wait(reason, until) => self.delay_message(contact_id, reason, until),
             Verdict::Pause(hold) => self.pause_message(contact_id, hold, turn),
             Verdict::Defer(delay) => self.defer_for_quiet_hours(contact_id, delay, turn, effects),
             Verdict::Abandon(code, detail) => {
@@ -200,7 +200,7 @@ impl SendingMut<'_> {
         let next_at = self.next_pause_check(hold, paused, turn);
 
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.update_attempts(turn.version, |attempts| {
+        message.update_attempts(|attempts| {
             attempts.wait(WaitReason::Held, next_at);
             attempts.last_error = Some(truncate_error(&hold.description()));
         });
@@ -233,7 +233,7 @@ impl SendingMut<'_> {
         effects: &mut Effects,
     ) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.update_attempts(turn.version, |attempts| attempts.wait(delay.reason, delay.until));
+        message.update_attempts(|attempts| attempts.wait(delay.reason, delay.until));
         if delay.until >= message.give_up_at {
             // It expires at its own time, and is then listed with the gateway's last error.
             return;
@@ -250,7 +250,7 @@ impl SendingMut<'_> {
             && !message.is_doubtful()
             && let Some(deferred) = self.cancel_and_recover_request(contact_id, delay.until, turn, effects)
         {
-            let deferred = DeferredRequest { give_up_at, ..deferred }.with_reason(delay.reason, turn);
+            let deferred = DeferredRequest { give_up_at, ..deferred }.with_reason(delay.reason);
             self.defer_in_slot(deferred, give_up_at, turn);
         }
     }
@@ -305,11 +305,11 @@ impl SendingMut<'_> {
             let next_at =
                 self.next_pause_check(hold, PausedWork::for_request(self.id(), request, give_up_at), turn);
             let deferred = DeferredRequest { next_at, ..deferred };
-            return self.outbox_mut().defer(deferred.with_reason(WaitReason::Held, turn));
+            return self.outbox_mut().defer(deferred.with_reason(WaitReason::Held));
         }
         if let Some(wait) = Delay::for_blocklist(&decided.decision) {
             let deferred = DeferredRequest { next_at: wait.until.min(give_up_at), ..deferred };
-            return self.outbox_mut().defer(deferred.with_reason(wait.reason, turn));
+            return self.outbox_mut().defer(deferred.with_reason(wait.reason));
         }
 
         let recorded = self.record_decision(&pending, effective_request, decided, env, &before, turn);
@@ -340,7 +340,7 @@ impl SendingMut<'_> {
         };
 
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.update_attempts(turn.version, |attempts| {
+        message.update_attempts(|attempts| {
             attempts.start(contact_id, &admission, adapter, turn.now);
         });
 

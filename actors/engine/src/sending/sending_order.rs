@@ -35,13 +35,13 @@ impl SendingMut<'_> {
 
     fn send_in_order(&mut self, contact_id: &str, turn: Turn<'_>, effects: &mut Effects) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        if message.update_attempts(turn.version, |attempts| attempts.await_result(contact_id, turn)) {
+        if message.update_attempts(|attempts| attempts.await_result(contact_id, turn)) {
             return;
         }
         self.unpark(contact_id, turn);
 
         if let Some(until) = self.blocked_until(contact_id, turn) {
-            return self.delay_message(contact_id, WaitReason::InOrder, until, turn);
+            return self.delay_message(contact_id, WaitReason::InOrder, until);
         }
 
         let Some(parked_id) = self.first_parked_ahead(contact_id, turn.now) else {
@@ -58,8 +58,7 @@ impl SendingMut<'_> {
     pub(crate) fn recheck_blocked_messages(&mut self, turn: Turn<'_>) {
         for message in self.outbox_mut().waiting_mut() {
             if message.wait_reason() == WaitReason::InOrder {
-                message
-                    .update_attempts(turn.version, |attempts| attempts.wait(WaitReason::InOrder, turn.now));
+                message.update_attempts(|attempts| attempts.wait(WaitReason::InOrder, turn.now));
             }
         }
     }

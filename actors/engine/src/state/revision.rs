@@ -44,27 +44,17 @@ impl Revision {
     pub const R5: Revision = Revision(5);
     /// Release 0.7. It decides like `R5`, and knows offers that replace an owned product.
     pub const R6: Revision = Revision(6);
+    /// Release 0.8. It decides like `R6`.
+    pub const R7: Revision = Revision(7);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
     pub fn arithmetic(self) -> Arithmetic {
         if self >= Revision::R2 { Arithmetic::Decimal } else { Arithmetic::Binary }
     }
 
-    /// The newest revision that all nodes of a cluster at this version implement.
+    /// The newest revision that all nodes of a cluster at this version implement. Each version has the revision of its number.
     #[inline]
     pub fn for_version(version: ClusterVersion) -> Revision {
-        if version >= ClusterVersion::V6 {
-            Revision::R6
-        } else if version >= ClusterVersion::V5 {
-            Revision::R5
-        } else if version >= ClusterVersion::V4 {
-            Revision::R4
-        } else if version >= ClusterVersion::V3 {
-            Revision::R3
-        } else if version >= ClusterVersion::V2 {
-            Revision::R2
-        } else {
-            Revision::R1
-        }
+        Revision(version.0.min(Revision::R7.0.into()) as u8)
     }
 }

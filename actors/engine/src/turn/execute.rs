@@ -97,7 +97,7 @@ impl Customer {
             Command::Clearance(contact_id) => Reply::Clearance(self.on_clearance(contact_id, turn)?),
             Command::ClaimAttempt(claim) => {
                 effects.changed =
-                    self.as_sending().claim_message(claim, turn) || self.as_orders().claim_order(claim, turn);
+                    self.as_sending().claim_message(claim) || self.as_orders().claim_order(claim);
                 Reply::Dispatched { recorded: effects.changed }
             }
             Command::Dispatched(report) => {

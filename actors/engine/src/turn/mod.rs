@@ -30,7 +30,6 @@ use crate::turn::identity::ownership::MergedCall;
 use crate::turn::outcome::Outcome;
 pub use command::Command;
 use playbook::base::identity::IdentityStep;
-use playbook::base::version::ClusterVersion;
 pub use playbook::base::word::InternedStr;
 pub use reply::{Receipt, Reply};
 
@@ -128,7 +127,7 @@ impl Customer {
         let may_have_repeats = !Section::is_untouched(&self.consents)
             || start.swept_on != *self.swept_on
                 && Section::stored_bytes(&self.consents) > COMPACT_CONSENTS_BYTES;
-        if effects.changed && may_have_repeats && turn.version >= ClusterVersion::V6 {
+        if effects.changed && may_have_repeats {
             self.compact_consents(turn);
         }
 

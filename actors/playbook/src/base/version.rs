@@ -31,8 +31,10 @@ impl ClusterVersion {
     pub const V5: ClusterVersion = ClusterVersion(5);
     /// The formats of release 0.7.
     pub const V6: ClusterVersion = ClusterVersion(6);
+    /// The formats of release 0.8.
+    pub const V7: ClusterVersion = ClusterVersion(7);
     /// The formats of this release.
-    pub const LATEST: ClusterVersion = ClusterVersion::V6;
+    pub const LATEST: ClusterVersion = ClusterVersion::V7;
     /// A made-up next release for the upgrade drill. It adds a column, and to playbooks a key, a value, a function, a filter
     /// and an edition.
     #[cfg(feature = "test-util")]

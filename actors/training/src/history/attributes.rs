@@ -6,7 +6,6 @@ use super::sample::{HistorySample, SampledCustomer};
 use learning::binary_features::CUSTOMERS_MIN;
 use playbook::TagNumber;
 use playbook::base::sort::SharedSort;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeSet;
 
 const CANDIDATES_MAX: usize = 48;
@@ -67,8 +66,7 @@ fn screen_offer(
     let share = owners.len() as f64 / sample.customers.len() as f64;
     let mut gains = Vec::new();
     let mut screened = ScreenedTags::default();
-    let ages =
-        if options.version >= ClusterVersion::V5 { standardised_ages(offer, owners) } else { Vec::new() };
+    let ages = standardised_ages(offer, owners);
     for (ix, (column, observed)) in sample.columns.iter().zip(&counts).enumerate() {
         let gradient =
             Vec::from_iter(observed.iter().zip(&column.counts).map(|(owners, all)| owners - share * all));

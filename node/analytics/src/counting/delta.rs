@@ -16,7 +16,6 @@ use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -63,7 +62,7 @@ pub struct Delta {
 
 impl Delta {
     fn add_to_offer(&mut self, day: &str, body: &CountedBody, counts: &ActivityCounts) {
-        if ClusterVersion::V6.is_active() && *counts != ActivityCounts::default() {
+        if *counts != ActivityCounts::default() {
             self.offer_days.entry(day.to_owned()).or_default().add(body, counts);
         }
     }

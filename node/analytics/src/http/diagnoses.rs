@@ -13,7 +13,6 @@ use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
 use node_web::{Core, path_parameter};
 use parking_lot::Mutex;
 use playbook::Name;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,13 +38,9 @@ path_parameter!(DiagnosisPath, "id", "the diagnosis's id");
 /// `POST /v1/diagnoses`
 ///
 /// # Errors
-/// 400 `bad_date`, 404 `unknown_offer`, 409 `not_finalized`, and request and store errors.
+/// 400 `bad_date`, 404 `unknown_offer`, and request and store errors.
 pub async fn start(core: web::Data<Core>, body: Body<DiagnosisBody>) -> ApiResult<DiagnosisAnswer> {
     let body = body.read(&core).await?;
-    if !ClusterVersion::V6.is_active() {
-        return Err(Problem::conflict("not_finalized", "diagnoses need the counts of cluster version 6"));
-    }
-
     let days = parse_days(&core, &body)?;
     let playbook = core.node.require_playbook()?.playbook;
     let index = playbook.offer_ix(&body.offer).ok_or_else(|| {

@@ -119,7 +119,7 @@ impl HistoryRuns {
         if self.running().is_none() {
             let next = self.next.take_if(|next| next.at <= now)?;
             let run = HistoryRun::new(format!("weekly-{}", now.ms()), next.kept_tags);
-            self.start(HistoryRun { is_scheduled: ClusterVersion::V5.is_active(), ..run }, now);
+            self.start(HistoryRun { is_scheduled: true, ..run }, now);
         }
 
         let run = self.running()?;
@@ -262,13 +262,11 @@ async fn learn(
     let kept_tags = Vec::from_iter(kept_tags.map(|tag| tag.number));
     let sample = read_sample(core, run, &active.playbook, now).await;
     let (sample, compared) = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
-    let version = ClusterVersion::active();
-    let revision = Revision::for_version(version);
+    let revision = Revision::for_version(ClusterVersion::active());
     let is_scheduled = run.is_scheduled;
 
     run_blocking(move || {
-        let options =
-            TrainingOptions { kept_tags: &kept_tags, previous: previous.as_deref(), is_scheduled, version };
+        let options = TrainingOptions { kept_tags: &kept_tags, previous: previous.as_deref(), is_scheduled };
         let (table, mut report) = sample.train(now, options);
         let table = table.map(Arc::new);
         if let (Some(table), Some(findings), false) = (&table, &mut report.findings, compared.is_empty()) {

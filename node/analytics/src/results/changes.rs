@@ -10,7 +10,6 @@ use node_web::Core;
 use node_web::error::Problem;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::hold::{Hold, HoldScope};
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +79,7 @@ impl Changes {
         changes.add_publications(core).await?;
         changes.add_pauses(core.node.holds().iter(), (core.clock)());
 
-        if changes != stored && ClusterVersion::V6.is_active() {
+        if changes != stored {
             // After a concurrent update, the next one notes what that has missed.
             let replace = |current: &mut Changes| {
                 if *current == stored {

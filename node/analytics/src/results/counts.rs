@@ -13,7 +13,6 @@ use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;
-use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -235,7 +234,7 @@ impl CountedBody {
                     (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
                 (counts.clicked, counts.accepted, counts.rejected) =
                     (count_if("clicked"), count_if("accepted"), count_if("rejected"));
-                counts.failed_messages = if ClusterVersion::V5.is_active() { count_if("failed") } else { 0 };
+                counts.failed_messages = count_if("failed");
                 (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
                 counts.cost = self.cost.unwrap_or(0.0);
             }
@@ -780,13 +779,7 @@ impl Activity {
     fn add_counts(&mut self, body: &CountedBody, offer: Option<&Name>, counts: &ActivityCounts) {
         self.all.merge(counts);
         for key in body.breakdown_keys(offer) {
-            if self.breakdown.len() < BREAKDOWN_KEYS_MAX
-                || ClusterVersion::V6.is_active()
-                || !key.starts_with(OFFER_PREFIX)
-                || self.breakdown.contains_key(&key)
-            {
-                self.breakdown.entry(key).or_default().merge(counts);
-            }
+            self.breakdown.entry(key).or_default().merge(counts);
         }
     }
 
@@ -865,9 +858,6 @@ impl Activity {
                 capacity = capacity.saturating_sub(usize::from(is_new));
                 has_room
             });
-        }
-        if !ClusterVersion::V6.is_active() {
-            trim(&mut self.breakdown, &day.breakdown, OFFER_PREFIX, BREAKDOWN_KEYS_MAX);
         }
         // Callers can create run names through request ids, so cap these too. The higher limit keeps offers from crowding them out.
         trim(&mut self.breakdown, &day.breakdown, "origin:campaign:", 2 * BREAKDOWN_KEYS_MAX);

@@ -7,7 +7,6 @@ use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
 use node_api::origin::MessageTotals;
 use node_web::origin_totals::ARRIVALS_PARTITION;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 use storage::{RowRange, Store, StoreError};
 
@@ -53,9 +52,7 @@ impl Additive for Activity {
         let mut added = other.clone();
         added.trim_to_fit(self);
         self.merge(&added);
-        if ClusterVersion::V6.is_active() {
-            self.keep_largest_offers();
-        }
+        self.keep_largest_offers();
     }
 }
 

@@ -67,7 +67,6 @@ pub struct Person {
 pub struct Tenant {
     pub active: PlaybookState,
     pub now: Timestamp,
-    pub version: ClusterVersion,
     pub store: Arc<dyn Store>,
     /// Whether the gateway reports that it has sent a message.
     pub has_receipts: bool,
@@ -82,7 +81,6 @@ impl Tenant {
         Tenant {
             active: active(playbook),
             now: day(0.5),
-            version: ClusterVersion::active(),
             store,
             has_receipts: true,
             uncounted: Vec::new(),
@@ -131,7 +129,7 @@ impl Tenant {
         };
         let mut outcome = customer.apply(
             command,
-            Turn { before: &person.snapshot, ..Turn::new(&self.active, self.now, self.version) },
+            Turn { before: &person.snapshot, ..Turn::new(&self.active, self.now, ClusterVersion::active()) },
         );
         assert!(!matches!(outcome.reply, Reply::Refused(_)), "{command:?}: {:?}", outcome.reply);
         if outcome.effects.changed {

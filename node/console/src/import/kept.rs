@@ -7,7 +7,6 @@ use node_tables::proposal::ProposedMapping;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, read_prefix};
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use storage::Row;
 
@@ -69,10 +68,6 @@ pub async fn keep(
     mapping: &ProposedMapping,
     consents: &[ProposedMapping],
 ) -> Result<(), ApiError> {
-    if !ClusterVersion::V6.is_active() {
-        return Ok(());
-    }
-
     let texts = Vec::from_iter(consents.iter().map(ToString::to_string));
     let consents = (!texts.is_empty()).then(|| texts.join("---\n"));
     let layout = Layout { columns: upload.columns().to_vec(), mapping: mapping.to_string(), consents };

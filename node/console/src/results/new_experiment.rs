@@ -1,6 +1,5 @@
 //! A new A/B test: variants of an offer's text in one channel, or of a journey's message, against the current text.
 
-use super::experiments::{is_running, load_all};
 use super::report_path;
 use super::tested_text::{self, by_language, translation};
 use crate::api_client::ApiError;
@@ -13,7 +12,7 @@ use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{covariate_options, message, working_draft};
-use crate::ui::{self, Header, Tone};
+use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
@@ -22,7 +21,6 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::arms::BUCKETS;
-use playbook::base::version::ClusterVersion;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::{Experiment, StopRule};
 use serde_json::{Value as Json, json};
@@ -235,9 +233,7 @@ fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
         arms.push(arm);
     }
     let mut item = json!({"salt": id, "share": share / 100.0, "kpi": form.text("kpi"), "arms": arms});
-    if ClusterVersion::V6.is_active() {
-        item["overlaps"] = true.into();
-    }
+    item["overlaps"] = true.into();
     for name in ["hypothesis", "stop", "until", "adjust_by"].into_iter().filter(|name| form.has(name)) {
         item[name] = form.text(name).into();
     }
@@ -280,20 +276,6 @@ fn choice_page(context: &PageContext, playbook: &Playbook, form: &Form) -> HttpR
 async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
     let outcomes = active_playbook(context)?.results.outcomes.iter().map(|outcome| &*outcome.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, id_label(id)));
-
-    let mut running = load_all(context).await?;
-    // Once the upgrade is finalised, a new test overlaps with the others.
-    running.retain(|(experiment, report)| {
-        !ClusterVersion::V6.is_active() && is_running(context, experiment, report.as_ref())
-    });
-    let enrols_all_customers = running
-        .iter()
-        .any(|(experiment, _)| experiment.ramp_buckets >= BUCKETS && experiment.segment.is_none());
-    let names = Vec::from_iter(running.iter().map(|(experiment, _)| id_label(&experiment.id))).join(", ");
-    let running_notice = html! {
-        "A customer takes part in one experiment at a time, and running ones come first: " bdi { (names) } ". "
-        @if enrols_all_customers { strong { "They take all customers, so this one gets nobody until you stop them." } }
-    };
 
     let count = text_test.variants.len();
     let channel_id = tested_text::channel(context, form.text("offer"), form.text("channel"));
@@ -354,7 +336,6 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
             (header().description(description).actions(&review))
             (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
             @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }
-            @if !running.is_empty() { (ui::notice(if enrols_all_customers { Tone::Warn } else { Tone::Info }, running_notice)) }
             div.columns {
                 div { (ui::card("Texts", variants)) (ui::card("What to find out", measure)) }
                 div.sticky { (ui::card("Preview", preview)) }

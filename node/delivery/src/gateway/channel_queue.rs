@@ -40,7 +40,6 @@ use node_runtime::routing::Priority;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::version::ClusterVersion;
 use playbook::{Adapter, Destination, Name, vouchers};
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -352,8 +351,7 @@ impl QueueWorker {
         }
 
         backlog.expect_relayed(message, &route.adapter);
-        let admission = message.admission.clone().filter(|_| ClusterVersion::V5.is_active());
-        let relay = Command::Relay(Box::new(OutboundMessage { admission, ..message.clone() }), queued.epoch);
+        let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
         let reply = router.call(&key, relay, call_priority(message)).await.map(|response| response.reply);
         if let Ok(Reply::Relayed { busy_ms }) = &reply {
             backlog.pause(&self.channel, message.lane(), Duration::from_millis(*busy_ms));
@@ -506,7 +504,7 @@ impl QueueWorker {
 
     async fn report_return(&self, queued: &QueuedMessage, returned: Returned) {
         let result = DispatchResult::NotSent { reason: returned.detail, not_before: returned.not_before };
-        self.report(queued, result, ClusterVersion::V5.is_active().then_some(returned.reason)).await;
+        self.report(queued, result, Some(returned.reason)).await;
     }
 
     /// Reports the result to the customer. If the report is lost, the message is resent under the same key (at-least-once

@@ -15,7 +15,6 @@ use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldScope};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -41,13 +40,6 @@ pub async fn hold(
     let mut new_hold = body.into_hold((core.clock)())?;
     if new_hold.scope == HoldScope::Stop {
         require(&caller, Right::Stop)?;
-        if !ClusterVersion::V6.is_active() {
-            return Err(Problem::conflict(
-                "not_finalized",
-                "a stop needs cluster version 6, because older nodes would go on selling the offer; \
-                 pause its messages for now, or finish the upgrade with `rapport cluster finalize`",
-            ));
-        }
     }
     if caller.token().is_some() {
         new_hold.by = caller.name().into();

@@ -16,7 +16,6 @@ use node_runtime::blocking::spawn_blocking;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use playbook::base::version::ClusterVersion;
 use playbook::sources::FolderSource;
 use playbook::{Name, Timestamp};
 use std::cell::RefCell;
@@ -99,13 +98,7 @@ async fn read_folder(core: &Core, job: &JobContext, source: &FolderSource) -> Jo
     metrics::set_last_file(&source.id, since_ms);
     history::ensure_tracking_start(core, source).await?;
     let mut files = BTreeMap::new();
-    let mut version = ClusterVersion::active();
     loop {
-        // Files that were read before finalising are identified again, so that they are known by their cells when they are next saved.
-        if std::mem::replace(&mut version, ClusterVersion::active()) != version {
-            files.clear();
-        }
-
         let error = read_files(core, source, &mut files).await.err();
         health.0.set_error(
             &source.id,

@@ -242,12 +242,8 @@ impl Playbooks {
             // Nothing that has changed meanwhile could forbid a rollback.
             let is_rollback = matches!(intent, Intent::Rollback);
             let change = intent.to_request(&next.id);
-            let is_uncounted = is_rollback && matches!(change, OperatorRequest::SetPlaybook { .. });
             match change_cluster(cluster, change, (!is_rollback).then_some(state.version)).await {
-                Ok(_) => {
-                    self.own_rollback_count.fetch_add(u64::from(is_uncounted), Ordering::AcqRel);
-                    return Ok(());
-                }
+                Ok(_) => return Ok(()),
                 Err(Refusal::Outdated { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),
             }

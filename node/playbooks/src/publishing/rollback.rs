@@ -6,7 +6,6 @@
 use crate::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::OperatorRequest;
 use cluster::state::State;
-use playbook::base::version::ClusterVersion;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -36,16 +35,14 @@ impl<'a> Intent<'a> {
 
     pub fn to_request(self, id: &str) -> OperatorRequest {
         match self {
-            Intent::Rollback if ClusterVersion::V6.is_active() => {
-                OperatorRequest::RollBack { id: id.to_owned() }
-            }
-            _ => OperatorRequest::SetPlaybook { id: id.to_owned() },
+            Intent::Rollback => OperatorRequest::RollBack { id: id.to_owned() },
+            Intent::Publication { .. } => OperatorRequest::SetPlaybook { id: id.to_owned() },
         }
     }
 }
 
 impl Playbooks {
-    /// Rises with each rollback. Without the cluster's count, as on a standalone node, only with those through this node.
+    /// Rises with each rollback. A cluster counts them in its state, and a standalone node by itself.
     pub(super) fn rollback_count(&self, state: &State) -> u64 {
         state.rollback_count.unwrap_or(0) + self.own_rollback_count.load(Ordering::Acquire)
     }

@@ -10,49 +10,6 @@ use serde_json::{Value as Json, json};
 /// their changes accumulate.
 const FEATURES: &[Feature] = &[
     Feature {
-        since: ClusterVersion::V6,
-        keyword: "call_reasons",
-        request: |client| publish_file(client, "reasons.yaml", "call_reasons: [{id: cancel, title: Cancel}]"),
-    },
-    Feature {
-        since: ClusterVersion::V6,
-        keyword: "replaces",
-        request: |client| {
-            let offer = "{id: plan, family: plans, replaces: family, lasts: forever, value: {clv: 1}, channels: [desk]}";
-            publish_file(client, "plans.yaml", &format!("offers: [{offer}]"))
-        },
-    },
-    Feature {
-        since: ClusterVersion::V6,
-        keyword: "refunds",
-        request: |client| {
-            let outcomes = "outcomes: [{id: imported, from: purchases}, {id: returned, from: refunds}]";
-            publish_file(client, "returns.yaml", outcomes)
-        },
-    },
-    Feature {
-        since: ClusterVersion::V6,
-        keyword: "overlaps",
-        request: |client| {
-            let text = "
-offers: [{id: note, value: {clv: 1}, channels: [desk], content: {desk: {title: Old}}}]
-experiments:
-  - id: title
-    salt: title
-    overlaps: true
-    arms: [{id: old, share: 0.5}, {id: new, share: 0.5, content: {note: {desk: {title: New}}}}]";
-            publish_file(client, "title.yaml", text)
-        },
-    },
-    Feature {
-        since: ClusterVersion::V6,
-        keyword: "stop",
-        request: |client| {
-            let stop = json!({"scope": "offer", "id": "note", "stop": true, "reason": "wrong price"});
-            client.json("POST", "/v1/holds", &stop)
-        },
-    },
-    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

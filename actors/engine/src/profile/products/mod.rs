@@ -10,7 +10,6 @@ use crate::profile::event::AppliedEvent;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
 pub use import::{ImportedPurchase, RowMeaning};
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp, Value};
 
 /// The maximum length of a product name.
@@ -39,7 +38,7 @@ impl ProfileMut<'_> {
         // Each night would otherwise count as another day of purchase.
         let is_held =
             self.holdings.covering(product, turn.now).any(|report| report.kind == ReportKind::Inventory);
-        if is_owned && is_set("is_repeat") && is_held && turn.version >= ClusterVersion::V6 {
+        if is_owned && is_set("is_repeat") && is_held {
             return;
         }
 

@@ -14,7 +14,6 @@ use crate::sending::SendingMut;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::{Contact, Customer, Deferral, DeferredRequest, NotSentCode, Retried, Wait, WaitReason};
 use playbook::Timestamp;
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 
 impl Delay {
@@ -60,23 +59,17 @@ impl Delay {
 }
 
 impl SendingMut<'_> {
-    pub(crate) fn delay_message(
-        &mut self,
-        contact_id: &str,
-        reason: WaitReason,
-        until: Timestamp,
-        turn: Turn<'_>,
-    ) {
+    pub(crate) fn delay_message(&mut self, contact_id: &str, reason: WaitReason, until: Timestamp) {
         if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-            message.update_attempts(turn.version, |attempts| attempts.wait(reason, until));
+            message.update_attempts(|attempts| attempts.wait(reason, until));
         }
     }
 }
 
 impl DeferredRequest {
     /// Records why it waits until its `next_at`.
-    pub(crate) fn with_reason(self, reason: WaitReason, turn: Turn<'_>) -> Self {
-        let wait = (turn.version >= ClusterVersion::V5).then(|| Wait::new(reason, self.next_at));
+    pub(crate) fn with_reason(self, reason: WaitReason) -> Self {
+        let wait = Some(Wait::new(reason, self.next_at));
         DeferredRequest { wait, awaits_blocklist: reason == WaitReason::Blocklist, ..self }
     }
 }

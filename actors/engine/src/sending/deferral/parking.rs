@@ -66,8 +66,7 @@ impl SendingMut<'_> {
         let group = ProbeGroup::of_contact(contact);
 
         let message = self.outbox_mut().message_mut(contact_id)?;
-        message
-            .update_attempts(turn.version, |attempts| attempts.admit(contact_id, &channel, lane, group, turn))
+        message.update_attempts(|attempts| attempts.admit(contact_id, &channel, lane, group, turn))
     }
 
     pub(crate) fn unpark_messages(&mut self, place: &Place, turn: Turn<'_>, effects: &mut Effects) {
@@ -83,7 +82,7 @@ impl SendingMut<'_> {
 
     pub(crate) fn unpark(&mut self, contact_id: &str, turn: Turn<'_>) {
         if let Some(message) = self.outbox_mut().message_mut(contact_id) {
-            message.update_attempts(turn.version, |attempts| attempts.unpark(turn.now));
+            message.update_attempts(|attempts| attempts.unpark(turn.now));
         }
     }
 }

@@ -5,7 +5,6 @@
 use crate::state::sending::parking::ProbeGroup;
 use crate::state::sending::wait_text;
 use crate::state::{AttemptStatus, DeliveryState, WaitReason, WaitingMessage};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// The next attempt is scheduled when one starts, so a lost result loses nothing.
@@ -39,14 +38,10 @@ pub(crate) trait Retried {
         stored.with_status(status, last_error)
     }
 
-    fn update_attempts<T>(
-        &mut self,
-        version: ClusterVersion,
-        transition: impl FnOnce(&mut Attempts) -> T,
-    ) -> T {
+    fn update_attempts<T>(&mut self, transition: impl FnOnce(&mut Attempts) -> T) -> T {
         let mut attempts = self.attempts();
         let result = transition(&mut attempts);
-        self.store_attempts(attempts.to_stored(version));
+        self.store_attempts(attempts.with_status(Some(attempts.status), attempts.last_error.clone()));
         result
     }
 }
@@ -65,14 +60,6 @@ impl Attempts {
             DeliveryState::NotSent if self.status.has_failed => ProbeGroup::Failed,
             DeliveryState::NotSent => until_failure,
             DeliveryState::InFlight | DeliveryState::Doubtful => ProbeGroup::InDoubt,
-        }
-    }
-
-    fn to_stored(&self, version: ClusterVersion) -> StoredAttempts {
-        if version >= ClusterVersion::V5 {
-            self.with_status(Some(self.status), self.last_error.clone())
-        } else {
-            self.with_status(None, self.description())
         }
     }
 }

@@ -18,7 +18,6 @@ use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdKind, IdentityReply, MergeRef, ReleasedState};
 use playbook::base::unreadable::Unreadable;
-use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 /// Maximum links per customer, including those inherited through merges.
@@ -113,7 +112,7 @@ impl Customer {
 
         let work = self.adopt_work(&mut other, turn, &mut effects);
         let mut undo = self.merge_from(&other, &turn.active.playbook, turn.now);
-        undo.work = (turn.version >= ClusterVersion::V6).then(|| Box::new(work));
+        undo.work = Some(Box::new(work));
 
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();

@@ -2,9 +2,8 @@
 
 use super::{Life, ONCE, TODAY, World, owner, playbook_with, tag};
 use crate::history::{CustomerHistory, TrainingOptions};
-use learning::history::HistoryFeature;
+use learning::history::{HistoryFeature, HistoryTable};
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{TagValue, Timestamp};
 use std::sync::Arc;
 
@@ -130,13 +129,6 @@ fn a_tag_that_a_purchase_resets_is_left_out_for_that_offer_unless_it_is_kept() {
     }
 }
 
-#[test]
-fn a_cluster_that_is_not_finalised_trains_as_before() {
-    let options = TrainingOptions { version: ClusterVersion::V4, ..TrainingOptions::default() };
-    let world = World::learn_with(1, options, &[ONCE; 3], 2_000, upgrades);
-    assert!(world.reads("p00", 3) && world.report.details.is_none() && world.table.body().unsold.is_empty());
-}
-
 /// Each of four offers appeals to the top fifth of a tag.
 fn tastes(life: &mut Life<'_>) {
     (0..4).for_each(|offer| _ = life.may_buy(offer, if life.tags[offer] > 0.8 { 0.6 } else { 0.03 }));
@@ -171,8 +163,10 @@ fn an_export_of_zeros_loses_the_lead_and_other_customers_do_not() {
 #[test]
 fn a_lead_counts_only_under_the_same_version_and_with_tags_that_are_still_used() {
     let keys = [ONCE; 4];
-    let old = TrainingOptions { version: ClusterVersion::V4, ..TrainingOptions::default() };
-    let earlier_version = World::learn_with(1, old, &keys, 2_000, tastes);
+    let mut earlier_version = World::learn_with(1, TrainingOptions::default(), &keys, 2_000, tastes);
+    let mut body = earlier_version.table.body().clone();
+    (body.report.details, body.report.served) = (None, None);
+    earlier_version.table = HistoryTable::freeze(&body);
     let broken = earlier_version.retrain(&keys, zero_tags);
     assert!(!loses_lead(&earlier_version, &broken));
 

@@ -1,7 +1,6 @@
 //! Refunds as an outcome of their own.
 
 use super::*;
-use playbook::base::version::ClusterVersion;
 
 fn playbook() -> String {
     let refund = "worth: data.amount, within: 7d}\n  - {id: refund, from: refunds, amount: data.amount, worth: \"-data.amount\"}";
@@ -93,19 +92,6 @@ async fn without_the_outcome_a_report_says_that_refunds_are_not_deducted() {
     let (mut tenant, _, _) = recipient(PLAYBOOK);
     let report = tenant.report(Campaign, "weekly").await;
     assert!(report.told.concat().contains("Refunds are not deducted") && report.refunds_until.is_none());
-}
-
-#[test]
-fn nothing_is_kept_before_the_upgrade_is_finalised() {
-    for (version, refunds) in [(ClusterVersion::V5, 0), (ClusterVersion::V6, 1)] {
-        let (mut tenant, mut ann, _) = recipient(&playbook());
-        (tenant.now, tenant.version) = (day(102.0), version);
-        let bought = row("pass", 101.3, None);
-        assert_eq!(import(&mut tenant, &mut ann, std::slice::from_ref(&bought)), 1);
-
-        tenant.version = ClusterVersion::V6;
-        assert_eq!(import(&mut tenant, &mut ann, &[undone(&bought)]), refunds);
-    }
 }
 
 const PRICE: f64 = 10.0;

@@ -15,7 +15,6 @@ use node_tables::input::NODE_BYTES_MAX;
 use node_tables::text_format::{check_decompressed_size, open_decompressed};
 use node_web::Core;
 use playbook::base::timestamp::HOUR_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::sources::{FolderSource, SourceRows};
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufReader, Read};
@@ -153,11 +152,11 @@ impl IncomingFile<'_> {
     }
 
     pub fn counts_whole_lines(&self) -> bool {
-        self.source.reading.rows == SourceRows::Purchases && ClusterVersion::V6.is_active()
+        self.source.reading.rows == SourceRows::Purchases
     }
 
     fn is_known_by_cells(&self) -> bool {
-        self.source.reading.rows == SourceRows::Events && ClusterVersion::V6.is_active()
+        self.source.reading.rows == SourceRows::Events
     }
 
     /// The id of the first file with the same cells, or else `own_id`. A file that `was_read` before keeps its own.
