@@ -12,7 +12,6 @@ pub mod import;
 pub mod cluster;
 pub mod shard;
 pub mod learning;
-pub mod experiment;
 pub mod report;
 pub mod backtest;
 pub mod plan;
@@ -99,9 +98,6 @@ pub enum Command {
     /// Find micro-segments of buyers or of underserved customers, and lookalikes
     #[command(subcommand)]
     Audience(Remote<audience::AudienceCommand>),
-    /// Compare the arms of an experiment (A/B test)
-    #[command(subcommand, hide = true)]
-    Experiment(Remote<experiment::ExperimentCommand>),
     /// Report results against control groups, and KPIs over time
     #[command(subcommand)]
     Report(report::ReportCommand),
@@ -192,7 +188,6 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Tags(command) => tags::run(&command),
         Command::Learning(command) => learning::run(&command),
         Command::Audience(Remote(command, call)) => audience::run(command, &call),
-        Command::Experiment(Remote(command, call)) => experiment::run(&command, &call),
         Command::Report(command) => report::run(&command),
         Command::Backtest(args) => backtest::run(&args),
         Command::Store(command) => store::run(&command),

@@ -1,8 +1,7 @@
 //! Learned models and their scoring, as a fallback chain of tiers. The crate `training` fits them.
 //!
 //! In the base tier, outcomes are counted by offer and channel (`counts`, [`impressions`]) and frozen into tables (`table`), which
-//! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
-//! measures an experiment arm's gain.
+//! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors.
 //!
 //! [`history`] adds weights from imported purchases and responses to it.
 //!
@@ -46,7 +45,6 @@ pub mod priors;
 pub mod pinned_priors;
 pub mod active;
 pub mod definitions;
-pub mod lift;
 
 pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts};
 pub use example::TrainingExample;

@@ -137,7 +137,7 @@ fn months_with_the_sample_playbook_come_back_exactly_and_are_packed() {
     let mut rest = customer.clone();
     (rest.experiments, rest.plans) = Default::default();
     let stored_bytes = ann.subject.snapshot.len() - rest.encode().len();
-    let plain_bytes = msgpack::to_vec(&(&**customer.experiments, &customer.plans.0)).len()
+    let plain_bytes = msgpack::to_vec(&(&customer.experiments.experiments, &customer.plans.0)).len()
         + msgpack::to_vec_named(&customer.experiments.results).len();
     assert!(stored_bytes * 2 < plain_bytes, "{stored_bytes} of {plain_bytes} bytes");
 }

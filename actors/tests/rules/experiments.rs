@@ -210,45 +210,6 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
     assert!(universal > 5 && growth > 5 && free > 5, "{universal} {growth} {free}");
 }
 
-#[test]
-fn arm_outcomes_are_counted_per_customer() {
-    let changed = format!("holdouts: [{{id: u, share: 0.3, salt: u}}]\n{ARMS}");
-    let playbook = playbook_with(&[
-        ("holdouts: []", &changed),
-        ("learning: {enabled: false}", "learning: {enabled: true}"),
-    ]);
-    let mut dealt = 0;
-    let mut controls = 0;
-    for n in 0..30 {
-        let mut subject = subject(&format!("customer {n}"), &playbook);
-        let decision = subject.decide("app", Direction::Inbound);
-        // Again within the day, in another channel: one impression in each.
-        subject.decide("app", Direction::Inbound);
-        for offer in decision.items.iter().take(2).map(|item| item.offer.to_string()) {
-            let accepted = Response {
-                decision_id: Some(decision.decision_id.clone()),
-                offer: Some(offer),
-                ..crate::fixture::response(ResponseKind::Accepted)
-            };
-            subject.respond(accepted);
-        }
-        let customer = subject.customer();
-        match &decision.experiment {
-            Some(treatment) => {
-                let trial = customer.experiments.get(&treatment.experiment, &treatment.arm).expect("counted");
-                assert_eq!((trial.shown, trial.accepted), (1, 1), "the top recommendation alone is evidence");
-                assert!(trial.reached().accepted);
-                dealt += 1;
-            }
-            None => {
-                assert!(customer.experiments.is_empty(), "a control group takes part in nothing");
-                controls += 1;
-            }
-        }
-    }
-    assert!(dealt > 10 && controls > 2, "{dealt} {controls}");
-}
-
 /// A step that sends takes up nothing but its own offer: a draw that puts another first is no reason to wait a day.
 #[test]
 fn exploring_holds_up_no_step_of_a_journey() {

@@ -2,7 +2,7 @@
 //!
 //! Populate each new section here; the tests in `snapshots.rs` fail until then.
 
-use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, playbook_after, request, response};
+use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, stored_playbook_after, request, response};
 use ::playbook::Playbook;
 use ::playbook::base::consent::ConsentState;
 use ::playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -12,6 +12,7 @@ use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
 use engine::decision::PlanTerms;
 use engine::profile::tags::TagPatch;
+use engine::state::measurement::experiments::ExperimentTally;
 use engine::state::offers::plans::{CancelledPlan, LedgerEntry};
 use engine::state::offers::targets::{Amount, Target, TargetState};
 use engine::state::orders::billing::Instruction;
@@ -19,7 +20,6 @@ use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::state::sending::addresses::UsedAddress;
 use engine::state::sending::outbox::{DeliveryState, WaitingMessage};
 use engine::turn::Command;
-use learning::Outcomes;
 use std::sync::Arc;
 
 /// The fixture's playbook with what fills the sections that it leaves empty. It follows the fixture's, so that tags that the
@@ -32,7 +32,7 @@ pub fn golden_playbook() -> Arc<Playbook> {
     let journeys = "journeys: [{id: after-call, entry: {on: called}, steps: [{id: rest, wait: {for: 30d}, then: end}]}]\n";
     let life =
         "lifecycle:\n  tag: stage\n  stages: [new, active]\n  moves: [{from: new, to: active, on: called}]\n";
-    playbook_after(&playbook().dictionary, &(text + journeys + life))
+    stored_playbook_after(&playbook().dictionary, &(text + journeys + life), 1)
 }
 
 /// A customer with something in every section. A new section is filled here, at the end, so that what was there stays.
@@ -102,7 +102,14 @@ pub fn with_history() -> Subject {
         by: ResponseBy::Customer,
     });
     customer.billing.enqueue(Instruction { holder: ann.id.clone(), entry }, ann.now);
-    customer.experiments.record(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
+    customer.experiments.experiments.0.push(ExperimentTally {
+        experiment: "x".into(),
+        arm: "as-is".into(),
+        since: ann.now,
+        shown: 2,
+        clicked: 1,
+        accepted: 1,
+    });
     customer.addresses.0.push(UsedAddress {
         channel: "sms".into(),
         address: "+491701234567".into(),

@@ -102,10 +102,8 @@ fn check_newer_sections(snapshot: &[u8]) {
     assert_eq!(journeys, [("after-call", "rest")]);
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };
     assert_eq!(instruction.instruction.entry.id(), "p-1/cancelled");
-    assert_eq!(
-        customer.experiments.get("x", "as-is").map(|trial| (trial.shown, trial.accepted)),
-        Some((2, 1))
-    );
+    let [trial] = &customer.experiments.experiments.0[..] else { panic!("{:?}", customer.experiments) };
+    assert_eq!((&*trial.arm, trial.shown, trial.accepted), ("as-is", 2, 1));
 }
 
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.

@@ -2,7 +2,6 @@
 
 pub mod backtest;
 mod diagnoses;
-pub mod experiments;
 mod journey_messages;
 pub mod learning;
 pub mod reports;
@@ -57,11 +56,6 @@ pub(crate) const ROUTES: &[Route] = &[
              frequent: their rules, sizes and lifts. Samples for up to ten seconds.",
         )
         .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Get, "/v1/experiments/{id}/report", "reportExperiment", Report, experiments::report)
-        .summary(
-            "Get each experiment arm's lift over the control arm, across all stored customers. Paginated.",
-        )
-        .errors(&[400, 404]),
     route!(Get, "/v1/reports/{kind}/{id}", "reportResults", Report, reports::report)
         .summary(
             "Get the results of a use_case, offer, campaign, journey or experiment, against its control \

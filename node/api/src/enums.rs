@@ -75,8 +75,6 @@ string_enums! {
     /// An event in a message's trace.
     TraceWord: "sent", "delivered", "seen", "clicked", "accepted", "rejected", "ignored", "failed", "expired", "cancelled",
         "not_taken", "perhaps_taken", "refused", "given_up", "stopped", "accepted_late", "told", "other";
-    /// The verdict on an experiment arm.
-    VerdictWord: "better", "worse", "not_told_apart";
     /// The state of a campaign run.
     RunStateWord: "running", "waiting", "paused", "ended";
     /// Why a campaign run has ended.

@@ -1,8 +1,6 @@
 //! Paginated responses.
 
-use crate::{
-    audit, campaign, customer_export, delivery, experiment, journey, plan, scan, tag_quality, waiting,
-};
+use crate::{audit, campaign, customer_export, delivery, journey, plan, scan, tag_quality, waiting};
 
 /// One page of a paginated response.
 pub trait Page {
@@ -25,7 +23,6 @@ pages![
     campaign::ReachPage,
     customer_export::CustomerExportPage,
     delivery::DeliveriesPage,
-    experiment::ExperimentReport,
     journey::JourneyPositionsPage,
     plan::LedgerPage,
     scan::EngagedPage,

@@ -203,8 +203,10 @@ fn an_experiment_varies_a_journey_message_and_its_translations() {
             &json!({"contact_id": mail["contact_id"], "response": "clicked"}),
         );
     }
-    let arm = client.get("/v1/experiments/wording/report").json()["arms"][1].take();
-    assert_eq!([&arm["customers"], &arm["clicked"]], [&json!(2); 2], "no arm has a French text");
+    until("both clicks to be counted, since no arm has a French text", || {
+        let arm = client.get("/v1/reports/experiment/wording").json()["groups"][1].take();
+        (arm["customers"] == 2 && arm["clicked"] == 2).then_some(())
+    });
     node.stop().unwrap();
 }
 

@@ -80,7 +80,6 @@ fn changed_shares_start_a_phase_and_leave_the_earlier_one_as_it_was() {
     wait_until("all purchases are counted", || counts(&report(&setup, ""))[1] == [many, many]);
     wait_until("the baseline is counted", || counts(&report(&setup, ""))[0] == [CUSTOMERS - many, 0]);
     assert_eq!(counts(&report(&setup, "?phase=1")), [[CUSTOMERS - few, 0], [few, few]]);
-    assert_eq!(setup.clients[0].get("/v1/experiments/wording/report").json()["arms"][1]["customers"], many);
     assert_eq!(report(&setup, "?phase=3")["code"], "unknown_report");
     setup.cluster.stop().unwrap();
 }

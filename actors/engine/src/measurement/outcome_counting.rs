@@ -1,9 +1,8 @@
-//! A turn's contribution to the outcome counts of offers and experiments.
+//! A turn's contribution to the outcome counts of offers.
 
-use crate::decision::experiments::open_experiment::{assign, assign_overlapping, experiment_states};
 use crate::decision::objectives::best_hour::local_hour;
 use crate::decision::ranking::propensity::{affinities, history_features};
-use crate::effects::{Basis, Decision, Effects, Trial};
+use crate::effects::{Basis, Decision, Trial};
 use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::measurement::MeasurementMut;
 use crate::profile::context::DecisionInputs;
@@ -12,7 +11,6 @@ use learning::active::PlaybookState;
 use learning::impressions::Impression;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};
-use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::{Name, Playbook, Timestamp};
@@ -55,38 +53,6 @@ impl MeasurementMut<'_> {
         };
         outcome_change(&first.offer, &decision.channel, outcomes)
             .map(|change| OutcomeChange { impression, ..change })
-    }
-
-    /// Credits this turn's outcome counts to the customer's experiment arm.
-    pub(crate) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, effects: &Effects) {
-        let playbook = &turn.active.playbook;
-        if effects.count_changes.is_empty() || playbook.experiments.is_empty() {
-            return;
-        }
-        let request = DecisionRequest::new("", Direction::Inbound);
-        let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
-        let inputs = DecisionInputs { basis, ..self.decision_rule_inputs(&request, turn) };
-        let units_left: Vec<_> =
-            turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
-        let exclusive = assign(&inputs, &units_left);
-        let overlapping = assign_overlapping(&inputs, &units_left);
-        let arms = exclusive.into_iter().chain(overlapping);
-        let arms = Vec::from_iter(arms.map(|assigned| {
-            let experiment =
-                playbook.experiments.iter().find(|experiment| experiment.id == assigned.experiment.id);
-            (
-                experiment.filter(|test| test.overlaps),
-                turn.active.phases.report_id(&assigned.experiment.id),
-                Name::clone(&assigned.arm.id),
-            )
-        }));
-
-        for (overlapping, id, arm) in arms {
-            let changes = effects.count_changes.iter();
-            for change in changes.filter(|change| overlapping.is_none_or(|test| test.varies(&change.offer))) {
-                self.experiments_mut().record(&id, &arm, change.outcomes, turn.now);
-            }
-        }
     }
 
     /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top

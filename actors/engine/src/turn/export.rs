@@ -212,7 +212,7 @@ impl Customer {
             billing: Billing::clone(billing),
             orders: billing.orders.clone(),
             sales: billing.ledger.clone(),
-            trials: ExperimentTallies::clone(experiments),
+            trials: experiments.experiments.clone(),
             results: experiments.results.clone(),
             overrides: (**overrides).clone(),
             journeys: (**journeys).clone(),

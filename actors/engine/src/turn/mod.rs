@@ -118,7 +118,6 @@ impl Customer {
         // 9. These add to the facts and counts of all steps above.
         self.add_journal_facts(turn, effects);
         self.add_fact_dimensions(turn, effects);
-        self.as_measurement().record_experiment_outcomes(turn, effects);
 
         // 10. Grants and journeys are final now. Grants are folded by owner, so the owner is recorded first.
         if let Some(before) = start.merged_call.as_ref().filter(|_| effects.changed) {

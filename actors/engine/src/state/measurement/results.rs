@@ -31,7 +31,6 @@ pub use playbook::groups::{FOLLOW_UP, LISTED, OPTIMISED, RUN_CONTROL, TEST, UNCO
 use playbook::{Name, Timestamp};
 use rounds::RoundTotals;
 use serde::{Deserialize, Serialize};
-use std::ops::{Deref, DerefMut};
 
 /// Maximum memberships per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
 pub const MEMBERSHIPS_MAX: usize = 64;
@@ -294,6 +293,14 @@ impl ReportMemberships {
         self.find(kind, id, 0).map(|membership| &membership.group)
     }
 
+    /// The ids of the reports of one kind in which the customer counts.
+    pub fn report_ids(&self, kind: ReportKind) -> impl Iterator<Item = &Name> {
+        self.memberships
+            .iter()
+            .filter(move |membership| membership.kind == kind)
+            .map(|membership| &membership.id)
+    }
+
     /// The customer's count of a metric in one report.
     pub fn count(&self, kind: ReportKind, id: &str, metric: &str) -> u32 {
         self.find(kind, id, 0).map_or(0, |membership| membership.count(metric))
@@ -384,7 +391,7 @@ fn is_outcome(metric: &str) -> bool {
 /// The section that holds experiment outcomes and report memberships.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExperimentsWithResults {
-    experiments: ExperimentTallies,
+    pub experiments: ExperimentTallies,
     pub results: ReportMemberships,
 }
 
@@ -396,20 +403,6 @@ record!(Covariate { owner, value } optional {});
 record!(FrozenValue { owner, tag } optional { value });
 variants!(ReportKind { UseCase = 0, Offer = 1, Campaign = 2, Journey = 3, Experiment = 4 });
 as_msgpack!(ExperimentTallies, OpenTrials, RoundTotals);
-
-impl Deref for ExperimentsWithResults {
-    type Target = ExperimentTallies;
-
-    fn deref(&self) -> &ExperimentTallies {
-        &self.experiments
-    }
-}
-
-impl DerefMut for ExperimentsWithResults {
-    fn deref_mut(&mut self) -> &mut ExperimentTallies {
-        &mut self.experiments
-    }
-}
 
 impl SectionFormat for ExperimentsWithResults {
     const HAS_RECORDS: bool = true;

@@ -26,9 +26,6 @@ impl Customer {
         if !other.outbox.is_empty() {
             self.outbox.absorb(&other.outbox);
         }
-        if !other.experiments.is_empty() {
-            self.experiments.absorb(&other.experiments);
-        }
         if !other.billing.is_empty() {
             self.billing.absorb(&other.billing);
         }

@@ -3,7 +3,9 @@
 //! Every section in the compiler's table of keys is either in [`SECTIONS`] or in [`STATELESS`], which a test checks.
 
 use engine::state::Customer;
+use engine::state::measurement::results::ReportKind;
 use playbook::contact_rules::CapSubject;
+use playbook::phases::parse_report_id;
 use playbook::{AliasKind, Name, Playbook, TagKind};
 use std::collections::BTreeMap;
 
@@ -284,7 +286,8 @@ pub(super) static SECTIONS: &[Section] = &[
         kind: "experiment",
         items: |playbook| from_ids(playbook.experiments.iter().map(|experiment| &experiment.id)),
         state: State::Customers(|customer, _| {
-            customer.experiments.all().iter().map(|tally| tally.experiment.clone()).collect()
+            let reports = customer.experiments.results.report_ids(ReportKind::Experiment);
+            reports.map(|id| parse_report_id(id).0.into()).collect()
         }),
         ..ROW
     },

@@ -124,13 +124,13 @@ fn report_memberships_keep_their_bytes() {
     let plain = ["u", "o", "c", "j"]
         .map(|kind| json!({"k": kind, "i": "xl", "g": "test", "c": "app", "d": 20_260_922, "s": AT + 1}));
 
-    let mut section = ExperimentsWithResults::default();
-    *section = parse(
+    let experiments = parse(
         &json!([{"experiment": "x", "arm": "as-is", "since": AT, "shown": 3, "clicked": 2, "accepted": 1}]),
     );
-    section.results = parse(&json!({
+    let results = parse(&json!({
         "p": plain, "e": [7], "w": [full], "h": ["all"], "b": ["phone"], "o": [["xl", AT, true]], "a": [{"i": "all", "t": "spend", "v": 31.0}],
     }));
+    let section = ExperimentsWithResults { experiments, results };
     check(
         &section,
         &[
