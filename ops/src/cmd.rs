@@ -333,11 +333,9 @@ mod tests {
         check("campaign run --run r --journey j", true);
         check("campaign run --run r --journey j --offer a", false);
         check("campaign run --run r", false);
-        check("message hold --run r --reason x", true);
         check("message pause --run r --reason x", true);
         check("message resume all", true);
         check("customer history ann", true);
-        check("customer events ann", true);
         check("customer decide ann --dry-run", true);
         check("import attributes file.csv", true);
         check("message waiting --channel sms --json", true);

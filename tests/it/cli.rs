@@ -26,7 +26,7 @@ fn commands_end_with_0_done_1_failed_2_wrong_usage() {
         (0, &["node", "--sample-config"]),
         (0, &["customer", "show", "nobody", "--server", server]),
         (0, &["customer", "export", "nobody", "--server", server]),
-        (0, &["customer", "events", "nobody", "--server", server]),
+        (0, &["customer", "history", "nobody", "--server", server]),
         (0, &["customer", "erase", "nobody", "--yes", "--server", server]),
         (0, &["cluster", "status", "--server", server]),
         (0, &["playbook", "list", "--server", server]),
@@ -248,9 +248,9 @@ fn json_output_equals_the_nodes_response() {
     assert!(say(&message)["items"][0]["contact_id"].is_string());
     assert_ne!(say(&message)["decision_id"], say(&message)["decision_id"], "each command asks anew");
 
-    let history = say(&["customer", "events", "ann"]);
+    let history = say(&["customer", "history", "ann"]);
     assert_eq!((lengths(&history, "contacts"), lengths(&history, "decisions")), (3, 5), "{history}");
-    let page = say(&["customer", "events", "ann", "--limit", "2"]);
+    let page = say(&["customer", "history", "ann", "--limit", "2"]);
     assert_eq!((lengths(&page, "contacts"), lengths(&page, "decisions")), (2, 2));
     assert_eq!(lengths(&say(&["customer", "export", "ann"]), "decisions"), 5);
     assert!(say(&["cluster", "status"]).to_string().contains("\"n1\""));
@@ -270,7 +270,7 @@ fn text_output_matches_the_json() {
         (&["customer", "decide", "ann", "--channel", "app"][..], &["data-xl", "coupon"][..]),
         (&["customer", "decide", "ann", "--channel", "app", "--why-not", "senior"], &["t.age >= 65", "31"]),
         (&["customer", "show", "ann"], &["customer ann", "age", "marketing", "month4"]),
-        (&["customer", "events", "ann"], &["Decisions", "data-xl"]),
+        (&["customer", "history", "ann"], &["Decisions", "data-xl"]),
         (&["playbook", "list"], &["active"]),
         (&["cluster", "status"], &["n1"]),
         (&["customer", "erase", "ann", "--yes"], &["erased at", "receipt"]),
@@ -294,8 +294,8 @@ fn dry_run_previews_active_and_draft_playbooks_and_stores_nothing() {
         rapport(&[&["customer", "decide", "ann", "--server", node.server()], words].concat()).assert_success()
     };
     for (words, parts) in [
-        (&["--look"][..], &["decision look-", "data-xl"][..]),
-        (&["--look", "--channel", "app", "--why-not", "senior"], &["t.age >= 65", "31"]),
+        (&["--dry-run"][..], &["decision look-", "data-xl"][..]),
+        (&["--dry-run", "--channel", "app", "--why-not", "senior"], &["t.age >= 65", "31"]),
         (&["--playbook", draft], &["decision look-", "senior"]),
         (&["--playbook", draft, "--channel", "sms", "--direction", "outbound"], &["senior"]),
     ] {
@@ -309,7 +309,7 @@ fn dry_run_previews_active_and_draft_playbooks_and_stores_nothing() {
     let looked = decide(&["--playbook", draft, "--json", "--why-not", "senior"]).json();
     assert_eq!(looked["explanation"]["candidates"][0]["code"], "shown", "{looked}");
     let history =
-        rapport(&["customer", "events", "ann", "--server", node.server(), "--json"]).assert_success().json();
+        rapport(&["customer", "history", "ann", "--server", node.server(), "--json"]).assert_success().json();
     assert_eq!((lengths(&history, "contacts"), lengths(&history, "decisions")), (0, 0), "{history}");
 }
 

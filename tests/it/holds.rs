@@ -52,7 +52,7 @@ fn hold_stops_queued_messages_survives_a_kill_and_releases_them_once() {
     for customer in &customers {
         deliver(&node, customer);
     }
-    let hold = ["message", "hold", "--channel", "sms", "--reason", "wrong price", "--by", "ops", "--json"];
+    let hold = ["message", "pause", "--channel", "sms", "--reason", "wrong price", "--by", "ops", "--json"];
     let held = rapport(&[&hold[..], &["--server", node.server()]].concat()).assert_success().json();
     assert!(held["hold"] == "channel:sms" && held["in_flight"].is_u64(), "{held}");
     until_stopped(node.client(), &customers);
@@ -84,7 +84,7 @@ fn hold_stops_queued_messages_survives_a_kill_and_releases_them_once() {
     assert!(status.contains("channel:sms") && status.contains("by ops: wrong price"), "{status}");
     assert_eq!(received_by(&gateway), [""; 0], "nothing has left");
     withdraw(node.client(), &customers[0]);
-    rapport(&["message", "release", "channel:sms", "--server", node.server()]).assert_success();
+    rapport(&["message", "resume", "channel:sms", "--server", node.server()]).assert_success();
     until_settled(node.client(), &customers);
     assert_eq!(received_by(&gateway), customers[1..], "each once, and nobody without consent");
     assert_eq!(node.client().view(&customers[0])["outbox"]["unsent"][0]["code"], "consent");

@@ -13,7 +13,6 @@ mod banner;
 mod ui;
 mod form;
 mod table;
-mod redirects;
 mod settings;
 mod page_context;
 mod submission;
@@ -82,7 +81,6 @@ fn configure(app: &mut web::ServiceConfig) {
         .configure(audience::configure)
         .configure(playbook::configure)
         .configure(results::configure)
-        .configure(redirects::configure)
         .default_service(web::to(no_such_page))
         .wrap(from_fn(settings::first_run::setup_middleware))
         .wrap(from_fn(show_errors))

@@ -414,7 +414,9 @@ mod slow {
         for path in ["/", "/v1", "/v1/facts?follow=true", "/healthz/..", "//healthz", "/HEALTHZ"] {
             check("GET", path, &[]);
         }
-        for path in ["/console", "/console/customers/ann", "/console/tonight", "/console/playbook"] {
+        for path in
+            ["/console", "/console/customers/ann", "/console/operations", "/console/settings/versions"]
+        {
             let reply = client.send("GET", path, &[], b"");
             let leads_to = reply.headers.get("location").map_or("", String::as_str);
             assert!(

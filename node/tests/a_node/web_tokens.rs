@@ -77,9 +77,12 @@ fn a_web_token_reaches_the_segment_routes_only() {
         );
         assert_eq!(reply.status, 403, "{}", route.path);
     }
-    assert_eq!(site.call_with_token(&page.key, "GET", "/%63onsole/events", &Json::Null).status, 303);
+    assert_eq!(
+        site.call_with_token(&page.key, "GET", "/%63onsole/operations/events", &Json::Null).status,
+        303
+    );
     let cookie = format!("rapport_session={}", page.key);
-    for path in ["/console/events", "/console/playbook"] {
+    for path in ["/console/operations/events", "/console/settings/versions"] {
         assert_eq!(site.client.send("GET", path, &[("cookie", &cookie)], b"").status, 303, "{path}");
         assert_eq!(site.call_with_token(&page.key, "GET", path, &Json::Null).status, 303, "{path}");
     }

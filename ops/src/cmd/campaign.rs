@@ -171,7 +171,7 @@ impl CampaignRunArgs {
     }
 
     /// The body of the request that starts the run.
-    fn campaign_body(&self, after: Option<String>) -> CampaignBody {
+    fn campaign_body(&self) -> CampaignBody {
         CampaignBody {
             rate: self.rate,
             start: self.start.clone(),
@@ -184,7 +184,6 @@ impl CampaignRunArgs {
             best_first: self.best_first.then_some(true),
             hours: non_empty(&self.hours),
             days: non_empty(&self.days),
-            after,
             ..self.reach_body().into_campaign(self.run.clone())
         }
     }

@@ -42,7 +42,6 @@ pub enum CustomerCommand {
     /// Decide the next best action, with its script and reasons. An outbound decision reserves a contact
     Decide(DecideArgs),
     /// List recent contacts and decisions
-    #[command(alias = "events")]
     History {
         /// The customer's id
         id: String,

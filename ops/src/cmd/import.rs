@@ -45,7 +45,7 @@ use tags::{TAGS_HELP, TagsArgs};
 #[derive(Debug, Subcommand)]
 pub enum ImportCommand {
     /// Set customers' tags
-    #[command(alias = "attributes", after_help = TAGS_HELP)]
+    #[command(visible_alias = "attributes", after_help = TAGS_HELP)]
     Tags(TagsArgs),
     /// Give customers further ids, such as their phone numbers: customer, alias
     #[command(after_help = aliases::ALIASES_HELP)]

@@ -6,7 +6,6 @@ mod import;
 mod ubjson;
 mod train;
 
-use crate::cmd::audience::lookalike;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{OutputFormat, Show, Table, format_percent, print, print_json};
@@ -32,17 +31,9 @@ pub enum LearningCommand {
     History(history::HistoryArgs),
     /// Import a LightGBM or XGBoost model into the active playbook, as a tag or as an offer's propensity
     Import(import::ImportModelArgs),
-    /// The same as `rapport audience lookalike`
-    #[command(hide = true)]
-    Alike {
-        #[command(flatten)]
-        args: lookalike::AlikeArgs,
-        #[command(flatten)]
-        call: CallArgs,
-    },
     /// Train a policy offline from a log of steps (reinforcement learning), as the central policy does; needs
     /// no node
-    #[command(name = "train-policy", alias = "train", after_help = train::TRAIN_HELP)]
+    #[command(name = "train-policy", after_help = train::TRAIN_HELP)]
     Train(train::TrainArgs),
 }
 
@@ -51,7 +42,6 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
         LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),
         LearningCommand::History(args) => history::run(args),
         LearningCommand::Import(args) => import::run(args),
-        LearningCommand::Alike { args, call } => lookalike::run(args, call),
         LearningCommand::Train(args) => train::run(args),
     }
 }

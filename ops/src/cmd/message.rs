@@ -17,10 +17,8 @@ use playbook::Name;
 #[derive(Debug, Subcommand)]
 pub enum MessageCommand {
     /// Pause sending immediately on every node: everything, or one channel, campaign, offer or journey
-    #[command(alias = "hold")]
     Pause(HoldArgs),
     /// Resume sending after a pause
-    #[command(alias = "release")]
     Resume {
         /// The pause, such as channel:sms; `rapport cluster status` lists them
         hold: String,

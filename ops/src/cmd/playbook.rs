@@ -81,9 +81,6 @@ pub enum PlaybookCommand {
         /// Skip the preflight on stored customers
         #[arg(long)]
         no_preflight: bool,
-        /// The default behaviour; kept for older scripts
-        #[arg(long, hide = true, conflicts_with = "no_preflight")]
-        preflight: bool,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -152,15 +149,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
             let (client, format) = open(&args.call);
             preflight::run(&client, &files::read(&args.dir)?, &args, format)
         }
-        PlaybookCommand::Apply {
-            dir,
-            at,
-            began_from: base_id,
-            accept_breaks,
-            no_preflight,
-            preflight: _,
-            call,
-        } => {
+        PlaybookCommand::Apply { dir, at, began_from: base_id, accept_breaks, no_preflight, call } => {
             let preflight_args = (!no_preflight).then(|| quick_preflight(&dir, &call));
             // Accept a space between date and time.
             let at = at.map(|at| at.trim().replacen(' ', "T", 1));

@@ -31,7 +31,7 @@ use why::WhyArgs;
 #[derive(Debug, Subcommand)]
 pub enum ReportCommand {
     /// Results of a use case against its control group
-    #[command(name = "use_case", alias = "use-case")]
+    #[command(name = "use_case", visible_alias = "use-case")]
     UseCase(ReportArgs),
     /// Results of an offer against its control group
     Offer(ReportArgs),

@@ -291,15 +291,5 @@ fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
         site.page(&format!("/{page}?from=9999-12-31&to=0000-01-01"));
     }
     assert!(site.page("/reports?from=yesterday").contains("such as 2026-01-31"));
-    for (old, new) in [
-        ("?from=2031-02-01&to=2031-02-28", "/reports?from=2031-02-01&to=2031-02-28"),
-        ("/learned", "/reports/learning"),
-        ("/offer/pack", "/reports/offers/id/pack"),
-        ("/experiment/universal", "/experiments/id/universal"),
-    ] {
-        let moved = site.client.get(&format!("/console/results{old}"));
-        assert_eq!(moved.header("location"), format!("/console{new}"));
-        site.page(new);
-    }
     assert_eq!(site.client.get("/console/reports/offers/id/nothing").status, 404);
 }

@@ -72,7 +72,7 @@ fn offline_policy_waits_only_when_future_rewards_count() {
     let text: String = (0..2_048).rev().map(step).collect();
     let train = |text: &str, discount: &str| {
         std::fs::write(&log, text).expect("written");
-        rapport(&["learning", "train", "--log", &log, "--discount", discount, "--out", &out])
+        rapport(&["learning", "train-policy", "--log", &log, "--discount", discount, "--out", &out])
     };
     for (discount, when_tired) in [("0", "send"), ("0.9", "wait")] {
         train(&text, discount).assert_success();

@@ -70,9 +70,9 @@ fn lookalikes_are_a_segment_of_the_reported_size() {
             .ok();
     }
     let alike = |flag: &str, these: &str| {
-        let [group, name] = if flag == "--ids" { ["learning", "alike"] } else { ["audience", "lookalike"] };
-        let found =
-            rapport(&[group, name, flag, these, "--json", "--server", node.server()]).assert_success().json();
+        let found = rapport(&["audience", "lookalike", flag, these, "--json", "--server", node.server()])
+            .assert_success()
+            .json();
         (
             ["these", "overlap", "size", "others"].map(|key| found[key].as_u64().expect("a count")),
             found["rule"].clone(),

@@ -172,7 +172,7 @@ impl Deployment {
         self.site.options.start_paused = false;
         self.wait_until_ready();
         self.run_command(&["store", "replay", journal.to_str().unwrap(), "--since", since]);
-        self.run_command(&["message", "release", "all"]);
+        self.run_command(&["message", "resume", "all"]);
     }
 
     pub fn stop_nodes(&mut self) {

@@ -1,7 +1,6 @@
 //! `rapport campaign run`: starts a run, or attaches to the one with this name, and follows it to its end.
 //!
-//! The node tracks the progress; the local progress and reject files only mirror it. Given a progress file from a release in
-//! which the CLI drove the run, the node resumes after its last page.
+//! The node tracks the progress; the local progress and reject files only mirror it.
 
 use super::run_text::{describe_unprofiled, headline, schedule};
 use super::{CampaignRunArgs, approval, run_path};
@@ -28,16 +27,11 @@ struct CampaignProgress {
     channel: String,
     purpose: String,
     segment: Option<String>,
-    /// The next page. Only set by releases in which the CLI drove the run.
-    cursor: Option<String>,
     done: bool,
     counts: RunCounts,
     /// The length of the rejects file.
     #[serde(default)]
     reject_bytes: u64,
-    /// The counts that the CLI accumulated before the node took over the run.
-    #[serde(rename = "before", default)]
-    legacy_counts: RunCounts,
 }
 
 /// Customer counts by outcome.
@@ -71,20 +65,20 @@ fn is_zero(count: &u64) -> bool {
 }
 
 impl RunCounts {
-    pub(super) fn plus(&self, node_counts: &CampaignCounts) -> RunCounts {
+    pub(super) fn new(node_counts: &CampaignCounts) -> RunCounts {
         RunCounts {
-            scanned: self.scanned + node_counts.walked,
-            without_profiling_consent: self.without_profiling_consent + node_counts.not_looked_at,
-            evaluated: self.evaluated + node_counts.asked,
-            would_be_evaluated: self.would_be_evaluated,
-            delivered: self.delivered + node_counts.delivered,
-            entered: self.entered + node_counts.entered,
-            deferred: self.deferred + node_counts.deferred,
-            withheld: self.withheld + node_counts.nothing,
+            scanned: node_counts.walked,
+            without_profiling_consent: node_counts.not_looked_at,
+            evaluated: node_counts.asked,
+            would_be_evaluated: 0,
+            delivered: node_counts.delivered,
+            entered: node_counts.entered,
+            deferred: node_counts.deferred,
+            withheld: node_counts.nothing,
             control: node_counts.reasons.get("holdout").copied().unwrap_or(0),
-            refused: self.refused + node_counts.refused,
-            failed: self.failed + node_counts.failed,
-            parts: self.parts + node_counts.parts,
+            refused: node_counts.refused,
+            failed: node_counts.failed,
+            parts: node_counts.parts,
         }
     }
 
@@ -127,14 +121,10 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let is_new = !run_exists(&client, &args.run)?;
     // Send the flags even if the run exists and has ended, so that the node can reject a change.
     if !progress.done || !is_new {
-        let after = progress.cursor.take().filter(|_| is_new);
-        if after.is_some() {
-            progress.legacy_counts = progress.counts.clone();
-        }
         if is_new {
             check_warnings(&client, args)?;
         }
-        let body = args.campaign_body(after);
+        let body = args.campaign_body();
         let started = match client.post::<CampaignAnswer>("/v1/campaigns", &body) {
             Err(CallError::Refused(problem)) if problem.code == "not_approved" => {
                 return Err(approval::submit(&client, &body)?);
@@ -196,7 +186,7 @@ fn run_exists(client: &Client, run: &str) -> Result<bool, Failure> {
 /// Prints warnings before a run starts. On a terminal, asks for confirmation if its effect can't be measured.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
     let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, ..CampaignQuery::default() });
-    let warnings = &client.post::<CampaignAnswer>(&path, &args.campaign_body(None))?.warnings;
+    let warnings = &client.post::<CampaignAnswer>(&path, &args.campaign_body())?.warnings;
     for warning in warnings {
         print_status(&format!("warning: {}", warning.text.show()));
     }
@@ -231,7 +221,7 @@ fn follow(
     let mut last_stall_reason = None;
     loop {
         let previous = progress.clone();
-        progress.counts = progress.legacy_counts.plus(&run.counts);
+        progress.counts = RunCounts::new(&run.counts);
         progress.done = run.state == "ended";
         if (progress.counts.refused, progress.counts.failed)
             != (previous.counts.refused, previous.counts.failed)
@@ -268,21 +258,4 @@ fn write_rejects(client: &Client, args: &CampaignRunArgs, file: &RejectedCustome
     let lines: String = raw_items!(response.rejects).iter().map(|reject| format!("{reject}\n")).collect();
     file.truncate(0)?;
     file.append_at(0, lines.as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixture::fixture;
-
-    #[test]
-    fn counts_continue_from_a_legacy_progress_file() {
-        let text = r#"{"run": "spring", "channel": "sms", "purpose": "marketing", "segment": null, "cursor": "42", "done": false,
-            "counts": {"walked": 200, "not_looked_at": 0, "asked": 180, "would_be_asked": 0, "delivered": 170, "deferred": 0,
-                       "nothing": 10, "refused": 0, "failed": 0}, "reject_bytes": 0}"#;
-        let saved: CampaignProgress = serde_json::from_str(text).expect("readable");
-        let total =
-            saved.counts.plus(&fixture(json!({"walked": 60, "asked": 60, "delivered": 60, "parts": 60})));
-        assert_eq!((total.scanned, total.evaluated, total.delivered, total.withheld), (260, 240, 230, 10));
-    }
 }

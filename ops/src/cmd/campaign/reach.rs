@@ -21,7 +21,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let examples = client.post::<ReachPage>("/v1/reach", &first_page)?.into_inner().examples;
 
     // Only the count decides the exit code.
-    let check = launch_check::run(&client, &args.campaign_body(None), None)
+    let check = launch_check::run(&client, &args.campaign_body(), None)
         .inspect_err(|error| print_status(&format!("warning: the launch check failed: {error}")))
         .ok();
     if let Some(estimate) = check.as_ref().and_then(describe_estimate) {

@@ -68,7 +68,7 @@ pub fn render_details(run: &CampaignAnswer) -> String {
     if let Some(CampaignTrouble { why: reason, since }) = &run.trouble {
         lines.push(format!("  STALLED since {}: {reason}", since.show()));
     }
-    lines.push(format!("  {}", RunCounts::default().plus(&run.counts).summary()));
+    lines.push(format!("  {}", RunCounts::new(&run.counts).summary()));
     lines.extend(reasons(&run.counts.reasons).map(|summary| format!("  why not: {summary}")));
 
     let budget_suffix = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));

@@ -41,7 +41,7 @@ pub struct DecideArgs {
     #[arg(long, conflicts_with_all = ["look", "playbook"])]
     pub fallback: bool,
     /// Dry run: show what would be decided; nothing is reserved, sent or recorded
-    #[arg(long = "dry-run", alias = "look")]
+    #[arg(long = "dry-run")]
     pub look: bool,
     /// Preview with the draft playbook in this directory, which the node does not store
     #[arg(long, value_name = "DIR")]
