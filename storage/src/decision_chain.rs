@@ -5,8 +5,8 @@
 //!
 //! A frame ends with the decision's inputs, which may expire before the rest. Reads then return a zero byte in their place.
 
-use crate::delta::{read_varint, write_varint};
 use crate::{CustomerKey, DecisionLog, DecisionRow, Page, RetentionCutoffs, StoreError};
+use msgpack::varint::{put_unsigned, take_unsigned};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ impl ChainLink {
         body.extend([MARKER, if has_inputs { WITH_INPUTS } else { WITHOUT_INPUTS }]);
         let link = [at_ms.abs_diff(self.chain_ms), self.serial, self.index.into()];
         for number in link.into_iter().chain(has_inputs.then_some(inputs_at as u64)) {
-            write_varint(&mut body, number);
+            put_unsigned(&mut body, number);
         }
         body.extend_from_slice(frame);
         body.into()
@@ -68,11 +68,11 @@ impl ChainLink {
         else {
             return None;
         };
-        let chain_ms = row.at_ms.checked_sub_unsigned(read_varint(&mut rest)?)?;
-        let serial = read_varint(&mut rest)?;
-        let index = u8::try_from(read_varint(&mut rest)?).ok()?;
+        let chain_ms = row.at_ms.checked_sub_unsigned(take_unsigned(&mut rest)?)?;
+        let serial = take_unsigned(&mut rest)?;
+        let index = u8::try_from(take_unsigned(&mut rest)?).ok()?;
         let inputs_at =
-            if layout == WITH_INPUTS { usize::try_from(read_varint(&mut rest)?).ok()? } else { rest.len() };
+            if layout == WITH_INPUTS { usize::try_from(take_unsigned(&mut rest)?).ok()? } else { rest.len() };
         let (result, inputs) = rest.split_at_checked(inputs_at)?;
         Some((
             ChainLink { chain_ms, serial, index },

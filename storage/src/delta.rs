@@ -6,6 +6,8 @@
 //! Format: the result's length; then, until that is reached: an offset from the end of the last copy, the copy length, the
 //! literal length, the literal bytes. Numbers are LEB128; the offset is zigzag-encoded.
 
+use msgpack::varint::{put_unsigned, take_unsigned, unzigzag, zigzag};
+
 /// Shorter copies cost about as much as they save.
 const COPY_BYTES_MIN: usize = 8;
 /// Every Nth position of the base is indexed.
@@ -33,7 +35,7 @@ pub fn diff(before: &[u8], after: &[u8]) -> Vec<u8> {
 pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let mut index = MatchIndex::new(before);
     let mut delta = Vec::with_capacity(256);
-    write_varint(&mut delta, after.len() as u64);
+    put_unsigned(&mut delta, after.len() as u64);
     let mut instruction = Instruction::default();
     let mut copied_to = 0;
     let mut at = 0;
@@ -64,13 +66,13 @@ pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<
 /// Applies a delta to `before`. Returns `None` if the delta is malformed or does not fit this base.
 pub fn apply(before: &[u8], delta: &[u8]) -> Option<Vec<u8>> {
     let mut rest = delta;
-    let len = usize::try_from(read_varint(&mut rest)?).ok().filter(|len| *len <= RESULT_BYTES_MAX)?;
+    let len = usize::try_from(take_unsigned(&mut rest)?).ok().filter(|len| *len <= RESULT_BYTES_MAX)?;
     let mut result = Vec::with_capacity(len.min(before.len() + delta.len()));
     let mut copied_to = 0_i64;
     while !rest.is_empty() {
-        let from = usize::try_from(copied_to.checked_add(unzigzag(read_varint(&mut rest)?))?).ok()?;
-        let to = from.checked_add(usize::try_from(read_varint(&mut rest)?).ok()?)?;
-        let literal_len = usize::try_from(read_varint(&mut rest)?).ok()?;
+        let from = usize::try_from(copied_to.checked_add(unzigzag(take_unsigned(&mut rest)?))?).ok()?;
+        let to = from.checked_add(usize::try_from(take_unsigned(&mut rest)?).ok()?)?;
+        let literal_len = usize::try_from(take_unsigned(&mut rest)?).ok()?;
         result.extend_from_slice(before.get(from..to)?);
         result.extend_from_slice(rest.get(..literal_len)?);
         rest = &rest[literal_len..];
@@ -95,9 +97,9 @@ impl Instruction {
         if self.copy_to == self.copy_from && literal.is_empty() {
             return;
         }
-        write_varint(delta, zigzag(self.copy_from as i64 - *copied_to as i64));
-        write_varint(delta, (self.copy_to - self.copy_from) as u64);
-        write_varint(delta, literal.len() as u64);
+        put_unsigned(delta, zigzag(self.copy_from as i64 - *copied_to as i64));
+        put_unsigned(delta, (self.copy_to - self.copy_from) as u64);
+        put_unsigned(delta, literal.len() as u64);
         delta.extend_from_slice(literal);
         *copied_to = self.copy_to;
     }
@@ -179,35 +181,6 @@ fn common_chunks_len<const BYTES: usize>(a: &[u8], b: &[u8]) -> usize {
 fn common_suffix_len(a: &[u8], b: &[u8]) -> usize {
     let ends = a.iter().rev().zip(b.iter().rev()).take(BACKTRACK_BYTES_MAX);
     ends.take_while(|(a, b)| a == b).count()
-}
-
-pub(crate) fn write_varint(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-}
-
-pub(crate) fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let (first, rest) = bytes.split_first()?;
-        *bytes = rest;
-        number |= u64::from(first & 0x7f) << shift;
-        if first & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
-}
-
-fn zigzag(number: i64) -> u64 {
-    ((number << 1) ^ (number >> 63)) as u64
-}
-
-fn unzigzag(number: u64) -> i64 {
-    (number >> 1) as i64 ^ -((number & 1) as i64)
 }
 
 #[cfg(test)]

@@ -13,7 +13,6 @@ pub mod typed_text;
 pub mod nearest;
 pub mod sort;
 pub mod splitmix;
-pub mod varint;
 pub mod version;
 pub mod customer_id;
 pub mod day;
@@ -31,4 +30,4 @@ pub mod send_slots;
 pub mod identity;
 mod shared_bytes;
 
-pub use msgpack;
+pub use msgpack::{self, varint};

@@ -4,6 +4,7 @@
 //! vector fails only for types that MessagePack can't express, and we store none of those.
 
 mod read;
+pub mod varint;
 #[cfg(test)]
 mod tests;
 

@@ -95,6 +95,34 @@ impl fmt::Display for Origin {
     }
 }
 
+/// The programme that the key of an [`Origin`] names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Programme<'a> {
+    Campaign(&'a str),
+    Journey(&'a str),
+}
+
+impl<'a> Programme<'a> {
+    /// `None` for an origin outside campaigns and journeys.
+    pub fn from_origin_key(key: &'a str) -> Option<Self> {
+        match key.split_once(':')? {
+            ("campaign", run) => Some(Programme::Campaign(run)),
+            ("journey", step) => Some(Programme::Journey(step.split_once('/')?.0)),
+            _ => None,
+        }
+    }
+
+    /// The run, if it is a campaign.
+    pub fn run(self) -> Option<&'a str> {
+        if let Programme::Campaign(run) = self { Some(run) } else { None }
+    }
+
+    /// The id, if it is a journey.
+    pub fn journey(self) -> Option<&'a str> {
+        if let Programme::Journey(id) = self { Some(id) } else { None }
+    }
+}
+
 /// The key of all rounds of a run.
 pub fn campaign_key(run: &str) -> String {
     format!("campaign:{run}")

@@ -4,6 +4,7 @@ use crate::results::counts::{Activity, ActivityCounts};
 use crate::results::offer_day::{OfferDay, Source, read_day, sum};
 use node_web::error::Problem;
 use playbook::base::day::Day;
+use playbook::base::origin::Programme;
 use playbook::journeys::Action;
 use playbook::{Journey, Name, Playbook};
 use storage::{Store, StoreError};
@@ -78,10 +79,8 @@ impl<'a> Item<'a> {
         }
         let is_own = |key: &str| {
             let origin = key.strip_prefix("origin:").unwrap_or_default();
-            self.has(
-                "",
-                Source { channel: "", origin, run: origin.strip_prefix("campaign:").unwrap_or_default() },
-            )
+            let run = Programme::from_origin_key(origin).and_then(Programme::run).unwrap_or_default();
+            self.has("", Source { channel: "", origin, run })
         };
         Some(sum(day.breakdown.iter().filter(|(key, _)| is_own(key)).map(|(_, counts)| counts)))
     }

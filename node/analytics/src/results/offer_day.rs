@@ -6,6 +6,7 @@ use crate::counting::progress::{IGNORE_EXPIRY, decode};
 use crate::results::counts::{Activity, ActivityCounts, BREAKDOWN_KEYS_MAX, CountedBody};
 use crate::results::rows::{Additive, activity_partition, read_activity};
 use playbook::base::day::Day;
+use playbook::base::origin::Programme;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ impl<'a> Source<'a> {
     }
 
     pub fn journey(self) -> Option<&'a str> {
-        Some(self.origin.strip_prefix("journey:")?.split_once('/')?.0)
+        Programme::from_origin_key(self.origin)?.journey()
     }
 
     /// Whether a channel asked for the decision.

@@ -12,6 +12,7 @@ use jiff::ToSpan;
 use jiff::civil::Date;
 use maud::{Markup, html};
 use node_api::report::{KpiAnswer, KpiOutcomeAnswer, KpisAnswer};
+use playbook::base::origin::Programme;
 use std::collections::BTreeMap;
 
 /// The days from `from` to `to` in buckets of `step` days: the first day of each, and its sums of `counts`.
@@ -91,10 +92,10 @@ pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) ->
 pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Markup {
     let mut sums = BTreeMap::<(&str, &str), Figures>::new();
     for row in origins.iter().filter(|row| is_active(row)) {
-        let key = match row.id.split_once(':') {
-            Some(("journey", step)) => ("journey", step.split('/').next().unwrap_or(step)),
-            Some(("campaign", run)) => ("campaign", run),
-            _ => ("", ""),
+        let key = match Programme::from_origin_key(&row.id) {
+            Some(Programme::Journey(id)) => ("journey", id),
+            Some(Programme::Campaign(run)) => ("campaign", run),
+            None => ("", ""),
         };
         let sum = sums.entry(key).or_default();
         *sum = sum.plus(Figures::from_kpis(row));

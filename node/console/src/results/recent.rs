@@ -12,6 +12,7 @@ use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::report::{KpisAnswer, ResultsAnswer};
 use node_web::access::rights::Right;
+use playbook::base::origin::Programme;
 use std::collections::BTreeMap;
 
 /// The maximum number of reports that one page loads.
@@ -91,9 +92,7 @@ impl PeriodFigures {
         for row in kpis.iter().flat_map(|kpis| &kpis.items) {
             if !matches!(kind, ListKind::Journeys) {
                 figures.insert(row.id.clone(), Figures::from_kpis(row));
-            } else if let Some((journey, _)) =
-                row.id.strip_prefix("journey:").and_then(|step| step.split_once('/'))
-            {
+            } else if let Some(Programme::Journey(journey)) = Programme::from_origin_key(&row.id) {
                 let sum = figures.entry(journey.to_owned()).or_default();
                 *sum = sum.plus(Figures::from_kpis(row));
             }
