@@ -3,7 +3,6 @@
 //! Input is untrusted, so size, depth and repetition are bounded. YAML aliases are rejected before the parser can expand them.
 
 mod sink;
-mod surrogates;
 mod yaml;
 pub mod offer_list;
 pub(crate) mod paths;

@@ -8,8 +8,10 @@ pub mod question;
 
 use crate::base::value::Name;
 use crate::locale::look_up_language;
+use icu_normalizer::DecomposingNormalizerBorrowed;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::iter::once;
 
 /// The event type of replies, if the playbook declares it.
 pub const REPLY_EVENT: &str = "rapport.reply";
@@ -119,29 +121,20 @@ pub fn normalize_keyword(text: &str) -> String {
 /// Strips the accent from a lower-case letter of a European Latin alphabet, and drops combining marks (U+0300 to U+036F). Other scripts are
 /// unchanged.
 fn strip_accent(ch: char) -> impl Iterator<Item = char> {
+    let mut decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize_iter(once(ch));
     let replacement = match ch {
         '\u{300}'..='\u{36f}' => "",
-        'à' | 'á' | 'â' | 'ã' | 'ä' | 'å' | 'ā' | 'ă' | 'ą' => "a",
         'æ' => "ae",
-        'ç' | 'ć' | 'č' | 'ċ' => "c",
-        'ď' | 'đ' | 'ð' => "d",
-        'è' | 'é' | 'ê' | 'ë' | 'ē' | 'ė' | 'ę' | 'ě' => "e",
-        'ğ' | 'ģ' | 'ġ' => "g",
+        'đ' | 'ð' => "d",
         'ħ' => "h",
-        'ì' | 'í' | 'î' | 'ï' | 'ī' | 'į' | 'ı' => "i",
-        'ķ' => "k",
-        'ĺ' | 'ļ' | 'ľ' | 'ł' => "l",
-        'ñ' | 'ń' | 'ņ' | 'ň' => "n",
-        'ò' | 'ó' | 'ô' | 'õ' | 'ö' | 'ø' | 'ō' | 'ő' => "o",
+        'ı' => "i",
+        'ł' => "l",
+        'ø' => "o",
         'œ' => "oe",
-        'ŕ' | 'ř' => "r",
-        'ś' | 'š' | 'ş' | 'ș' => "s",
         'ß' => "ss",
-        'ť' | 'ţ' | 'ț' => "t",
         'þ' => "th",
-        'ù' | 'ú' | 'û' | 'ü' | 'ū' | 'ů' | 'ű' | 'ų' => "u",
-        'ý' | 'ÿ' => "y",
-        'ź' | 'ż' | 'ž' => "z",
+        // Not further: without its tones, Vietnamese "đúng" (right) would be "dừng" (stop).
+        'à'..='ž' | 'ș' | 'ț' => return decomposed.next().into_iter().chain("".chars()),
         _ => return Some(ch).into_iter().chain("".chars()),
     };
     None.into_iter().chain(replacement.chars())
@@ -188,6 +181,7 @@ mod tests {
         check("hayır", None, ReplyIntent::No);
         check("Ναι;", Some("el"), ReplyIntent::Yes);
         check("НЕ", None, ReplyIntent::No);
+        assert_eq!(normalize_keyword("Ŕěčí Łódź Ștop dừng да́й"), "reci lodz stop dừng дай");
         check("nein   danke", None, ReplyIntent::Yes);
         check("please stop by", None, ReplyIntent::Unknown);
         check("Arrêtez, merci", None, ReplyIntent::Stop);

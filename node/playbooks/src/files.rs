@@ -1,7 +1,7 @@
 //! Reads, compares and edits the files of a playbook, without a node or a store.
 
 pub mod directory;
-pub(crate) mod yaml_edit;
+pub mod yaml_edit;
 pub(crate) mod shortened_file;
 pub(crate) mod merge;
 pub mod edits;

@@ -410,7 +410,7 @@ impl NodeOptions {
     pub fn from_file(path: &Path) -> Result<NodeOptions, NodeError> {
         let text = std::fs::read(path)
             .map_err(|error| error.to_string())
-            .and_then(playbook::base::typed_text::decode)
+            .and_then(|bytes| playbook::base::typed_text::decode(&bytes))
             .map_err(|error| NodeError::Options(format!("{}: {error}", path.display())))?;
         NodeOptions::default().with_yaml(&text, &path.display().to_string())
     }

@@ -5,7 +5,7 @@
 use crate::TableError;
 use crate::file_lines::{FileLine, FileLines};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use std::fmt;
@@ -17,12 +17,12 @@ pub type Reopen<'a> = dyn Fn() -> io::Result<Box<dyn Read + Send>> + 'a;
 pub const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 /// The size of the read buffer.
 const READ_BYTES: usize = 256 << 10;
-/// The prefix used to detect line endings and UTF-16.
+/// The prefix used to detect line endings.
 const HEAD_BYTES: u64 = 64 << 10;
 /// The sample size for encoding detection. More text does not change the guess.
 const SAMPLE_BYTES_MAX: usize = 1 << 20;
-/// A guessed encoding is rejected if more than one in this many non-ASCII characters is implausibly placed.
-const CHARS_PER_ANOMALY: usize = 10;
+const NOT_TEXT: &str = "its first line has zero bytes, as in UTF-32, or in UTF-16 without a byte-order mark. Save it as UTF-8, or \
+    write `encoding: utf-16le` in the mapping";
 
 /// The encoding, compression and line terminator of a file.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl TextFormat {
     /// Scans the whole file, unless the encoding is explicit or given by a byte-order mark.
     ///
     /// # Errors
-    /// [`TableError::Format`] if the file is not text, or its encoding cannot be detected.
+    /// [`TableError::Format`] if the file is not text.
     pub fn detect(
         reopen: &Reopen<'_>,
         explicit_encoding: Option<&'static Encoding>,
@@ -63,11 +63,14 @@ impl TextFormat {
         let open = || -> io::Result<_> { Ok(decompress(reopen()?, is_compressed)) };
         let head = read_head(open()?)?;
         let format = TextFormat { encoding: UTF_8, example: None, is_compressed, line_end: b'\n' };
-        let format = match encoding_from_bom(&head)?.or(explicit_encoding).or_else(|| detect_utf16(&head)) {
+        let format = match Encoding::for_bom(&head).map(|(encoding, _)| encoding).or(explicit_encoding) {
             Some(encoding) => TextFormat { encoding, ..format },
             None => TextFormat { line_end: line_end(&head), ..format }.guess_encoding(open()?)?,
         };
         let decoded_head = read_head(format.transcode(open()?))?;
+        if decoded_head.iter().take_while(|byte| !b"\r\n".contains(byte)).any(|byte| *byte == 0) {
+            return Err(TableError::Format(NOT_TEXT.to_owned()));
+        }
         Ok(TextFormat { line_end: line_end(&decoded_head), ..format })
     }
 
@@ -96,7 +99,8 @@ impl TextFormat {
         }
     }
 
-    /// UTF-8 if most conclusive lines are; otherwise the encoding guessed from the rest.
+    /// UTF-8 if most conclusive lines are; otherwise the encoding guessed from the rest. The detector rules out UTF-8 at the first invalid
+    /// byte, so one name that a database has cut in the middle of a letter would garble all the others.
     fn guess_encoding(self, bytes: Box<dyn Read + Send>) -> Result<TextFormat, TableError> {
         let mut lines =
             FileLines::new(Box::new(BufReader::with_capacity(READ_BYTES, bytes)), self.line_end, None);
@@ -127,17 +131,6 @@ impl TextFormat {
         let example = text.split(|c: char| !c.is_alphanumeric()).find(|word| !word.is_ascii());
         let example =
             example.or_else(|| text.split_whitespace().find(|word| !word.is_ascii())).unwrap_or_default();
-        if looks_garbled(&text) {
-            let line = text.lines().next().unwrap_or_default();
-            return Err(TableError::Format(format!(
-                "its text is not in UTF-8, and its encoding can't be detected reliably: read as {}, a line \
-                 is `{}`. Name the encoding in the mapping, such as `encoding: {}`, or save the file as \
-                 UTF-8",
-                encoding.name(),
-                truncate_for_display(line),
-                if encoding == WINDOWS_1252 { "windows-1250" } else { "Shift_JIS" },
-            )));
-        }
         Ok(TextFormat { encoding, example: Some(truncate_for_display(example)), ..self })
     }
 }
@@ -213,59 +206,15 @@ fn decompress(bytes: Box<dyn Read + Send>, is_compressed: bool) -> Box<dyn Read 
     }
 }
 
-/// The encoding that a byte-order mark names.
-fn encoding_from_bom(head: &[u8]) -> Result<Option<&'static Encoding>, TableError> {
-    match head {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(TableError::Format("its text is in UTF-32; save the file as UTF-8".to_owned()))
-        }
-        _ => Ok(Encoding::for_bom(head).map(|(encoding, _)| encoding)),
-    }
-}
-
-/// Detects UTF-16 without a byte-order mark: in Latin letters, digits and separators, every other byte is zero.
-fn detect_utf16(head: &[u8]) -> Option<&'static Encoding> {
-    let zeros = |first: usize| head.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-    let even = zeros(0);
-    let odd = zeros(1);
-    let threshold = head.len() / 8;
-    match (even > threshold, odd > threshold) {
-        (true, false) => Some(UTF_16BE),
-        (false, true) => Some(UTF_16LE),
-        _ => None,
-    }
-}
-
 /// Detects the line terminator. Old programs use a lone carriage return.
 fn line_end(head: &[u8]) -> u8 {
     if !head.contains(&b'\n') && head.contains(&b'\r') { b'\r' } else { b'\n' }
 }
 
-/// Whether text seems decoded with the wrong encoding: it has symbols inside words, or runs of accented letters.
-fn looks_garbled(text: &str) -> bool {
-    const ALLOWED_IN_WORDS: &str = "’·–‑‧・";
-    let chars: Vec<char> = text.chars().collect();
-    let non_ascii_count = chars.iter().filter(|c| !c.is_ascii()).count();
-    let is_accented = |c: &char| !c.is_ascii() && *c < '\u{100}' && c.is_alphabetic();
-    let is_anomaly = |window: &&[char]| {
-        let [before, current, after] = window else { return false };
-        let is_symbol =
-            !current.is_ascii() && !current.is_alphanumeric() && !ALLOWED_IN_WORDS.contains(*current);
-        let in_word = before.is_alphabetic() && after.is_alphabetic();
-        (is_symbol && in_word && !is_combining_mark(*current)) || window.iter().all(is_accented)
-    };
-    chars.windows(3).filter(is_anomaly).count() * CHARS_PER_ANOMALY > non_ascii_count
-}
-
-/// Whether the character may combine with the preceding letter, as in Thai or Hindi.
-fn is_combining_mark(ch: char) -> bool {
-    ('\u{300}'..'\u{370}').contains(&ch) || ('\u{590}'..'\u{1100}').contains(&ch)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use encoding_rs::{BIG5, EUC_KR, GBK, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251};
+    use encoding_rs::{BIG5, EUC_KR, GBK, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
     use flate2::Compression;
     use flate2::write::GzEncoder;
     use std::io::{Cursor, Write};
@@ -308,13 +257,16 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_is_detected_by_bom_or_zero_bytes() {
+    fn utf_16_needs_a_byte_order_mark_or_its_name() {
         let bytes = |bom: &str| format!("{bom}a\tb\r\nc1\tÜ\r\n").encode_utf16().collect::<Vec<u16>>();
         let little = |bom| bytes(bom).into_iter().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
         let big = |bom| bytes(bom).into_iter().flat_map(u16::to_be_bytes).collect::<Vec<u8>>();
-        for file in [little("\u{feff}"), big("\u{feff}"), little(""), big("")] {
-            assert_eq!(read(&file, None).1, ["a\tb", "c1\tÜ"], "{file:?}");
+        for (file, name) in
+            [(little("\u{feff}"), None), (big("\u{feff}"), None), (little(""), Some("utf-16le"))]
+        {
+            assert_eq!(read(&file, name).1, ["a\tb", "c1\tÜ"], "{file:?}");
         }
+        assert_eq!([read(&little(""), None).0, read(&big(""), None).0], [NOT_TEXT; 2]);
     }
 
     #[test]
@@ -344,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_and_garbled_files_get_specific_errors() {
+    fn binary_files_get_specific_errors() {
         let check = |bytes: &[u8], expected: &str| {
             let (summary, lines) = read(bytes, None);
             assert!(summary.contains(expected) && lines.is_empty(), "{summary}");
@@ -352,6 +304,5 @@ mod tests {
         check(b"PK\x03\x04rest", "workbook");
         check(b"\xd0\xcf\x11\xe0rest", ".xls");
         check(b"\xff\xfe\0\0a\0\0\0", "UTF-32");
-        check(&SHIFT_JIS.encode("c1;東京\n").0, "encoding: ");
     }
 }

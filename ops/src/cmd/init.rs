@@ -144,7 +144,7 @@ fn derive(args: &InitArgs, inputs: &Inputs) -> Result<Setup, Failure> {
 
 fn mapping_text(args: &InitArgs, name: &str) -> Option<String> {
     let bytes = fs::read(args.dir.join(name)).ok().filter(|_| args.update)?;
-    decode(bytes).ok()
+    decode(&bytes).ok()
 }
 
 fn file_names(args: &InitArgs) -> FileNames {

@@ -1,8 +1,7 @@
 //! Builds nodes from YAML parser events in one pass. For input limits, see [`super::read`].
 
-use super::{DEPTH_MAX, DiagnosticSink, FilePosition, Node, NodeKind, surrogates};
-use playbook::base::version::ClusterVersion;
-use saphyr_parser::{Event, Parser, ScalarStyle, Span};
+use super::{DEPTH_MAX, DiagnosticSink, FilePosition, Node, NodeKind};
+use granit_parser::{Event, Parser, ScalarStyle, Span};
 use std::collections::{BTreeSet, HashSet};
 
 /// Maps up to this size are checked for duplicate keys without a hash set.
@@ -10,21 +9,9 @@ const SMALL_MAP_KEYS_MAX: usize = 16;
 
 /// Parses a single YAML document and reports its errors. Returns `None` if it is unreadable.
 pub(super) fn document(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node> {
-    let masked = surrogates::mask(text);
-    if masked.is_some() {
-        diagnostics.require_version(
-            FilePosition::line(file, 1),
-            "an escaped surrogate pair",
-            ClusterVersion::V6,
-        );
-    }
-
     let mut tree = TreeBuilder { file, diagnostics, stack: Vec::new(), root: None, documents: 0 };
-    for event in Parser::new_from_str(masked.as_deref().unwrap_or(text)) {
+    for event in Parser::new_from_str(text) {
         match event {
-            Ok((Event::Scalar(text, style, anchor, tag), span)) if masked.is_some() => {
-                tree.on_event(Event::Scalar(surrogates::unmask(&text).into(), style, anchor, tag), span)?;
-            }
             Ok((event, span)) => tree.on_event(event, span)?,
             Err(error) => {
                 let at = FilePosition::line(file, line(error.marker().line()));
@@ -76,7 +63,7 @@ impl TreeBuilder<'_> {
             column: line(span.start.col() + 1),
         };
         match event {
-            Event::DocumentStart(_) => {
+            Event::DocumentStart { .. } => {
                 self.documents += 1;
                 if self.documents > 1 {
                     self.diagnostics.error_with(
@@ -88,22 +75,22 @@ impl TreeBuilder<'_> {
                     return None;
                 }
             }
-            Event::Scalar(text, style, _, tag) => {
+            Event::Scalar { value: text, style, tag, .. } => {
                 if tag.is_some() {
                     self.diagnostics.error_with("syntax", at, "a value begins with !", "quote it: \"!t.x\"");
                     return self.close(at, NodeKind::Null);
                 }
                 let kind = match style {
-                    ScalarStyle::Plain => resolve_plain_scalar(&text),
+                    ScalarStyle::Plain { .. } => resolve_plain_scalar(&text),
                     _ => NodeKind::Text(text.into_owned()),
                 };
                 self.close(at, kind)?;
             }
-            Event::SequenceStart(..) => self.open(at, Children::List(Vec::new()))?,
-            Event::MappingStart(..) => {
+            Event::SequenceStart { .. } => self.open(at, Children::List(Vec::new()))?,
+            Event::MappingStart { .. } => {
                 self.open(at, Children::Map { entries: Vec::new(), key: MapKey::Expected })?;
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 let OpenNode { at, children } = self.stack.pop()?;
                 let kind = match children {
                     Children::List(items) => NodeKind::List(items),
@@ -111,7 +98,7 @@ impl TreeBuilder<'_> {
                 };
                 self.close(at, kind)?;
             }
-            Event::Alias(_) => {
+            Event::Alias { .. } => {
                 self.diagnostics.error_with(
                     "syntax",
                     at,
@@ -120,7 +107,7 @@ impl TreeBuilder<'_> {
                 );
                 self.close(at, NodeKind::Null)?;
             }
-            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {}
+            _ => {}
         }
         Some(())
     }

@@ -3,6 +3,8 @@
 //! Typographic quotes and invisible characters often give valid YAML with another meaning, so they are detected before parsing.
 //! Typography in quoted text, block scalars and comments is allowed.
 
+use encoding_rs::{Encoding, UTF_8};
+
 /// The byte-order mark.
 pub const BOM: char = '\u{feff}';
 
@@ -22,28 +24,19 @@ pub struct EditorArtifact {
 ///
 /// # Errors
 /// A message with a suggested fix, if the bytes are in neither encoding.
-pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        [b'P', b'K', 3, 4, ..] | [b'{', b'\\', b'r', b't', b'f', ..] => {
-            return Err("it is an office document or an archive; save it as plain text in UTF-8".to_owned());
+pub fn decode(bytes: &[u8]) -> Result<String, String> {
+    if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(br"{\rtf") {
+        return Err("it is an office document or an archive; save it as plain text in UTF-8".to_owned());
+    }
+
+    let encoding = Encoding::for_bom(bytes).map_or(UTF_8, |(encoding, _)| encoding);
+    let (text, is_malformed) = encoding.decode_without_bom_handling(bytes);
+    match text.find(|ch| ch == '\0' || is_malformed && ch == char::REPLACEMENT_CHARACTER) {
+        None => Ok(text.into_owned()),
+        Some(at) => {
+            Err(format!("line {} is not text in UTF-8; save it as UTF-8", text[..at].split('\n').count()))
         }
-        _ => {
-            let valid = std::str::from_utf8(&bytes).map_or_else(|error| error.valid_up_to(), str::len);
-            let valid = bytes[..valid].iter().position(|byte| *byte == 0).unwrap_or(valid);
-            if valid < bytes.len() {
-                let line = bytes[..valid].split(|byte| *byte == b'\n').count();
-                return Err(format!("line {line} is not text in UTF-8; save it as UTF-8"));
-            }
-            return String::from_utf8(bytes).map_err(|error| error.to_string());
-        }
-    };
-    let (units, rest) = bytes.as_chunks::<2>();
-    let text = char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
-    text.ok()
-        .filter(|text| rest.is_empty() && !text.contains('\0'))
-        .ok_or_else(|| "it is not text in UTF-8 or UTF-16; save it as UTF-8".to_owned())
+    }
 }
 
 /// Describes a character that editing tools substitute for an ASCII one, or insert invisibly.
@@ -319,13 +312,13 @@ mod tests {
     #[test]
     fn utf_16_is_decoded_and_other_encodings_report_the_line() {
         let units = || "\u{feff}a: ü\r\n".encode_utf16();
-        for bytes in
-            [units().flat_map(u16::to_le_bytes).collect(), units().flat_map(u16::to_be_bytes).collect()]
-        {
-            assert_eq!(decode(bytes).as_deref(), Ok("\u{feff}a: ü\r\n"));
+        for bytes in [
+            units().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
+            units().flat_map(u16::to_be_bytes).collect(),
+        ] {
+            assert_eq!(decode(&bytes).as_deref(), Ok("\u{feff}a: ü\r\n"));
         }
-        let check =
-            |bytes: &[u8], expected: &str| assert!(decode(bytes.to_vec()).unwrap_err().contains(expected));
+        let check = |bytes: &[u8], expected: &str| assert!(decode(bytes).unwrap_err().contains(expected));
         check(b"a: 1\nb: K\xf6ln\n", "line 2 is not text in UTF-8");
         check(b"a\0:\0", "line 1 is not text in UTF-8");
         check(b"{\\rtf1 a: 1}", "office document");

@@ -28,6 +28,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
+use wildmatch::WildMatch;
 
 /// How often a folder is listed.
 const LIST_INTERVAL: Duration = Duration::from_secs(1);
@@ -222,7 +223,7 @@ fn list_entries(
             let is_temporary = |suffix: &&str| text.ends_with(suffix) && !pattern.ends_with(suffix);
             if HIDDEN_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
                 || TEMPORARY_SUFFIXES.iter().any(is_temporary)
-                || !matches(pattern, &text)
+                || !WildMatch::new(pattern).matches(&text)
             {
                 continue;
             }
@@ -233,25 +234,6 @@ fn list_entries(
         }
     }
     Ok(entries)
-}
-
-/// Whether a text matches a pattern with the wildcards `*` and `?`.
-fn matches(pattern: &str, text: &str) -> bool {
-    let text: Vec<char> = text.chars().collect();
-    // For each length, whether that prefix of the text matches the pattern so far.
-    let mut prefix_matches = vec![false; text.len() + 1];
-    prefix_matches[0] = true;
-    for ch in pattern.chars() {
-        if ch == '*' {
-            (1..prefix_matches.len()).for_each(|length| prefix_matches[length] |= prefix_matches[length - 1]);
-        } else {
-            (1..prefix_matches.len()).rev().for_each(|length| {
-                prefix_matches[length] = prefix_matches[length - 1] && [text[length - 1], '?'].contains(&ch);
-            });
-            prefix_matches[0] = false;
-        }
-    }
-    prefix_matches[text.len()]
 }
 
 /// Removes a source from this node's health on drop.

@@ -120,7 +120,7 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
 
 fn read_text(path: &Path) -> Result<String, NodeError> {
     let bytes = fs::read(path).map_err(|error| read_error(path, &error))?;
-    decode(bytes).map_err(|error| read_error(path, &error))
+    decode(&bytes).map_err(|error| read_error(path, &error))
 }
 
 /// A file that can't be parsed is classified by its name, so that a broken scenario does not keep a node from starting.

@@ -4,7 +4,7 @@
 
 use compiler::text::{NodeKind, plain_scalar};
 use playbook::base::typed_text::BOM;
-use saphyr_parser::{Event, Parser, ScalarStyle};
+use granit_parser::{Event, Marker, Parser, ScalarStyle};
 use serde_json::{Map, Value as Json};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -46,24 +46,18 @@ impl<'a> YamlFile<'a> {
     /// `None` if the text is empty or not YAML.
     pub(crate) fn parse(text: &'a str) -> Option<Self> {
         let body = text.trim_start_matches(BOM);
-        // The parser reports character indices, which must be converted to byte offsets.
         let skipped = text.len() - body.len();
-        let offsets =
-            (!body.is_ascii()).then(|| Vec::from_iter(body.char_indices().map(|(offset, _)| offset)));
-        let byte_offset = |index: usize| match &offsets {
-            Some(offsets) => skipped + offsets.get(index).copied().unwrap_or(body.len()),
-            None => skipped + index.min(body.len()),
-        };
+        let byte_offset = |marker: Marker| Some(skipped + marker.byte_offset()?.min(body.len()));
         let mut stack: Vec<(Node, Option<Key>)> = Vec::new();
         for event in Parser::new_from_str(body) {
             let (event, span) = event.ok()?;
-            let start = byte_offset(span.start.index());
-            let end = byte_offset(span.end.index());
+            let start = byte_offset(span.start)?;
+            let end = byte_offset(span.end)?;
             let new_node = |span, shape, is_flow| Node { span, shape, is_flow, children: Vec::new() };
             let node = match event {
-                Event::SequenceStart(..) | Event::MappingStart(..) => {
+                Event::SequenceStart { .. } | Event::MappingStart { .. } => {
                     let (shape, bracket) = match event {
-                        Event::SequenceStart(..) => (Shape::List, '['),
+                        Event::SequenceStart { .. } => (Shape::List, '['),
                         _ => (Shape::Map, '{'),
                     };
                     stack.push((
@@ -72,7 +66,7 @@ impl<'a> YamlFile<'a> {
                     ));
                     continue;
                 }
-                Event::SequenceEnd | Event::MappingEnd => {
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                     let (mut node, _) = stack.pop()?;
                     node.span = if node.is_flow {
                         node.span.start..start + 1
@@ -81,7 +75,7 @@ impl<'a> YamlFile<'a> {
                     };
                     node
                 }
-                Event::Scalar(value, style, ..) => {
+                Event::Scalar { value, style, .. } => {
                     let key_end = stack.last().and_then(|(_, key)| Some(key.as_ref()?.1.end));
                     let json = match style {
                         ScalarStyle::Plain => parse_plain_scalar(&value),
@@ -268,8 +262,13 @@ impl<'a> YamlFile<'a> {
 }
 
 /// The text of a new file.
-pub(crate) fn new_file(key: &str, value: &Json) -> String {
+pub fn new_file(key: &str, value: &Json) -> String {
     format!("{}\n", block_member(Some(key), value, 0).trim_start())
+}
+
+/// An item of a top-level list, starting with a line break.
+pub fn list_item(value: &Json) -> String {
+    block_member(None, value, 2)
 }
 
 /// Compares two values, treating `1` and `1.0` as equal.
@@ -555,6 +554,9 @@ caps: []
         let target = json!({"offers": [{"id": "a", "title": "x"}, {"id": "b"}], "caps": []});
         let text = YamlFile::parse(r#"{"offers": [{"id": "a"}]}"#).unwrap().rewrite(&target).unwrap();
         assert_eq!(serde_json::from_str::<Json>(&text).unwrap(), target);
+
+        let escaped = YamlFile::parse(r#"{"a": "\ud83d\ude00", "b": 1}"#).unwrap();
+        assert_eq!(escaped.rewrite(&json!({"a": "😀", "b": 2})).unwrap(), r#"{"a": "\ud83d\ude00", "b": 2}"#);
     }
 
     #[test]

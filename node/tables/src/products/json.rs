@@ -23,7 +23,7 @@ pub(super) fn convert(file: &Text) -> Result<Option<Text>, TableError> {
 
     let mut bytes = Vec::new();
     open_decompressed(&*file.open)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
-    let text = decode(bytes).map_err(TableError::Format)?;
+    let text = decode(&bytes).map_err(TableError::Format)?;
     let text = text.trim_start_matches('\u{feff}');
     let malformed = |error| TableError::Format(format!("expected a JSON object for each product: {error}"));
     let objects: Result<Vec<&RawValue>, _> = if text.trim_start().starts_with('[') {

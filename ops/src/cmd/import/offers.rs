@@ -10,6 +10,7 @@ use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
 use node_playbooks::files::directory::read_directory;
 use node_playbooks::files::product_tables::conventions;
+use node_playbooks::files::yaml_edit::{list_item, new_file};
 use node_tables::column_plan::TableSchema;
 use node_tables::currency::without_currency;
 use node_tables::fields::RowKind;
@@ -125,42 +126,41 @@ fn read_amounts(row: Row, currency: &str) -> Row {
     validated_row(line, offer["id"].as_str(), offer.to_string().into_bytes())
 }
 
-/// An offer as lines of YAML, with the manual steps that remain.
+/// An item of `offers`, with the manual steps that remain.
 struct DraftOffer {
-    lines: Vec<String>,
+    item: Value,
     to_do: Vec<String>,
 }
 
 fn draft_offer(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
     let text = |key: &str| offer[key].as_str().map(str::trim).filter(|text| !text.is_empty());
-    let mut draft = DraftOffer { lines: vec![format!("  - id: {}", quoted(id))], to_do: Vec::new() };
-    let mut push_field = |key: &str, value: String| draft.lines.push(format!("    {key}: {value}"));
-    push_field("title", quoted(text("title").unwrap_or(id)));
-    push_field("use_case", quoted(use_case));
+    let worth = offer["value"].as_number().map_or(json!(1), |number| json!(number));
+    let mut item =
+        json!({"id": id, "title": text("title").unwrap_or(id), "use_case": use_case, "value": {kpi: worth}});
+    let mut to_do = Vec::new();
+
     for key in ["purpose", "family", "group"] {
         if let Some(value) = text(key) {
-            push_field(key, quoted(value));
+            item[key] = value.into();
         }
     }
-    let dates: Vec<String> =
-        ["from", "to"].iter().filter_map(|key| Some(format!("{key}: {}", quoted(text(key)?)))).collect();
-    if !dates.is_empty() {
-        push_field("valid", format!("{{{}}}", dates.join(", ")));
+    for key in ["from", "to"] {
+        if let Some(date) = text(key) {
+            item["valid"][key] = date.into();
+        }
     }
     if offer["price"].is_number() {
-        push_field("price", offer["price"].to_string());
+        item["price"] = offer["price"].clone();
     }
-    let worth = if offer["value"].is_number() { offer["value"].to_string() } else { "1".to_owned() };
-    push_field("value", format!("{{{}: {}}}", quoted(kpi), quoted(&worth)));
+
     let channel = text("channel").map(str::to_lowercase);
     if let Some(channel) = &channel {
-        push_field("channels", format!("[{}]", quoted(channel)));
+        item["channels"] = json!([channel]);
     }
     if let Some(message) = text("text") {
-        let channel = channel.as_deref().unwrap_or("default");
-        push_field("content", format!("{{{}: {{text: {}}}}}", quoted(channel), quoted(message)));
+        item["content"][channel.as_deref().unwrap_or("default")]["text"] = message.into();
         if let Some(placeholder) = foreign_placeholder(message) {
-            draft.to_do.push(format!(
+            to_do.push(format!(
                 "write {placeholder} as a placeholder, such as {{{{ t.first_name | default: 'there' }}}}"
             ));
         }
@@ -168,13 +168,12 @@ fn draft_offer(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer
     if let Some(segment) = text("segment") {
         let is_rule =
             ["t.", "owns(", "has("].iter().any(|marker| segment.contains(marker)) && parse(segment).is_ok();
-        let rule = if is_rule { segment } else { "false" };
-        draft.lines.push(format!("    rules: {{eligible: {}}}", quoted(rule)));
+        item["rules"]["eligible"] = if is_rule { segment } else { "false" }.into();
         if !is_rule {
-            draft.to_do.push(format!("write the eligibility rule; the other tool's segment was: {segment}"));
+            to_do.push(format!("write the eligibility rule; the other tool's segment was: {segment}"));
         }
     }
-    draft
+    DraftOffer { item, to_do }
 }
 
 /// Finds a placeholder in another tool's syntax: `%NAME%`, `{name}`, `[[name]]`.
@@ -192,22 +191,17 @@ fn foreign_placeholder(text: &str) -> Option<&str> {
 
 fn render_yaml(drafts: &[DraftOffer], args: &OffersArgs) -> String {
     let mut text = format!(
-        "# Drafts made of {}. Nobody gets them until their use case is a pilot.\nuse_cases:\n  - {{id: {}, stage: draft}}\noffers:\n",
-        quoted(&args.file.display().to_string()),
-        quoted(&args.use_case)
+        "# Drafts made of {:?}. Nobody gets them until their use case is a pilot.\n{}offers:",
+        args.file,
+        new_file("use_cases", &json!([{"id": args.use_case, "stage": "draft"}]))
     );
     for draft in drafts {
         for task in &draft.to_do {
-            text += &format!("  # To do: {}\n", task.replace(['\n', '\r'], " "));
+            text += &format!("\n  # To do: {}", task.replace(['\n', '\r'], " "));
         }
-        text += &(draft.lines.join("\n") + "\n");
+        text += &list_item(&draft.item);
     }
-    text
-}
-
-/// Quotes text as a JSON string, which is also valid YAML.
-fn quoted(text: &str) -> String {
-    json!(text).to_string()
+    text + "\n"
 }
 
 fn write_new(path: &Path, text: &str) -> Result<(), Failure> {

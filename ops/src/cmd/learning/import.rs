@@ -101,7 +101,7 @@ fn read_model(path: &Path) -> Result<String, Failure> {
     let text = if ubjson::is_ubjson(&bytes) {
         ubjson::to_json(&bytes).ok_or("it is damaged or truncated")
     } else {
-        decode(bytes).map_err(|_| "it is neither text nor UBJSON")
+        decode(&bytes).map_err(|_| "it is neither text nor UBJSON")
     };
     text.map_err(|reason| {
         Failure::Usage(format!(

@@ -4,8 +4,8 @@
 //! ids. A row without an id gets a hash of the file's original name and of all rows up to itself, so a file that grows after it was read
 //! adds only its new rows. For a row without a time, the hash includes the file's salt.
 
+use super::FileStamp;
 use super::history::{IncomingFile, Progress, stem};
-use super::{FileStamp, matches};
 use crate::events::read_line;
 use crate::import_body::BufferedBody;
 use crate::import_rows::{BATCH_BYTES, ImportRows, RowBatch, RowResult};
@@ -36,6 +36,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
 use tokio::sync::OnceCell;
 use tracing::{info, warn};
+use wildmatch::WildMatch;
 
 /// The subfolder for rejected rows.
 pub const REJECTS: &str = "rejects";
@@ -273,7 +274,8 @@ fn parse_trailer_count(line: &str, prefix: &str, suffix: &str) -> Option<u64> {
     starts.find_map(|start| {
         let (head, rest) = line.split_at(start);
         let (digits, tail) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
-        (matches(prefix, head) && matches(suffix, tail)).then(|| digits.parse().ok())?
+        (WildMatch::new(prefix).matches(head) && WildMatch::new(suffix).matches(tail))
+            .then(|| digits.parse().ok())?
     })
 }
 
@@ -432,7 +434,6 @@ impl From<StoreError> for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
 
     #[test]
     fn the_row_count_is_parsed_from_a_trailer() {
@@ -446,24 +447,5 @@ mod tests {
         check("TRL;{count}", "TRL;12;x", None);
         check("TRL;{count}", "4917;12", None);
         check("{count}", "99999999999999999999999", None);
-    }
-
-    fn reference_match(pattern: &[char], text: &[char]) -> bool {
-        match (pattern, text) {
-            ([], _) => text.is_empty(),
-            (['*', rest @ ..], _) => (0..=text.len()).any(|skipped| reference_match(rest, &text[skipped..])),
-            ([pattern_char, rest @ ..], [first, text_rest @ ..]) => {
-                (pattern_char == first || *pattern_char == '?') && reference_match(rest, text_rest)
-            }
-            _ => false,
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn wildcards_match_as_defined(pattern in "[aü*?]{0,6}", text in "[aü1]{0,6}") {
-            let chars = |text: &str| text.chars().collect::<Vec<_>>();
-            prop_assert_eq!(matches(&pattern, &text), reference_match(&chars(&pattern), &chars(&text)));
-        }
     }
 }
