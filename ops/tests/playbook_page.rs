@@ -18,15 +18,6 @@ const BEGIN: &str = "<!-- keys of ";
 const END: &str = "<!-- end of keys -->";
 /// The marker name of the table that lists all sections.
 const WHOLE: &str = "the playbook";
-/// The marker name of the table that has [`OLDER_KEYS`], which their sections omit.
-const OLDER: &str = "older playbooks";
-const OLDER_KEYS: [&str; 5] = [
-    "events.updates.last",
-    "journeys.steps.arbitrate",
-    "journeys.steps.message.claims_replies",
-    "journeys.steps.wait_in_doubt",
-    "orders.recheck",
-];
 const HEAD: &str = "| Key | Type | Meaning |\n|---|---|---|\n";
 /// A map refers to an earlier one if they have this many keys in common. Fewer are easier to read in place.
 const SHARED_KEYS_MIN: usize = 3;
@@ -194,7 +185,6 @@ fn with_tables(page: &str, schema: &Schema, pages: &Pages, described: &mut Descr
         let (_, after) = rest.split_once(END).unwrap_or_else(|| panic!("the keys of {path} have no end"));
         let table = match path {
             WHOLE => sections(schema, pages),
-            OLDER => HEAD.to_owned() + &OLDER_KEYS.map(|path| older_row(path, schema)).concat(),
             _ => table(path, schema, pages, described),
         };
         let _ = write!(fresh, "{BEGIN}{path} -->\n{table}{END}{after}");
@@ -238,9 +228,7 @@ fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut D
     repeated.retain(|first, keys| first != path && keys.len() >= SHARED_KEYS_MIN);
     let mut table = String::new();
     for (key, schema) in &map.properties.0 {
-        if repeated.values().any(|keys| keys.contains(&key))
-            || OLDER_KEYS.contains(&&*format!("{path}.{key}"))
-        {
+        if repeated.values().any(|keys| keys.contains(&key)) {
             continue;
         }
 
@@ -257,12 +245,6 @@ fn rows(path: &str, prefix: &str, map: &Schema, pages: &Pages, described: &mut D
         let _ = writeln!(table, "| {} | | As in [`{first}`]({page}#{section}). |", keys.join(", "));
     }
     table
-}
-
-fn older_row(path: &str, schema: &Schema) -> String {
-    let (map, key) = path.rsplit_once('.').unwrap();
-    let (_, key) = schema.at(map).properties.0.iter().find(|(name, _)| name == key).unwrap();
-    row(path, key, false)
 }
 
 fn row(name: &str, schema: &Schema, is_required: bool) -> String {

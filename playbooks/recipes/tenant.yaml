@@ -1,5 +1,4 @@
 # The tenant and contact policy under which the recipes are tested. `rapport recipe add` leaves yours as they are.
-edition: 3
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 

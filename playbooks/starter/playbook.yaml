@@ -1,6 +1,5 @@
 # A small playbook to start from: three example offers and a cautious contact policy.
 # The console publishes it on an empty node, with your company's details.
-edition: 3
 tenant: {zone: UTC, currency: EUR, phone_tag: phone, email_tag: email}
 languages: {default: en, tag: language}
 

@@ -8,8 +8,8 @@ use serde_json::{Map, json};
 use std::time::Duration;
 
 const RECIPIENTS: usize = 260;
-/// Retries come early, so that the campaign meets them.
-const SETTINGS: &str = "to: t.address, timeout: 4s, retry_first: 8s";
+/// Retries come early, so that the campaign meets them, and the campaign does not wait for answers to the first message.
+const SETTINGS: &str = "to: t.address, timeout: 4s, retry_first: 8s, question_gap: 0s";
 /// `ESME_RSYSERR`
 const SYSTEM_ERROR: u32 = 8;
 

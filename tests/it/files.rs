@@ -128,7 +128,7 @@ fn every_row_of_an_opt_out_list_reaches_its_customer() {
     assert_eq!(post(&line.to_string())["applied"], 1);
     assert_eq!(
         (&desk.consent("K-1")["state"], &desk.consent("K-3")["at"]),
-        (&json!("withdrawn"), &json!("2026-03-02T10:30:00Z"))
+        (&json!("withdrawn"), &json!("2026-03-02T09:30:00Z"))
     );
 }
 
@@ -139,7 +139,7 @@ fn a_grant_without_an_offset_undoes_a_withdrawal_only_if_it_is_later_in_both_zon
         ("Europe/Berlin", [("09:30", false), ("10:30", false), ("11:30", true), ("10:30Z", true)]),
         ("America/New_York", [("04:30", false), ("09:30", false), ("10:30", true), ("09:30-01:00", true)]),
     ] {
-        let desk = ImportSetup::new(&PLAYBOOK.replace("Europe/Berlin", zone));
+        let desk = ImportSetup::new(&PLAYBOOK.replace("Europe/Berlin", &format!("{zone}, import_zone: UTC")));
         let mut table = "customer;state;at\n".to_owned();
         for (number, (time, _)) in grants.iter().enumerate() {
             desk.put_consent(&format!("before{number}"), "withdrawn", "2026-03-02T10:00:00Z");

@@ -390,7 +390,8 @@ fn a_message_whose_offer_is_removed_while_the_gateway_is_down_does_not_leave() {
     let text = std::fs::read_to_string(&other).unwrap().replace("id: more-data", "id: less-data");
     std::fs::write(&other, text).unwrap();
     let dir = other.parent().unwrap().to_str().unwrap();
-    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", node.server()]).assert_success();
+    rapport(&["playbook", "apply", dir, "--no-preflight", "--accept-breaks", "--server", node.server()])
+        .assert_success();
     gateway.start();
     let unsent = until("the message to be cancelled", || {
         let view = node.client().view("ann");

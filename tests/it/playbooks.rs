@@ -384,7 +384,7 @@ fn apply_loses_a_protection_only_with_accept_breaks() {
     let dir = tempfile::tempdir().unwrap();
     let apply = |list: &str, flags: &[&str]| {
         let text = format!(
-            "edition: 3\ntags: [{{id: phone, type: string}}]\nchannels: {{sms: {{kind: file, path: sms.ndjson, to: t.phone}}}}\n\
+            "tags: [{{id: phone, type: string}}]\nchannels: {{sms: {{kind: file, path: sms.ndjson, to: t.phone}}}}\n\
              blocklists: [{{id: {list}, kind: phone, channels: [sms]}}]\noffers: [{{id: news, kind: info, value: {{clv: 1}}}}]\n"
         );
         fs::write(dir.path().join("all.yaml"), text).unwrap();
@@ -400,25 +400,4 @@ fn apply_loses_a_protection_only_with_accept_breaks() {
     assert!(refused.stderr.contains("--accept-breaks"), "{refused:?}");
     let accepted = apply("register", &["--accept-breaks"]).assert_success();
     assert!(accepted.stderr.contains("loses a protection of blocklist dnd"), "{accepted:?}");
-}
-
-#[test]
-fn validate_lists_what_an_edition_would_change() {
-    let dir = tempfile::tempdir().unwrap();
-    let text = "tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]\n\
-                suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]\n";
-    let validate = |text: &str| {
-        fs::write(dir.path().join("all.yaml"), text).unwrap();
-        rapport(&["playbook", "validate", dir.path().to_str().unwrap(), "--edition", "2"])
-            .assert_success()
-            .stdout
-    };
-    assert!(validate(text).contains("all.yaml:3: an error in edition 2"));
-    assert!(validate(&text.replace("300", "3")).contains("edition 2 would change nothing"));
-
-    let has_hint =
-        || rapport(&["playbook", "validate", dir.path().to_str().unwrap()]).stderr.contains("hint:");
-    assert!(has_hint());
-    fs::write(dir.path().join("edition.yaml"), "edition: 3").unwrap();
-    assert!(!has_hint());
 }

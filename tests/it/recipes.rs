@@ -90,9 +90,8 @@ fn every_recipe_passes_alone_and_adding_it_again_changes_nothing() {
 }
 
 #[test]
-fn all_recipes_work_together_in_edition_1_under_another_kpi() {
+fn all_recipes_work_together_under_another_kpi() {
     let directory = Directory::with(MINIMAL);
-    directory.replace("tenant.yaml", "edition: 3\n", "");
     directory.replace("tenant.yaml", "active: clv", "active: revenue");
     // This offer would outrank those of the recipes, if their steps arbitrated.
     directory.replace("playbook.yaml", "clv: 1}", "revenue: 9000}, channels: [sms]");
@@ -161,7 +160,7 @@ offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 }
 
 #[test]
-fn a_playbook_of_edition_2_keeps_its_order_and_channel_and_is_warned_of_them() {
+fn a_playbook_keeps_its_order_and_channel_and_is_warned_of_them() {
     let directory = Directory::with(
         "tags: [{id: phone, type: string}, {id: contract, type: string}]
 channels:
@@ -172,7 +171,6 @@ orders: [{id: add-bundle, to: charging, done_when: taken, data: {bundle: c.offer
 offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 ",
     );
-    directory.replace("tenant.yaml", "edition: 3", "edition: 2");
     directory.replace("tenant.yaml", " && c.kind != 'retention'", "");
     directory.replace("tenant.yaml", "match: \"c.kind != 'retention'\", ", "");
 
@@ -214,12 +212,10 @@ fn the_budget_for_dropped_calls_holds() {
 }
 
 #[test]
-fn a_value_reads_the_fixed_price_from_edition_2_and_warns_in_edition_1() {
+fn a_value_reads_the_fixed_price() {
     let directory = Directory::with(MINIMAL);
     directory.add("bundle-expiry").assert_success();
     // Positive only with the price of 4.99.
     directory.replace("recipes/bundle-expiry.yaml", "clv: 5", "clv: \"min(c.price-4.98, 5 - c.price)\"");
     assert_passes_without_warnings(directory.path());
-    directory.replace("tenant.yaml", "edition: 3\n", "");
-    assert!(rapport(&["playbook", "validate", directory.path()]).stdout.contains("its value reads c.price"));
 }

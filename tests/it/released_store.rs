@@ -15,6 +15,7 @@ mod demo;
 pub mod open_work;
 mod resumed;
 mod clusters;
+mod first_edition;
 
 use crate::harness::node::free_port;
 use crate::harness::{Client, Gateway, Home, event, rapport, until};
@@ -141,9 +142,9 @@ fn check_queued_messages_are_sent(home: &Home, version: &Path) {
     fs::write(playbook.join(PLAYBOOK), text.replace("http://127.0.0.1:9/", &gateway.url(""))).unwrap();
     // Before the customers are woken whose messages wait.
     let node = home.with_settings(&[("RAPPORT_WAKES_PER_SECOND_MAX", "1")]).start();
-    let apply =
-        ["playbook", "apply", playbook.to_str().unwrap(), "--no-preflight", "--server", node.server()];
-    rapport(&apply).assert_success();
+    // The files are those of the release, so they take the current defaults.
+    let apply = ["playbook", "apply", playbook.to_str().unwrap(), "--no-preflight", "--accept-breaks"];
+    rapport(&[&apply[..], &["--server", node.server()]].concat()).assert_success();
     node.kill();
     let node = home.start();
     let client = node.client();
@@ -180,7 +181,15 @@ pub fn assert_playbook_ids_unchanged(client: &Client) {
     for activation in activations.as_array().expect("a list") {
         let id = activation["id"].as_str().expect("an id");
         let files = client.get(&format!("/v1/playbooks/{id}/files")).ok()["files"].take();
-        assert_eq!(client.json("POST", "/v1/playbooks", &json!({"files": files})).ok()["id"], id);
+        let uploaded = client.json("POST", "/v1/playbooks", &json!({"files": files})).ok()["id"].take();
+
+        if client.get(&format!("/v1/playbooks/{id}")).ok()["document"]["edition"] == 3 {
+            assert_eq!(uploaded, id);
+        } else {
+            let changes =
+                client.get(&format!("/v1/playbooks/{}/changes?from={id}", uploaded.as_str().unwrap()));
+            assert_eq!(changes.ok()["changed"], json!([]), "the converted files of {id}");
+        }
     }
 }
 

@@ -57,10 +57,8 @@ mod experiments;
 mod covariates;
 mod outcomes;
 mod stages;
-mod edition_changes;
 
 pub use crate::source::reuse::Previous;
-pub use edition_changes::edition_changes;
 pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
@@ -621,7 +619,6 @@ fn tenant_default() -> Tenant {
     Tenant {
         zone: jiff::tz::TimeZone::UTC,
         import_zone: None,
-        requires_consent_state: false,
         currency: "EUR".into(),
         zone_tag: None,
         bill_day_tag: None,

@@ -1,140 +1,125 @@
-//! Playbook editions. An edition may only change the defaults of keys, turn warnings into errors, and add names to rules.
+//! The keys whose defaults differ between the editions of stored playbooks. Files are always read in the current edition.
 //!
-//! Its defaults are written into the source when files are read. They therefore enter the playbook's id and its journeys' versions,
-//! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`; for names,
-//! `compile/contact_match.rs`.
+//! Defaults are written into the source when files are read, and so enter the playbook's id and its journeys' versions. A key that is
+//! absent from a canonical form has its old default.
 
 use crate::compile::orders::channels_for_orders;
-use crate::source::{Located, Source};
-use crate::text::{DiagnosticSink, FilePosition};
+use crate::source::journeys::Journey;
+use crate::source::{self, Located, Source};
+use crate::text::{self, DiagnosticSink, FilePosition};
 use playbook::base::case_folding::is_same_name;
-use playbook::base::version::ClusterVersion;
 use playbook::replies::REPLY_EVENT;
-use std::fmt::Display;
+use std::cell::RefCell;
+use std::sync::Arc;
 
-/// All editions, each with the cluster version that introduced it.
-const EDITIONS: &[(Edition, ClusterVersion)] = &[
-    (Edition::FIRST, ClusterVersion::V1),
-    (Edition::SECOND, ClusterVersion::V2),
-    (Edition::THIRD, ClusterVersion::V3),
-    #[cfg(feature = "test-util")]
-    (Edition::TEST, ClusterVersion::TEST),
-];
-
-/// The value of a playbook's key `edition`.
+/// The value of the key `edition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Edition(pub i64);
 
 impl Edition {
-    /// The edition of a playbook without the key.
+    /// The edition of a stored playbook without the key.
     pub const FIRST: Edition = Edition(1);
-    /// The edition of release 0.3.
-    pub const SECOND: Edition = Edition(2);
-    /// The edition of release 0.4.
-    pub const THIRD: Edition = Edition(3);
-    /// The newest edition of this release.
-    pub const LATEST: Edition = Edition::THIRD;
-    /// The edition of [`ClusterVersion::TEST`].
-    #[cfg(feature = "test-util")]
-    pub const TEST: Edition = Edition(Edition::LATEST.0 + 1);
-
-    /// The newest edition that a cluster of this version accepts.
-    pub fn newest_in(version: ClusterVersion) -> Edition {
-        let newest = EDITIONS.iter().rfind(|(_, since)| *since <= version);
-        newest.map_or(Edition::FIRST, |(edition, _)| *edition)
-    }
+    pub(crate) const SECOND: Edition = Edition(2);
+    /// The edition of all new playbooks.
+    pub const CURRENT: Edition = Edition(3);
 
     pub(crate) fn from_source(source: &Source) -> Edition {
         source.edition.as_ref().map_or(Edition::FIRST, |number| Edition(number.value))
     }
+
+    pub(crate) fn to_key(self) -> Option<Located<i64>> {
+        Some(Located { value: self.0, at: FilePosition::START })
+    }
 }
 
-/// An omitted key that received its edition's default.
-pub(crate) struct ResolvedDefault {
-    pub at: FilePosition,
-    pub description: String,
+/// One use of a key whose default has changed. Values are plain YAML scalars.
+#[derive(Debug)]
+pub struct Setting {
+    /// The keys from the top of a file. An item of a list is named by its id.
+    pub path: Vec<String>,
+    /// The default of earlier editions.
+    pub old: String,
+    /// The current default.
+    pub new: String,
+    /// The value that applies.
+    pub value: String,
 }
 
-/// Validates the key `edition`, and returns its canonical form.
-pub(crate) fn check(number: Located<i64>, findings: &mut DiagnosticSink) -> Option<Located<i64>> {
+/// Validates the key `edition` in a file.
+pub(crate) fn check(number: &Located<i64>, diagnostics: &mut DiagnosticSink) {
     let edition = Edition(number.value);
-    let Some((_, since)) =
-        EDITIONS.iter().find(|(candidate, since)| *candidate == edition && since.is_supported())
-    else {
-        let fix = format!("give a number from 1 to {}", Edition::LATEST.0);
-        findings.error(number.at, format!("there is no edition {}", edition.0), fix);
-        return None;
-    };
-    findings.require_version(number.at, &format!("edition {}", edition.0), *since);
-    (edition > Edition::FIRST).then_some(number)
+    if (Edition::FIRST..Edition::CURRENT).contains(&edition) {
+        let fix = "`rapport playbook pull DIR` writes the active playbook with its old defaults spelled out. To take the \
+                   current defaults instead, remove the key";
+        diagnostics.error(number.at, format!("edition {} is not read any more", edition.0), fix);
+    } else if edition != Edition::CURRENT {
+        diagnostics.error(number.at, format!("there is no edition {}", edition.0), "remove the key");
+    }
 }
 
-/// Sets the omitted keys whose default differs from that of edition 1. Call it again after adding items to a source.
-pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
-    let mut resolver = Resolver::default();
-    #[cfg(feature = "test-util")]
-    if Edition::from_source(source) >= Edition::TEST {
-        resolver.set_default(&mut source.family_max, 1, FilePosition::START, "family_max");
+/// Sets the omitted keys that have a new default in the source's edition. Call it again after adding offers.
+pub(crate) fn resolve_defaults(source: &mut Source) {
+    let edition = Edition::from_source(source);
+    Resolver::run(source, edition, OldDefaults::Omit);
+    if edition >= Edition::SECOND {
+        resolve_prices(source);
     }
-    if Edition::from_source(source) >= Edition::SECOND {
-        resolve_sales_defaults(source, &mut resolver);
-        resolve_regional_defaults(source, &mut resolver);
-        resolver.resolve_offer_steps(source);
-        resolver.resolve_prices(source);
-    }
-    if Edition::from_source(source) >= Edition::THIRD {
-        resolver.resolve_order_steps(source);
-        resolver.resolve_question_gaps(source);
-    }
-    resolver.resolved
 }
 
-/// The defaults that keep an order to what its customer agreed to.
-fn resolve_sales_defaults(source: &mut Source, resolver: &mut Resolver) {
-    for order in &mut source.orders {
-        for (name, key) in
-            [("recheck", &mut order.recheck), ("release_on_failure", &mut order.release_on_failure)]
-        {
-            resolver.set_default(key, true, order.id.at, format_args!("order {}: {name}", order.id.value));
-        }
-    }
-    for journey in &mut source.journeys {
-        let reply_waits: Vec<String> = journey
-            .path
-            .iter()
-            .filter_map(|step| {
-                let event = step.wait.as_ref()?.event.as_ref()?;
-                (event.value == REPLY_EVENT).then(|| step.id.value.clone())
-            })
-            .collect();
-        for step in &mut journey.path {
-            if let Some(message) = &mut step.message
-                && step.then.as_ref().is_some_and(|next| reply_waits.contains(&next.value))
-            {
-                let name = format!("journey {}, step {}: claims_replies", journey.id.value, step.id.value);
-                resolver.set_default(&mut message.claims_replies, true, step.id.at, name);
+/// Sets the omitted keys of a stored playbook to the defaults of its edition, so that it can be compared with new ones.
+pub fn write_old_defaults(source: &mut Source) {
+    Resolver::run(source, Edition::from_source(source), OldDefaults::Write);
+}
+
+/// All uses of these keys in a playbook.
+pub fn settings(source: &Source) -> Vec<Setting> {
+    Resolver::run(&mut source.clone(), Edition::from_source(source), OldDefaults::Omit).settings
+}
+
+/// The keys that the files of an earlier edition must gain to keep their meaning.
+pub fn omitted_old_defaults(files: &[(String, String)], edition: Edition) -> Vec<Setting> {
+    let mut source = read_without_defaults(files);
+    let Resolver { settings, written, .. } = Resolver::run(&mut source, edition, OldDefaults::Write);
+    settings.into_iter().filter(|setting| written.contains(&setting.path)).collect()
+}
+
+/// The canonical form that an earlier release stored for files of this edition.
+#[cfg(feature = "test-util")]
+pub fn stored_form(files: &[(String, String)], edition: Edition) -> Vec<u8> {
+    let mut source = read_without_defaults(files);
+    source.edition = edition.to_key().filter(|_| edition > Edition::FIRST);
+    resolve_defaults(&mut source);
+    source.sort();
+    playbook::base::msgpack::to_vec_named(&source)
+}
+
+fn read_without_defaults(files: &[(String, String)]) -> Source {
+    let sink = RefCell::new(DiagnosticSink::lenient());
+    let nodes = text::read_all(files, &mut sink.borrow_mut());
+    let mut source = source::read(&nodes, &sink);
+    source::catalogues::add_rows(&mut source, files, &sink);
+    source
+}
+
+/// Only a price plan gives `c.price` a value in a decision. For any other offer it defaults to the offer's own price.
+/// The offers of a catalogue get theirs when they are compiled, in every edition.
+fn resolve_prices(source: &mut Source) {
+    for offer in source.offers.iter_mut().filter(|offer| has_unresolved_price(offer)) {
+        let offer = Arc::make_mut(offer);
+        let Some(price) = offer.price.as_ref().map(|price| format!("{:?}", price.value)) else { continue };
+        for formula in offer.value.values_mut() {
+            if let Some(resolved) = replace_name(&formula.value, "c.price", &price) {
+                formula.value = resolved;
             }
         }
     }
 }
 
-/// Leaves a playbook alone where the defaults make no difference: without a zone, or without languages.
-fn resolve_regional_defaults(source: &mut Source, resolver: &mut Resolver) {
-    if let Some(tenant) = &mut source.tenant
-        && let Some(zone) = &tenant.zone
-    {
-        resolver.set_default(&mut tenant.import_zone, zone.value.clone(), zone.at, "tenant.import_zone");
-    }
-    let declared =
-        source.languages.iter().flat_map(|languages| languages.default.iter().chain(&languages.tag));
-    let variants =
-        source.offers.iter().filter_map(|offer| offer.extras.as_ref()).flat_map(|extras| &extras.variants);
-    let first_language_at =
-        declared.chain(variants.filter_map(|variant| variant.language.as_ref())).next().map(|text| text.at);
-    if let Some(at) = first_language_at {
-        let separators = &mut source.languages.get_or_insert_default().separators;
-        resolver.set_default(separators, "locale".to_owned(), at, "languages.separators");
-    }
+/// Whether the offer's value reads a `c.price` that, after the first edition, is its own price.
+pub fn has_unresolved_price(offer: &source::Offer) -> bool {
+    offer.catalogue().is_none()
+        && offer.price.is_some()
+        && offer.value.values().any(|formula| replace_name(&formula.value, "c.price", "").is_some())
 }
 
 /// Replaces a variable in a formula; `None` if the formula does not read it.
@@ -153,31 +138,95 @@ pub(crate) fn replace_name(formula: &str, name: &str, replacement: &str) -> Opti
     Some(formula.split_inclusive(is_separator).map(replace).collect()).filter(|replaced| replaced != formula)
 }
 
-#[derive(Default)]
-struct Resolver {
-    resolved: Vec<ResolvedDefault>,
+#[derive(Clone, Copy, PartialEq)]
+enum OldDefaults {
+    /// A stored journey would otherwise get another version.
+    Omit,
+    Write,
 }
 
+struct Resolver {
+    edition: Edition,
+    old_defaults: OldDefaults,
+    settings: Vec<Setting>,
+    /// The paths that got their old default.
+    written: Vec<Vec<String>>,
+}
+
+/// A key's old default, its new one, and the edition that introduced the new one.
+struct Change<T>(T, T, Edition);
+
 impl Resolver {
-    fn resolve_offer_steps(&mut self, source: &mut Source) {
-        for journey in &mut source.journeys {
-            for step in journey.path.iter_mut().filter(|step| step.offer.is_some() && step.send.is_some()) {
-                let label = format!("journey {}, step {}", journey.id.value, step.id.value);
-                self.set_default(&mut step.arbitrate, false, step.id.at, format!("{label}: arbitrate"));
-                if let Some(on_ignore) = &mut step.on_ignore {
-                    let name = format!("{label}: on_ignore.from");
-                    self.set_default(&mut on_ignore.from, "sent".to_owned(), step.id.at, name);
-                }
+    fn run(source: &mut Source, edition: Edition, old_defaults: OldDefaults) -> Resolver {
+        let mut resolver = Resolver { edition, old_defaults, settings: Vec::new(), written: Vec::new() };
+        resolver.resolve_orders(source);
+        source.journeys.iter_mut().for_each(|journey| resolver.resolve_steps(journey));
+        resolver.resolve_region(source);
+        resolver.resolve_question_gaps(source);
+        resolver
+    }
+
+    fn resolve_orders(&mut self, source: &mut Source) {
+        for order in &mut source.orders {
+            for (name, key) in
+                [("recheck", &mut order.recheck), ("release_on_failure", &mut order.release_on_failure)]
+            {
+                let path = ["orders", &order.id.value, name];
+                self.resolve(key, &path, order.id.at, Change(false, true, Edition::SECOND));
             }
         }
     }
 
-    fn resolve_order_steps(&mut self, source: &mut Source) {
-        for journey in &mut source.journeys {
-            for step in journey.path.iter_mut().filter(|step| step.order.is_some()) {
-                let name = format!("journey {}, step {}: wait_in_doubt", journey.id.value, step.id.value);
-                self.set_default(&mut step.wait_in_doubt, true, step.id.at, name);
+    fn resolve_steps(&mut self, journey: &mut Journey) {
+        let reply_waits = Vec::from_iter(journey.path.iter().filter_map(|step| {
+            let event = step.wait.as_ref()?.event.as_ref()?;
+            (event.value == REPLY_EVENT).then(|| step.id.value.clone())
+        }));
+
+        for step in &mut journey.path {
+            let at = step.id.at;
+            let step_path = ["journeys", &journey.id.value, "steps", &step.id.value];
+            let path = |keys: &[&'static str]| [&step_path, keys].concat();
+
+            if let Some(message) = &mut step.message
+                && step.then.as_ref().is_some_and(|next| reply_waits.contains(&next.value))
+            {
+                let change = Change(false, true, Edition::SECOND);
+                self.resolve(&mut message.claims_replies, &path(&["message", "claims_replies"]), at, change);
             }
+            if step.offer.is_some() && step.send.is_some() {
+                let change = Change(true, false, Edition::SECOND);
+                self.resolve(&mut step.arbitrate, &path(&["arbitrate"]), at, change);
+                if let Some(on_ignore) = &mut step.on_ignore {
+                    let change = Change("step".into(), "sent".into(), Edition::SECOND);
+                    self.resolve(&mut on_ignore.from, &path(&["on_ignore", "from"]), at, change);
+                }
+            }
+            if step.order.is_some() {
+                let change = Change(false, true, Edition::CURRENT);
+                self.resolve(&mut step.wait_in_doubt, &path(&["wait_in_doubt"]), at, change);
+            }
+        }
+    }
+
+    /// Leaves a playbook alone where the defaults make no difference: without a zone, or without languages.
+    fn resolve_region(&mut self, source: &mut Source) {
+        if let Some(tenant) = &mut source.tenant
+            && let Some(zone) = &tenant.zone
+        {
+            let change = Change("UTC".into(), zone.value.clone(), Edition::SECOND);
+            self.resolve(&mut tenant.import_zone, &["tenant", "import_zone"], zone.at, change);
+        }
+
+        let declared =
+            source.languages.iter().flat_map(|languages| languages.default.iter().chain(&languages.tag));
+        let extras = source.offers.iter().filter_map(|offer| offer.extras.as_ref());
+        let translated =
+            extras.flat_map(|extras| &extras.variants).filter_map(|variant| variant.language.as_ref());
+        if let Some(at) = declared.chain(translated).next().map(|text| text.at) {
+            let separators = &mut source.languages.get_or_insert_default().separators;
+            let change = Change("english".into(), "locale".into(), Edition::SECOND);
+            self.resolve(separators, &["languages", "separators"], at, change);
         }
     }
 
@@ -186,45 +235,33 @@ impl Resolver {
 
         for (name, channel) in &mut source.channels {
             if !is_same_name(&channel.kind.value, "inbound") && !order_channels.contains(name) {
-                let label = format!("channel {name}: question_gap");
-                self.set_default(&mut channel.question_gap, "30m".to_owned(), channel.kind.at, label);
-            }
-        }
-    }
-
-    /// Only a price plan gives `c.price` a value in a decision. For any other offer it defaults to the offer's own price.
-    /// The offers of a catalogue get theirs when they are compiled, in every edition.
-    fn resolve_prices(&mut self, source: &mut Source) {
-        for offer in source.offers.iter_mut().filter(|offer| offer.catalogue().is_none()) {
-            if !offer.value.values().any(|formula| formula.value.contains("c.price")) {
-                continue;
-            }
-
-            let offer = std::sync::Arc::make_mut(offer);
-            let Some(price) = offer.price.as_ref().map(|price| format!("{:?}", price.value)) else {
-                continue;
-            };
-            for formula in offer.value.values_mut() {
-                if let Some(resolved) = replace_name(&formula.value, "c.price", &price) {
-                    formula.value = resolved;
-                    let description = format!("offer {}: c.price defaults to {price}", offer.id.value);
-                    self.resolved.push(ResolvedDefault { at: formula.at, description });
-                }
+                let path = ["channels", name, "question_gap"];
+                let change = Change("0s".into(), "30m".into(), Edition::CURRENT);
+                self.resolve(&mut channel.question_gap, &path, channel.kind.at, change);
             }
         }
     }
 
     /// `at` is the position of the item that has the key.
-    fn set_default<T: Display>(
+    fn resolve<T: ToString + PartialEq>(
         &mut self,
         key: &mut Option<Located<T>>,
-        value: T,
+        path: &[&str],
         at: FilePosition,
-        name: impl Display,
+        Change(old, new, since): Change<T>,
     ) {
-        if key.is_none() {
-            self.resolved.push(ResolvedDefault { at, description: format!("{name} defaults to {value}") });
-            *key = Some(Located { value, at });
+        let path = Vec::from_iter(path.iter().copied().map(str::to_owned));
+        let is_old = self.edition < since && old != new;
+        let default = if is_old { &old } else { &new };
+        let value = key.as_ref().map_or(default, |given| &given.value).to_string();
+        self.settings.push(Setting { path: path.clone(), old: old.to_string(), new: new.to_string(), value });
+
+        if key.is_some() || self.edition < since && self.old_defaults == OldDefaults::Omit {
+            return;
         }
+        if is_old {
+            self.written.push(path);
+        }
+        *key = Some(Located { value: if is_old { old } else { new }, at });
     }
 }

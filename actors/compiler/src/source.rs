@@ -165,7 +165,7 @@ pub struct Source {
     pub audiences: Vec<Audience>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub layouts: Vec<Layout>,
-    /// `None` for edition 1, whose ids predate the key.
+    /// `None` in a stored playbook of edition 1, whose id predates the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<Located<i64>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,10 +4,8 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
-use compiler::compile::{
-    CompiledPlaybook, compile, compile_stored, edition_changes, from_canonical, proposal,
-};
-use compiler::edition::Edition;
+use compiler::compile::{CompiledPlaybook, compile, compile_stored, from_canonical, proposal};
+use compiler::edition::{Edition, stored_form};
 use compiler::source::{self, Source};
 use compiler::text::{DiagnosticSink, Node, NodeKind, read_all};
 use playbook::base::msgpack;
@@ -20,7 +18,7 @@ events: [{type: begin}]
 partners: [{id: beans, tags: [name]}]
 offers: [{id: base, kind: info, value: {clv: 1}}]
 ";
-const TEST_FEATURES: [&str; 11] = [
+const TEST_FEATURES: [&str; 10] = [
     "test_release: 1",
     "learning: {model: test_release}",
     "audiences: [{id: a, match: 'test_release()'}]",
@@ -32,16 +30,13 @@ const TEST_FEATURES: [&str; 11] = [
     "journeys: [{id: j, entry: {on: begin, when: 'test_release()'}, steps: [{id: s, exit: done}]}]",
     "channels: {sms: {kind: file, path: sms.ndjson}}\njourneys: [{id: j, entry: {on: begin}, steps: [{id: s, then: end, \
      message: {channel: sms, purpose: service, content: {text: '{{ t.name | test_release }}'}}}]}]",
-    "edition: 4",
 ];
-/// A warning in edition 1, and an error in edition 2.
-const UNREACHABLE_COUNT: &str = "suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]";
 
 #[test]
 fn the_language_follows_the_cluster_version_and_the_edition() {
     ClusterVersion::LATEST.activate();
     check_released_hashes();
-    check_warnings_become_errors();
+    check_editions();
     for feature in TEST_FEATURES.iter().filter(|feature| !feature.contains("title")) {
         assert!(!errors(feature).contains("cluster version"), "this release does not know {feature}");
     }
@@ -58,15 +53,14 @@ fn the_language_follows_the_cluster_version_and_the_edition() {
     }
     propose().unwrap();
     check_catalogue_offers_keep_their_version();
-    check_defaults();
     check_released_hashes();
 }
 
 /// The expected values are the output of release 0.2.0.
 fn check_released_hashes() {
     let text = include_str!("../../../tests/data/released/0.1.0/playbook.yaml");
-    let playbook =
-        compile(&[("playbook.yaml".into(), text.into())], &Dictionary::default()).unwrap().playbook;
+    let stored = stored_form(&[("playbook.yaml".into(), text.into())], Edition::FIRST);
+    let playbook = from_canonical(&stored, &Dictionary::default()).unwrap();
     assert_eq!(&*playbook.id, "82ea72da003f91d054a99c69e1a0754f6472aeefec31ff11adf5ddfe5bcc6985");
     let versions = Vec::from_iter(playbook.journeys.iter().map(|journey| &*journey.version));
     assert_eq!(versions, ["9d2b6dfda8c08c4a", "7ea84073b9d4ef18"]);
@@ -82,31 +76,20 @@ fn check_gated(feature: &str, since: ClusterVersion) {
     assert_eq!(stored.unknown_name_warnings, []);
 }
 
-fn check_warnings_become_errors() {
-    assert!(
-        valid(UNREACHABLE_COUNT).warnings.iter().any(|warning| warning.message.contains("never reached"))
-    );
-    let strict = format!("edition: 2\n{UNREACHABLE_COUNT}");
-    assert!(errors(&strict).contains("never reached"));
-    from_canonical(&canonical(&strict), &Dictionary::default()).unwrap();
-    let changes = edition_changes(&files(UNREACHABLE_COUNT), Edition::SECOND);
-    assert!(matches!(&changes[..], [Diagnostic { severity: Severity::Error, line: 1, .. }]), "{changes:?}");
-    assert_eq!(edition_changes(&files(""), Edition::SECOND), []);
-}
+fn check_editions() {
+    assert_eq!(valid("edition: 3").playbook.id, valid("").playbook.id);
+    for (key, expected) in [
+        ("edition: 1", "rapport playbook pull"),
+        ("edition: 2", "rapport playbook pull"),
+        ("edition: 4", "remove the key"),
+        ("edition:", "edition"),
+    ] {
+        assert!(errors(key).contains(expected), "{key}");
+    }
 
-fn check_defaults() {
-    let family_max = |text| valid(text).playbook.family_max;
-    assert_eq!(["", "edition: 3", "edition: 4", "edition: 4\nfamily_max: 2"].map(family_max), [3, 3, 1, 2]);
-    let id = |text| valid(text).playbook.id;
-    assert_eq!(id("edition: 1"), id(""));
-    assert_ne!(id("edition: 2"), id(""));
-    assert_eq!(id("edition: 4"), id("edition: 4\nfamily_max: 1"));
-    assert_eq!(from_canonical(&valid("edition: 4").canonical, &Dictionary::default()).unwrap().family_max, 1);
-    let changes = |text| {
-        Vec::from_iter(edition_changes(&files(text), Edition::TEST).into_iter().map(|change| change.message))
-    };
-    assert_eq!(changes(""), ["family_max defaults to 1"]);
-    assert!(changes("family_max: 3").is_empty() && changes("edition: 4").is_empty());
+    let unreachable_count = "suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]";
+    assert!(errors(unreachable_count).contains("never reached"));
+    from_canonical(&stored_form(&files(unreachable_count), Edition::FIRST), &Dictionary::default()).unwrap();
 }
 
 fn check_catalogue_offers_keep_their_version() {

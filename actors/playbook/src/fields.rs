@@ -34,7 +34,7 @@ pub const STORED_CONTACT_FIELDS: [&str; 10] =
 pub const ORIGIN_JOURNEY: &str = "@journey";
 /// Like [`ORIGIN_JOURNEY`], for `c.campaign`: the campaign run.
 pub const ORIGIN_CAMPAIGN: &str = "@campaign";
-/// The names and paths of the fields that read a contact's origin. Caps and quiet hours have them from edition 3.
+/// The names and paths of the fields that read a contact's origin. Caps and quiet hours have them.
 pub const ORIGIN_FIELDS: [(&str, &str); 2] = [("journey", ORIGIN_JOURNEY), ("campaign", ORIGIN_CAMPAIGN)];
 
 #[inline]

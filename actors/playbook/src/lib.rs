@@ -249,8 +249,6 @@ pub struct Tenant {
     pub zone: jiff::tz::TimeZone,
     /// The zone of imported times without an offset. `None`: UTC is assumed.
     pub import_zone: Option<jiff::tz::TimeZone>,
-    /// Whether a table of consents that looks like opt-ins is refused if it has no `state`, rather than applied with a warning.
-    pub requires_consent_state: bool,
     /// ISO 4217 code.
     pub currency: Name,
     /// The tag that holds a customer's own zone (an IANA name).

@@ -2,7 +2,7 @@
 
 use crate::catalogue::SeededRng;
 use crate::clearance::objections;
-use crate::fixture::{ExplainExactly, Subject, at, map, playbook_of, request, response};
+use crate::fixture::{ExplainExactly, Subject, at, map, playbook_of, request, response, stored_playbook};
 use crate::kernel::difference;
 use engine::decision::{Decision, DecisionEffects, DecisionEnv, Revision, decide};
 use engine::inputs::response::Response;
@@ -226,7 +226,7 @@ fn a_cap_on_a_journey_tells_its_offer_from_the_others_of_its_class() {
     ] {
         let cap =
             format!("id: few, match: \"{rule}\", limit: {limit}, window: {{rolling: 7d}}, counts: shown");
-        let mut ann = ann_under(&format!("edition: 3\ncaps: [{{{cap}}}]"));
+        let mut ann = ann_under(&format!("caps: [{{{cap}}}]"));
         ann.event("joined", &[]);
         // The context can't pass a request off as a journey's or a run's.
         let inbound = DecisionRequest {
@@ -249,8 +249,8 @@ fn a_cap_on_a_journey_tells_its_offer_from_the_others_of_its_class() {
 
 #[test]
 fn before_edition_3_a_cap_reads_the_campaign_from_the_context() {
-    let mut ann =
-        ann_under("caps: [{id: none, match: \"c.campaign == 'spring'\", limit: 0, window: {rolling: 7d}}]");
+    let cap = "caps: [{id: none, match: \"c.campaign == 'spring'\", limit: 0, window: {rolling: 7d}}]";
+    let mut ann = Subject::consenting(stored_playbook(&text_with(cap), 2));
     let context = map(&[("campaign", Value::Text("spring".into()))]);
 
     assert!(
@@ -264,21 +264,19 @@ fn before_edition_3_a_cap_reads_the_campaign_from_the_context() {
 #[test]
 fn before_edition_3_a_cap_on_a_journey_applies_to_the_messages_of_all() {
     for (edition, expected) in [(2, 0), (3, 1)] {
-        let text = format!(
-            "edition: {edition}
-tags: [{{id: age, type: int}}]
-events: [{{type: begin}}]
-channels: {{sms: {{kind: file, path: sms.jsonl}}}}
-offers: [{{id: pass, purpose: service, kind: info, title: Pass, value: {{clv: '1'}}}}]
-caps: [{{id: none, match: \"c.journey == 'survey'\", limit: 0, window: {{rolling: 7d}}}}]
+        let text = "
+tags: [{id: age, type: int}]
+events: [{type: begin}]
+channels: {sms: {kind: file, path: sms.jsonl}}
+offers: [{id: pass, purpose: service, kind: info, title: Pass, value: {clv: '1'}}]
+caps: [{id: none, match: \"c.journey == 'survey'\", limit: 0, window: {rolling: 7d}}]
 journeys:
-  - {{id: survey, purpose: service, entry: {{on: begin, when: 'false'}}, steps: [{{id: pause, wait: {{for: 1d}}, then: end}}]}}
+  - {id: survey, purpose: service, entry: {on: begin, when: 'false'}, steps: [{id: pause, wait: {for: 1d}, then: end}]}
   - id: receipt
     purpose: service
-    entry: {{on: begin}}
-    steps: [{{id: say, message: {{channel: sms, purpose: service, content: {{text: Thanks.}}}}, then: end}}]"
-        );
-        let mut ann = Subject::consenting(playbook_of(&text));
+    entry: {on: begin}
+    steps: [{id: say, message: {channel: sms, purpose: service, content: {text: Thanks.}}, then: end}]";
+        let mut ann = Subject::consenting(stored_playbook(text, edition));
         ann.event("begin", &[]);
         assert_eq!(ann.customer().contacts.iter().count(), expected, "edition {edition}");
     }

@@ -19,7 +19,8 @@ use playbook::base::value::Value;
 use std::sync::Arc;
 
 pub const CHANNELS: &str = "channels: {sms: {kind: webhook, url: \"http://gateway/sms\", timeout: 5s, retry_first: 30s, \
-     retry_most: 15m}, email: {kind: file, path: mail}, push: {kind: webhook, url: \"http://gateway/push\"}, \
+     retry_most: 15m, question_gap: 0s}, email: {kind: file, path: mail, question_gap: 0s}, \
+     push: {kind: webhook, url: \"http://gateway/push\", question_gap: 0s}, \
      app: {kind: inbound}, web: {kind: inbound}, desk: {kind: inbound}}\n\
      preferred_channel: {order: [push, sms]}\nholdouts: []\n\
      journeys:\n  \

@@ -1,6 +1,7 @@
 //! A playbook small enough to verify manually, and a test customer.
 
-use compiler::compile::compile;
+use compiler::compile::{compile, from_canonical};
+use compiler::edition::{Edition, stored_form};
 use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
 use engine::decision::reasons::explanation::Explanation;
@@ -48,6 +49,16 @@ pub fn playbook_with(changes: &[(&str, &str)]) -> Arc<Playbook> {
 /// A playbook of one file.
 pub fn playbook_of(text: &str) -> Arc<Playbook> {
     playbook_after(&Dictionary::default(), text)
+}
+
+/// A one-file playbook as a release with this edition has stored it.
+pub fn stored_playbook(text: &str, edition: i64) -> Arc<Playbook> {
+    stored_playbook_after(&Dictionary::default(), text, edition)
+}
+
+pub fn stored_playbook_after(dictionary: &Dictionary, text: &str, edition: i64) -> Arc<Playbook> {
+    let stored = stored_form(&[("playbook.yaml".to_owned(), text.to_owned())], Edition(edition));
+    Arc::new(from_canonical(&stored, dictionary).expect("a valid playbook"))
 }
 
 /// Compiles a one-file playbook, keeping the tag numbers of `dictionary`.

@@ -2,7 +2,7 @@
 //!
 //! Populate each new section here; the tests in `snapshots.rs` fail until then.
 
-use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, stored_playbook_after, request, response};
+use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, request, response, stored_playbook_after};
 use ::playbook::Playbook;
 use ::playbook::base::consent::ConsentState;
 use ::playbook::base::decision_request::{DecisionRequest, Delivery, Direction};

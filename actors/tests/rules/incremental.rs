@@ -1,6 +1,6 @@
 //! The incremental objective in decisions: whom it leaves alone, what it leaves untouched, and that logged probabilities are true.
 
-use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
+use crate::fixture::{ExplainExactly, Subject, playbook_of, request, stored_playbook};
 use engine::decision::Decision;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::turn::Command;
@@ -27,8 +27,11 @@ offers:
 const INCREMENTAL: &str = "learning: {objective: incremental}";
 
 fn world(more: &str, explore: f64) -> PlaybookState {
-    let text = format!("{PLAYBOOK}{more}\nexplore: {{start: {explore}, steady: {explore}, ramp: 1d}}");
-    PlaybookState::new(playbook_of(&text), Timestamp::MIN)
+    PlaybookState::new(playbook_of(&text_of(more, explore)), Timestamp::MIN)
+}
+
+fn text_of(more: &str, explore: f64) -> String {
+    format!("{PLAYBOOK}{more}\nexplore: {{start: {explore}, steady: {explore}, ramp: 1d}}")
 }
 
 /// With a model learned from trials without noise. `trial` gives the offer's place, the tags and the effect of each.
@@ -204,7 +207,7 @@ fn the_central_policy_is_rewarded_with_the_net_worth() {
 /// The file has six customers' chains of two decisions as an earlier release stored them, each after its length.
 #[test]
 fn decisions_from_before_withholding_per_offer_replay_by_their_own_rules() {
-    let active = world(INCREMENTAL, 1.0);
+    let active = PlaybookState::new(stored_playbook(&text_of(INCREMENTAL, 1.0), 1), Timestamp::MIN);
     let mut changed = 0;
     let mut rest = &include_bytes!("decisions-revision-0.bin")[..];
     for n in 0..6 {

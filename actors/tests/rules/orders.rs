@@ -28,7 +28,7 @@ tags: [{id: phone, type: string}, {id: age, type: int}, {id: told, type: string}
 events: [{type: begin, data: {ticket: string}}]
 channels: {app: {kind: inbound}, crm: {kind: webhook, url: \"http://crm/\", timeout: 5s, retry_first: 30s, retry_most: 15m, give_up_after: 2h}}
 orders:
-  - {id: pass, to: crm, data: {phone: t.phone, age: t.age, offer: c.offer, price: c.price, channel: c.channel, days: \"7\"}}
+  - {id: pass, to: crm, recheck: false, data: {phone: t.phone, age: t.age, offer: c.offer, price: c.price, channel: c.channel, days: \"7\"}}
   - {id: stop, to: crm, data: {ticket: data.ticket}, report_within: 2d}
   - {id: note, to: crm, done_when: taken}
 offers:
@@ -38,7 +38,7 @@ journeys:
     purpose: service
     entry: {on: begin, reentry: per key, key: data.ticket}
     steps:
-      - {id: stop, order: stop, then: done, else: failed}
+      - {id: stop, order: stop, wait_in_doubt: false, then: done, else: failed}
       - {id: done, set_tag: {told: done}, then: end}
       - {id: failed, set_tag: {told: failed}, then: end}
 ";

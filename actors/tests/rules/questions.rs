@@ -277,19 +277,10 @@ fn invalid_answers_and_gaps_are_refused() {
 }
 
 #[test]
-fn the_gap_defaults_to_half_an_hour_from_edition_3() {
-    for (edition, key, minutes) in
-        [(2, "", 0), (2, "question_gap: 5m,", 5), (3, "", 30), (3, "question_gap: 0s,", 0)]
-    {
-        let text = format!(
-            "edition: {edition}{}",
-            PLAYBOOK.replace("kind: webhook,", &format!("kind: webhook, {key}"))
-        );
-        assert_eq!(
-            playbook_of(&text).channels["sms"].question_gap_ms,
-            minutes * MINUTE_MS,
-            "{edition} {key}"
-        );
+fn the_gap_defaults_to_half_an_hour() {
+    for (key, minutes) in [("", 30), ("question_gap: 5m,", 5), ("question_gap: 0s,", 0)] {
+        let playbook = playbook_of(&PLAYBOOK.replace("kind: webhook,", &format!("kind: webhook, {key}")));
+        assert_eq!(playbook.channels["sms"].question_gap_ms, minutes * MINUTE_MS, "{key}");
     }
 }
 

@@ -188,6 +188,7 @@ fn recurring_bill_shock_gets_a_plan_or_after_rejection_a_top_up() {
     let mut ann = with_three_months_of(5200);
     assert_eq!(ann.receives(), pairs(&[("bill-shock", "sms"), ("shock-next-size", "sms")]));
     ann.respond_to("shock-next-size", ResponseKind::Rejected);
+    ann.advance_time(HOUR_MS);
     assert_eq!(ann.receives(), pairs(&[("shock-top-up", "sms")]));
     ann.respond_to("shock-top-up", ResponseKind::Rejected);
     assert_eq!(positions(&ann.who), []);

@@ -1,6 +1,6 @@
 //! Filters, conditions, languages and layouts in texts, and how large contents are stored.
 
-use crate::fixture::{Subject, playbook_of, request};
+use crate::fixture::{Subject, playbook_of, request, stored_playbook};
 use compiler::compile::{compile, compile_stored};
 use engine::effects::logged_decision::LoggedDecision;
 use engine::rendering::large_content::expand;
@@ -30,7 +30,10 @@ fn text(template: &str) -> String {
 }
 
 fn customer(source: &str, tags: &[(&str, &str)]) -> Subject {
-    let mut subject = Subject::consenting(playbook_of(source));
+    with_tags(Subject::consenting(playbook_of(source)), tags)
+}
+
+fn with_tags(mut subject: Subject, tags: &[(&str, &str)]) -> Subject {
     for (tag, value) in tags {
         subject.tag(tag, value.parse().map_or_else(|_| Value::Text((*value).to_owned()), Value::Number));
     }
@@ -149,10 +152,6 @@ fn liquid_blocks_and_operators_are_rendered() {
             "{% if t.language == blank and t.name != blank and t.gb != blank and t.end == nil %}a{% endif %}",
             "a",
         ),
-        (
-            "{% if t.gb > 1 %}a{% endif %}{% unless user.vip %}b{% endunless %}",
-            "a{% unless user.vip %}b{% endunless %}",
-        ),
     ] {
         let ann = customer(&source(&text(template), ""), &[("name", "this and that"), ("gb", "2.5")]);
         assert_eq!(sent(ann, "text"), expected, "{template}");
@@ -165,15 +164,18 @@ fn liquid_blocks_and_operators_are_rendered() {
 }
 
 #[test]
-fn numbers_are_plain_in_links_and_local_in_edition_2() {
+fn numbers_are_plain_in_links_and_local_elsewhere() {
     let content = text(
         "N MB, https://a.example/?account=N a.example/N *123*N# {{ t.gb | digits }} {{ price | digits }}"
             .replace('N', "{{ t.gb }}")
             .as_str(),
     );
     let source = source(&content, &format!(", variants: [{{language: de, content: {{email: {content}}}}}]"));
-    for (edition, language, volume) in [(1, "de", "1,500"), (2, "de", "1.500"), (2, "fr", "1,500")] {
-        let ann = customer(&format!("{source}edition: {edition}"), &[("language", language), ("gb", "1500")]);
+    for (key, language, volume) in
+        [("separators: english, ", "de", "1,500"), ("", "de", "1.500"), ("", "fr", "1,500")]
+    {
+        let source = source.replace("languages: {", &format!("languages: {{{key}"));
+        let ann = customer(&source, &[("language", language), ("gb", "1500")]);
         assert_eq!(
             sent(ann, "text"),
             format!("{volume} MB, https://a.example/?account=1500 a.example/1500 *123*1500# 1500 1234.50")
@@ -252,7 +254,7 @@ fn a_text_of_revision_1_replays_unchanged() {
 }
 
 #[test]
-fn edition_2_refuses_tags_that_would_be_sent_as_source() {
+fn tags_that_would_be_sent_as_source_are_refused_unless_stored() {
     for template in [
         "{% assign a = 1 %}",
         "{% unless c.channel == 'emial' %}a{% endunless %}",
@@ -260,11 +262,9 @@ fn edition_2_refuses_tags_that_would_be_sent_as_source() {
         "{% comment %}a",
         "{% if t.gb }",
     ] {
-        let is_valid = |edition: u8| {
-            let source = format!("{}edition: {edition}", source(&text(template), ""));
-            compile(&[("p.yaml".to_owned(), source)], &Dictionary::default()).is_ok()
-        };
-        assert_eq!([1, 2].map(is_valid), [true, false], "{template}");
+        let source = source(&text(template), "");
+        stored_playbook(&source, 1);
+        assert!(compile(&[("p.yaml".to_owned(), source)], &Dictionary::default()).is_err(), "{template}");
     }
 }
 
@@ -280,12 +280,13 @@ fn unless_on_a_restricted_tag_stays_literal_in_edition_1() {
         (&by_partner, by_partner.replace("[name]", "[gb]")),
     ] {
         for volume in ["0.5", "2.5"] {
-            assert_eq!(sent(customer(restricted, &[("gb", volume)]), "text"), template);
+            let ann = with_tags(Subject::consenting(stored_playbook(restricted, 1)), &[("gb", volume)]);
+            assert_eq!(sent(ann, "text"), template);
         }
         assert_eq!(sent(customer(&permitted, &[("gb", "2.5")]), "text"), "a");
         let files = |text: String| [("p.yaml".to_owned(), text)];
         assert!(compile_stored(&files(restricted.to_owned()), &Dictionary::default()).is_ok());
-        for refused in [format!("{restricted}edition: 2"), restricted.replace("unless", "if")] {
+        for refused in [restricted.clone(), restricted.replace("unless", "if")] {
             assert!(compile(&files(refused), &Dictionary::default()).is_err());
         }
     }

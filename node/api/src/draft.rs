@@ -33,7 +33,7 @@ pub struct PublishQuery {
     pub at: Option<String>,
     /// The draft's `version` that the publisher has reviewed. The call is refused if the draft has changed since.
     pub version: Option<String>,
-    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_breaks: bool,
 }

@@ -32,7 +32,7 @@ pub struct PlaybookUpload {
     #[schemars(length(min = 1, max = 256))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
-    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_breaks: bool,
 }
@@ -113,7 +113,7 @@ pub struct UploadQuery {
     /// Also activate a bare playbook object.
     #[serde(default)]
     pub activate: bool,
-    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_breaks: bool,
 }
@@ -160,7 +160,7 @@ pub struct PlaybookAnswer {
 pub struct ActivateQuery {
     /// RFC 3339, or without an offset as local time in the playbook's zone; default: now.
     pub at: Option<String>,
-    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default)]
     pub accept_breaks: bool,
 }

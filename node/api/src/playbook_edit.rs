@@ -31,7 +31,7 @@ pub struct PlaybookEdit {
     /// Activate the new version as well.
     #[serde(default)]
     pub activate: bool,
-    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_breaks: bool,
 }

@@ -103,14 +103,14 @@ pub const LARGE_PRICE_CHANGE: &str = "large_price_change";
 /// A problem that a version causes for an item of the playbook, a campaign or a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
-    /// `campaign`, or the singular of a section, such as `tag`, `journey` or `blocklist`.
+    /// `campaign`, `setting`, or the singular of a section, such as `tag`, `journey` or `blocklist`.
     pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
-    /// `large_price_change`, `new_phase` or `disturbs_model`.
+    /// `large_price_change`, `new_phase`, `disturbs_model` or `changed_default`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

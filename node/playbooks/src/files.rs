@@ -5,6 +5,7 @@ pub mod yaml_edit;
 pub(crate) mod shortened_file;
 pub(crate) mod merge;
 pub mod edits;
+pub(crate) mod edition;
 pub mod product_tables;
 pub(crate) mod difference;
 pub mod patch;

@@ -188,6 +188,7 @@ pub struct AcceptedPlaybook {
     pub canonical: Arc<[u8]>,
     pub warnings: Vec<Diagnostic>,
     pub source: Arc<Source>,
+    pub files: Arc<PlaybookFiles>,
 }
 
 /// The playbooks of a node.
@@ -347,14 +348,20 @@ impl Playbooks {
         })
     }
 
-    /// Applies `transform` to the source of a stored playbook. Runs on the blocking pool, since a large catalogue takes seconds.
+    /// Applies `transform` to the source of a stored playbook, with its defaults written out. Runs on the blocking pool, since a large
+    /// catalogue takes seconds.
     pub async fn with_source<T: Send + 'static>(
         &self,
         id: &str,
         transform: impl FnOnce(Source) -> T + Send + 'static,
     ) -> Result<T, PlaybookError> {
         let row = self.load_row(id).await?;
-        let result = run_blocking(move || Source::from_canonical(&row.body).map(transform)).await?;
+        let with_defaults = |mut source| {
+            compiler::edition::write_old_defaults(&mut source);
+            source
+        };
+        let result =
+            run_blocking(move || Source::from_canonical(&row.body).map(with_defaults).map(transform)).await?;
         result.map_err(|error| PlaybookError::Unreadable(error.to_string()))
     }
 

@@ -18,7 +18,6 @@ use crate::files::edits::{apply_all, find_item};
 use crate::files::yaml_edit::{YamlFile, json_equals};
 use crate::{PlaybookFiles, list_diagnostics};
 use compiler::compile::compile;
-use compiler::edition::Edition;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_api::value::plain_text;
 use playbook::base::nearest::suggest;
@@ -228,9 +227,6 @@ impl Recipe {
         let mut declarations = shared::used_by(&document);
         choices.rename(&mut document);
         choices.rename(&mut declarations);
-        let edition = edition(files);
-        write_edition_defaults(&mut document, edition);
-        write_edition_defaults(&mut declarations, edition);
         use_active_kpi(&mut document, files);
 
         let find_warnings = |files: &PlaybookFiles| warnings::find(&document, &declarations, files, choices);
@@ -346,31 +342,6 @@ fn apply_declarations(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<Playbo
 
 fn apply_edits(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, RecipeError> {
     apply_all(files, edits).map_err(|problem| RecipeError::Conflict(problem.to_document().detail))
-}
-
-fn edition(files: &PlaybookFiles) -> Edition {
-    let mut candidates = files.iter().filter(|(_, text)| text.contains("edition"));
-    candidates.find_map(|(_, text)| parse(text)["edition"].as_i64()).map_or(Edition::FIRST, Edition)
-}
-
-/// Sets the keys whose later defaults the recipes rely on, so that they behave alike in a playbook of this edition.
-fn write_edition_defaults(document: &mut Json, edition: Edition) {
-    if edition < Edition::SECOND {
-        for order in elements_mut(document, "orders") {
-            order["recheck"] = true.into();
-            order["release_on_failure"] = true.into();
-        }
-    }
-
-    for step in elements_mut(document, "journeys").flat_map(|journey| elements_mut(journey, "steps")) {
-        if edition < Edition::SECOND && step.get("send").is_some() {
-            step["arbitrate"] = false.into();
-            step["on_ignore"]["from"] = "sent".into();
-        }
-        if edition < Edition::THIRD && step.get("order").is_some() {
-            step["wait_in_doubt"] = true.into();
-        }
-    }
 }
 
 /// An offer without a value in the active KPI would never be made.

@@ -33,7 +33,7 @@ use std::io::{self, Read};
 pub const UTC_NOTE: &str =
     "UTC is assumed for times without an offset (`zone` in a mapping names another zone)";
 
-/// The warning or error for [`Table::lacks_consent_state`].
+/// The error for [`Table::lacks_consent_state`].
 pub const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no column `state`, which makes every row an \
     opt-out. Add that column with granted or withdrawn, or put `constants: {state: granted}` into a mapping";
 
@@ -539,9 +539,6 @@ impl fmt::Display for Table {
         }
         if let Some(warning) = &self.consent_warning {
             write!(f, "; warning: {warning}")?;
-        }
-        if self.lacks_consent_state() {
-            write!(f, "; warning: {NO_STATE}")?;
         }
         if let Some(line) = self.undated_opt_out {
             write!(f, "; opt-outs whose time can't be read, as in line {line}, count from the import")?;

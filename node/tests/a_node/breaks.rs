@@ -1,4 +1,4 @@
-//! Edits that would lose a protection are named, and edition 3 activates them only once that is accepted.
+//! Edits that would lose a protection are named, and are activated only once that is accepted.
 
 mod generated;
 
@@ -11,7 +11,6 @@ use std::time::Duration;
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const PHONE: &str = "+491705550100";
 const PLAYBOOK: &str = r#"
-edition: 3
 tenant: {zone: Europe/Berlin}
 tags: [{id: phone, type: string}, {id: due_on, type: time}, {id: in_debt, type: bool}]
 events: [{type: overdue}, {type: payment}, {type: spare_event}]
@@ -189,20 +188,14 @@ fn only_used_ids_break_and_only_protections_need_acceptance() {
 }
 
 #[test]
-fn rollbacks_and_earlier_editions_are_never_refused() {
+fn rollbacks_are_never_refused() {
     let operator = Operator::start();
     let first = operator.client.get("/v1/playbooks").ok()["active"].as_str().unwrap().to_owned();
     let renamed = PLAYBOOK.replace("id: dnd", "id: register");
     operator.publish(&renamed, &json!({})).ok();
-    for list in ["register", "dnd"] {
-        operator.client.json("POST", &format!("/v1/blocklists/{list}"), &json!({"add": [PHONE]})).ok();
-        let response = if list == "register" {
-            operator.client.json("POST", &format!("/v1/playbooks/{first}/activate"), &json!({}))
-        } else {
-            operator.publish(&renamed.replace("edition: 3", "edition: 2"), &json!({}))
-        };
-        assert_eq!(summary(&response.ok()["breaks"]), format!("blocklist {list} values_hidden lost"));
-    }
+    operator.client.json("POST", "/v1/blocklists/register", &json!({"add": [PHONE]})).ok();
+    let response = operator.client.json("POST", &format!("/v1/playbooks/{first}/activate"), &json!({}));
+    assert_eq!(summary(&response.ok()["breaks"]), "blocklist register values_hidden lost");
     operator.stop();
 }
 

@@ -7,7 +7,6 @@ use node::harness::test_options;
 use tests::harness::wait_until;
 
 const PLAYBOOK: &str = "
-edition: 3
 explore: {start: 0, steady: 0, ramp: 1d}
 tags: [{id: age, type: int}]
 events: [{type: paid}]

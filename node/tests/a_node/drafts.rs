@@ -354,25 +354,3 @@ fn a_playbook_with_megabytes_of_files_is_editable() {
     assert_eq!(admin.offer("data-m")["title"], "Middle");
     node.stop().unwrap();
 }
-
-#[test]
-fn edits_and_drafts_keep_the_edition() {
-    let dir = tempfile::tempdir().unwrap();
-    let (node, client) = crate::start_with(dir.path(), &format!("edition: 2{PLAYBOOK}"));
-    let edits = |action: &str, count: u32| {
-        let entries = json!([{"on": "rejected", "count": count, "scope": "offer", "then": "1d"}]);
-        let item = json!({"id": "suppress", "entries": entries});
-        json!({"edits": [{"section": "suppress", "id": "suppress", "action": action, "item": item}]})
-    };
-    let refused = client.json("POST", "/v1/drafts/spring/edits", &edits("create", 300));
-    assert_eq!(refused.json()["code"], "invalid_playbook", "{}", refused.json());
-    assert_eq!(client.json("POST", "/v1/drafts/spring/edits", &edits("create", 3)).status, 200);
-    assert_eq!(client.send("POST", "/v1/drafts/spring/publish", &[], b"").status, 200);
-    let mut direct = edits("replace", 4);
-    direct["activate"] = true.into();
-    assert_eq!(client.json("POST", "/v1/playbooks/edits", &direct).status, 200);
-    let document = client.get("/v1/playbooks/active").json()["document"].take();
-    assert_eq!(document["suppress"][0]["count"], 4);
-    assert_eq!(document["edition"], 2);
-    node.stop().unwrap();
-}

@@ -7,7 +7,6 @@ use node::harness::test_options;
 use tests::harness::until;
 
 const WITHOUT_PASS: &str = "
-edition: 3
 tags: [{id: age, type: int}]
 channels: {app: {kind: inbound}, push: {kind: file, path: sent.ndjson}, crm: {kind: file, path: orders.ndjson}}
 offers:

@@ -25,7 +25,7 @@ fn ranking_test() -> Json {
 fn playbook(experiments: &[Json]) -> String {
     let offer = |id| json!({"id": id, "purpose": "service", "value": {"clv": 9}, "content": {"app": {"title": "Old"}, "sms": {"text": "Old"}}});
     format!(
-        "edition: 3
+        "
 tags: [{{id: age, type: int}}]
 events: [{{type: bought}}]
 outcomes: [{{id: purchase, on: bought}}]

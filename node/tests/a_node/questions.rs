@@ -4,7 +4,6 @@ use super::client::RawClient;
 use serde_json::{Value as Json, json};
 
 const PLAYBOOK: &str = "
-edition: 3
 tags: [{id: age, type: int}]
 offers: [{id: plain, value: {clv: 1}}]
 events: [{type: closed}]

@@ -15,7 +15,6 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// `c-0` to `c-19`, of whom some are in the control group.
 const CUSTOMER_COUNT: usize = 20;
 const TENANT: &str = "
-edition: 3
 kpi: {active: clv}
 offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 # The shared event for locations needs a fence.

@@ -8,7 +8,6 @@ use node::harness::test_options;
 use tests::harness::{until, wait_until};
 
 const PLAYBOOK: &str = "
-edition: 3
 tags: [{id: age, type: int}]
 events: [{type: topup}]
 explore: {start: 0, steady: 0, ramp: 1d}

@@ -13,7 +13,6 @@ use crate::error::Failure;
 use crate::output::{OutputFormat, Show, Table, print, print_json, print_status, show_or};
 use clap::Subcommand;
 use compiler::compile::{self, CompiledPlaybook};
-use compiler::edition::Edition;
 use diff::Changes;
 use files::Files;
 use node_api::causes::by_cause;
@@ -36,9 +35,6 @@ pub enum PlaybookCommand {
     Validate {
         /// Directory of YAML or JSON files
         dir: PathBuf,
-        /// Also list what this edition would change in the playbook
-        #[arg(long, value_parser = clap::value_parser!(i64).range(1..=Edition::LATEST.0))]
-        edition: Option<i64>,
         /// Print one JSON document instead of lines
         #[arg(long)]
         json: bool,
@@ -75,7 +71,7 @@ pub enum PlaybookCommand {
         /// The id (or id prefix) of the playbook that your change is based on; fails if another one is active
         #[arg(long, value_name = "ID")]
         began_from: Option<String>,
-        /// Activate it even if customers lose a protection, such as a renamed blocklist; edition 3 refuses that otherwise
+        /// Activate it even if customers lose a protection, such as a renamed blocklist
         #[arg(long)]
         accept_breaks: bool,
         /// Skip the preflight on stored customers
@@ -128,9 +124,7 @@ const QUICK_PREFLIGHT_CUSTOMERS_MAX: u64 = 10_000;
 
 pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
-        PlaybookCommand::Validate { dir, edition, json } => {
-            validate(&dir, edition.map(Edition), OutputFormat::from_json_flag(json))
-        }
+        PlaybookCommand::Validate { dir, json } => validate(&dir, OutputFormat::from_json_flag(json)),
         PlaybookCommand::Test(args) => test::run(&args),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
@@ -179,17 +173,10 @@ fn open(call: &CallArgs) -> (Client, OutputFormat) {
 }
 
 /// Prints all diagnostics to stdout and a summary to stderr. Fails if any diagnostic is an error.
-fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Result<(), Failure> {
+fn validate(dir: &Path, format: OutputFormat) -> Result<(), Failure> {
     let Directory { files, ignored, .. } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
         Ok(mut compiled) => {
-            if compiled.source.edition.is_none() && edition.is_none() && format == OutputFormat::Text {
-                let latest = Edition::LATEST.0;
-                print_status(&format_args!(
-                    "hint: this playbook has the defaults of edition 1; `--edition {latest}` lists what `edition: {latest}` would change"
-                ));
-            }
-
             let mut findings = node_tables::source::check_mappings(&compiled.playbook, &files);
             findings.extend(node_tables::source::check_consent_guesses(&compiled.playbook, None, &files));
             findings.append(&mut compiled.warnings);
@@ -198,19 +185,12 @@ fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Resul
         }
         Err(diagnostics) => (None, diagnostics),
     };
-    let changes =
-        edition.filter(|_| playbook.is_some()).map(|edition| compile::edition_changes(&files, edition));
     match format {
         OutputFormat::Json => print_json(&json!({
             "valid": playbook.is_some(), "id": playbook.as_ref().map(|playbook| playbook.id.as_ref()), "findings": diagnostics,
-            "ignored": ignored, "edition_changes": changes,
+            "ignored": ignored,
         })),
-        OutputFormat::Text => {
-            print_compiled(&diagnostics);
-            if let Some((edition, changes)) = edition.zip(changes) {
-                print_edition_changes(edition, &changes);
-            }
-        }
+        OutputFormat::Text => print_compiled(&diagnostics),
     }
     match playbook {
         Some(playbook) => {
@@ -248,19 +228,6 @@ fn format_diagnostics(diagnostics: &[MistakeAnswer]) -> impl Iterator<Item = Str
             format!("{file}:{line}: {prefix}{what}; {fix}{}", others.show())
         },
     )
-}
-
-fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
-    if changes.is_empty() {
-        print(&format_args!("edition {number} would change nothing"));
-    }
-    for Diagnostic { severity, file, line, message, fix, .. } in changes {
-        let effect = match severity {
-            Severity::Error => "an error",
-            Severity::Warning => "a new default",
-        };
-        print(&format_args!("{file}:{line}: {effect} in edition {number}: {message}; {fix}"));
-    }
 }
 
 fn with_warnings(diagnostics: &[Diagnostic]) -> String {

@@ -118,6 +118,8 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     let [old_client, new_client] = [leader, (leader + 1) % 3].map(|ix| drill.fleet.node(ix).client());
     features::assert_released_features_work(old_client, new_client, "old-returner");
     features::assert_released_features_work(new_client, old_client, "new-returner");
+    // An old node compiles the files that a new one has stored without `edition`.
+    assert_playbook_ids_unchanged(old_client);
     // Through an old node, which publishes a journey and replaces it after a new node has started.
     let work = drill.begin_work(leader, "old");
     drill.kill(leader, &new);

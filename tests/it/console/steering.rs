@@ -6,7 +6,6 @@ use crate::harness::{Client, until};
 use serde_json::{Value as Json, json};
 
 const PLAYBOOK: &str = r#"
-edition: 3
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}

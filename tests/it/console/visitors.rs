@@ -113,27 +113,6 @@ fn menu(page: &Reply) -> Vec<String> {
 }
 
 #[test]
-fn old_addresses_lead_to_pages() {
-    let sample = Sample::start();
-    let active = sample.client.get("/v1/playbooks/active").ok();
-    let first = |list: &str| active["document"][list][0]["id"].as_str().expect("an id").to_owned();
-    let version = active["id"].as_str().expect("an id");
-    let offer = first("offers");
-    let journey = first("journeys");
-    let paths = format!(
-        "tonight tonight/messages events?refused=true audience playbook playbook/offers playbook/offers/{offer} \
-         playbook/edit/offers/{offer} playbook/journeys/{journey} playbook/edit/journeys/{journey} playbook/edit/caps/{} \
-         playbook/versions/{version} results results/learned results/offer/{offer} results/journey/{journey}",
-        first("caps")
-    );
-    for path in paths.split(' ') {
-        let mut page = sample.client.get(&format!("/console/{path}"));
-        for _ in 0..2 {
-            if (300..400).contains(&page.status) {
-                page = sample.client.get(page.header("location"));
-            }
-        }
-        assert_eq!(page.status, 200, "{path}: {page}");
-    }
-    assert_eq!(sample.client.get("/").header("location"), "/console");
+fn the_root_leads_to_the_console() {
+    assert_eq!(Sample::start().client.get("/").header("location"), "/console");
 }

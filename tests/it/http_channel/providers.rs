@@ -41,6 +41,8 @@ impl Site {
             response_with(200, &accepted.to_string().replace("ID", &id))
         });
         let recipe = code_block(MANUAL, heading, "yaml").replace(origin, &provider.url);
+        // The tests send a second message without waiting for an answer to the first.
+        let recipe = recipe.replacen("    kind: http\n", "    kind: http\n    question_gap: 0s\n", 1);
         Site::with_recipe(provider, channel, &recipe, sections)
     }
 

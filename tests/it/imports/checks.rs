@@ -95,7 +95,7 @@ fn drift_stops_a_wrong_file_and_passes_ordinary_ones() {
 }
 
 #[test]
-fn opt_ins_without_a_state_are_reported_and_can_be_repaired() {
+fn opt_ins_without_a_state_are_refused_and_a_wrong_opt_out_can_be_repaired() {
     const NO_STATE: &str = "customer,basis,at\nann,consent,2026-02-01T08:00:00Z\n";
     let home = Home::new();
     let node = home.start();
@@ -106,11 +106,8 @@ fn opt_ins_without_a_state_are_reported_and_can_be_repaired() {
     let post = |text: &str| {
         client.send("POST", "/v1/imports/consents", &[("content-type", "text/csv")], text.as_bytes())
     };
-    let output = load(NO_STATE).assert_success();
-    assert!(
-        output.stderr.contains("no column `state`") && output.stderr.contains("0 granted, 1 withdrawn"),
-        "{output:?}"
-    );
+    let output = load(&NO_STATE.replace("basis", "state").replace("consent", "withdrawn")).assert_success();
+    assert!(output.stderr.contains("0 granted, 1 withdrawn"), "{output:?}");
     let corrected = "customer,state,at\nann,granted,2026-02-01T08:00:00Z\n";
     let response = post(corrected).ok();
     assert_eq!(
@@ -120,7 +117,6 @@ fn opt_ins_without_a_state_are_reported_and_can_be_repaired() {
     assert_eq!(post(&corrected.replace("00Z", "01Z")).ok()["granted"], 1);
     assert_eq!(client.get("/v1/imports").ok()["imports"][0]["counts"]["granted"], 1);
 
-    publish(client, &format!("{PLAYBOOK}edition: 2"));
     let file = NO_STATE.replace("ann", "bob");
     let output = load(&file);
     assert!(output.exit_code == 2 && output.stderr.contains("constants: {state: granted}"), "{output:?}");
@@ -137,8 +133,6 @@ fn dates_are_in_the_import_zone_and_may_have_no_end() {
         import(&node, &["tags", &write_file(home.path(), "ends.csv", text.as_bytes())]).assert_success()
     };
     publish(client, PLAYBOOK);
-    load("customer,ends_at\nold,2027-01-31\n");
-    publish(client, &format!("{PLAYBOOK}edition: 2"));
     load("customer,ends_at\ncli,2027-01-31\na,9999-12-31\nb,31.12.9999 23:59:59\nc,99991231235959\n");
     client
         .send(
@@ -149,7 +143,6 @@ fn dates_are_in_the_import_zone_and_may_have_no_end() {
         )
         .ok();
     let ends_at = |customer: &str| client.value(customer, "ends_at");
-    assert_eq!(ends_at("old"), "2027-01-31T00:00:00Z");
     assert_eq!(["cli", "http"].map(ends_at), ["2027-01-31T05:00:00Z"; 2]);
     assert_eq!(["a", "b", "c"].map(ends_at), ["9999-12-30T22:00:00Z"; 3]);
     let opt_out = json!({"customer": "a", "purpose": "marketing", "channel": "any", "state": "withdrawn", "expires_at": "9999-12-31T23:59:59Z"});

@@ -12,7 +12,7 @@ fn a_history_is_imported_listed_and_corrected() {
     let client = node.client();
     publish(
         client,
-        "edition: 3\ntenant: {zone: Europe/Berlin}\ntags: [{id: age, type: int}]\noffers: [{id: cinema, value: {clv: 1}, lasts: forever}]",
+        "tenant: {zone: Europe/Berlin}\ntags: [{id: age, type: int}]\noffers: [{id: cinema, value: {clv: 1}, lasts: forever}]",
     );
     let load = |rows: &str, flags: &[&str]| {
         let file = write_file(

@@ -24,7 +24,7 @@ fn a_first_start_claims_nothing_with_an_invalid_playbook_and_repeats_a_lost_tran
     tests::needs!("cql");
     let (server, keyspace) = keyspace();
     let playbook = tempfile::tempdir().unwrap();
-    let sections = "edition: 3\ntenant: {zone: UTC, currency: EUR}\nkpi: {active: clv}\n\
+    let sections = "tenant: {zone: UTC, currency: EUR}\nkpi: {active: clv}\n\
         offers: [{id: data, purpose: marketing, value: {clv: '1'}, channels: [app], content: {app: {title: Data}}}]\n";
     let write_tag = |kind: &str| {
         let text = format!("{sections}tags: [{{id: age, type: {kind}}}]\n");
@@ -39,7 +39,7 @@ fn a_first_start_claims_nothing_with_an_invalid_playbook_and_repeats_a_lost_tran
         assert_eq!(Cql::connect(&server).number(&format!("SELECT COUNT(*) FROM {keyspace}.ownership")), 0);
     }
 
-    // The latest edition is valid, although a new keyspace has no cluster version before it is claimed.
+    // A key of a later cluster version is valid, although a new keyspace has no cluster version before it is claimed.
     write_tag("int");
     let proxy = CqlProxy::start(&server);
     let lost =

@@ -1,6 +1,5 @@
 # What never changes. marketers.rs adds offers, audiences, journeys and experiments.
 # The nodes are in staging: their `endpoints` replace every address, through all edits, rollbacks and restarts.
-edition: 2
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}

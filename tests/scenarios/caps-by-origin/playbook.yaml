@@ -1,4 +1,3 @@
-edition: 3
 tenant: {zone: UTC}
 explore: {start: 0, steady: 0, ramp: 1d}
 tags: [{id: age, type: int}]

@@ -1,4 +1,3 @@
-edition: 2
 tenant: {zone: Europe/Berlin, currency: EUR, zone_tag: zone}
 tags:
   - {id: zone, type: string}

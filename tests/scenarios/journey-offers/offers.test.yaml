@@ -1,5 +1,5 @@
 scenarios:
-  - name: edition 1 arbitrates by default
+  - name: a step that arbitrates waits until its offer is the best
     start: 2027-03-01T09:00:00+01:00
     customers:
       ann: {consents: [marketing, profiling]}
@@ -47,7 +47,7 @@ scenarios:
       - {at: 1d, withheld: suppressed}
       - {at: 31d, message: sms, offer: bundle}
 
-  - name: edition 1 counts on_ignore from the step
+  - name: on_ignore can count from the step
     start: 2027-03-01T22:00:00+01:00
     customers:
       ann: {consents: [marketing, profiling]}

@@ -19,14 +19,14 @@ journeys:
   - id: compete
     entry: {on: low}
     steps:
-      - {id: sell, offer: bundle, send: sms, on_ignore: {after: 2h, then: end}}
+      - {id: sell, offer: bundle, send: sms, arbitrate: true, on_ignore: {after: 2h, from: step, then: end}}
   - id: direct
     entry: {on: empty, reentry: 1h}
     steps:
-      - {id: sell, offer: bundle, send: sms, arbitrate: false, on_reject: tip, on_ignore: {after: 2h, then: end}}
+      - {id: sell, offer: bundle, send: sms, on_reject: tip, on_ignore: {after: 2h, from: step, then: end}}
       - {id: tip, message: {channel: sms, purpose: marketing, content: {text: "Use Wi-Fi."}}, then: end}
   - id: trip
     entry: {on: trip}
     steps:
       - {id: hello, message: {channel: sms, purpose: marketing, content: {text: "Welcome."}}, then: sell}
-      - {id: sell, offer: bundle, send: sms, arbitrate: false, on_ignore: {after: 2h, then: end}}
+      - {id: sell, offer: bundle, send: sms, on_ignore: {after: 2h, from: step, then: end}}

@@ -1,4 +1,3 @@
-edition: 2
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 tags: [{id: balance, type: number}]

@@ -35,7 +35,7 @@ scenarios:
       - {at: 10m..1h, message: sms, contains: "Interested"}
       - {at: 4h10m..5h, message: sms, contains: "Last call"}
 
-  - name: edition 2 counts on_ignore from sending
+  - name: on_ignore counts from sending
     start: 2027-03-01T22:00:00+01:00
     customers:
       ann: {consents: [marketing, profiling]}

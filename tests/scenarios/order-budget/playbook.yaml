@@ -1,4 +1,3 @@
-edition: 2
 tenant: {zone: UTC, currency: EUR}
 tags: [{id: age, type: int}]
 events: [{type: dropped, data: {call: int}}]

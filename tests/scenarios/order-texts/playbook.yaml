@@ -1,4 +1,3 @@
-edition: 3
 tenant: {zone: UTC, currency: EUR}
 explore: {start: 0, steady: 0, ramp: 1d}
 languages: {tag: language}

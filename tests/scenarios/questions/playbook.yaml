@@ -1,4 +1,3 @@
-edition: 3
 tenant: {zone: UTC, currency: EUR}
 languages: {tag: language}
 tags:

@@ -1,4 +1,3 @@
-edition: 2
 tenant: {zone: UTC, currency: EUR}
 tags: [{id: unpaid, type: bool}]
 events:

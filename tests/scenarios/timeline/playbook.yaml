@@ -1,4 +1,3 @@
-edition: 2
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}

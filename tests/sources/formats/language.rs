@@ -2,7 +2,6 @@
 
 use super::openapi::{entries, items};
 use super::{Inventory, RELEASED, assert_golden};
-use compiler::edition::Edition;
 use playbook::base::version::{ClusterVersion, VersionedNames};
 use playbook::placeholder::FILTERS;
 use playbook::rules::parse::FUNCTIONS;
@@ -35,8 +34,7 @@ fn inventory(functions: &VersionedNames, filters: &VersionedNames) -> Inventory 
         );
     }
     // A test of the compiler keeps this file equal to the declared keys.
-    let mut schema: Json = serde_json::from_str(include_str!("../../../playbooks/schema.json")).unwrap();
-    schema["properties"]["edition"]["maximum"] = Edition::newest_in(RELEASED).0.into();
+    let schema: Json = serde_json::from_str(include_str!("../../../playbooks/schema.json")).unwrap();
     let unreleased = compiler::source::declarations().into_iter().filter(|(_, since)| *since > RELEASED);
     let mut keys = Keys { unreleased: unreleased.map(|(name, _)| name).collect(), lines };
     keys.describe("", &schema);

@@ -3,7 +3,6 @@
 use super::context::CompileContext;
 use super::orders::channels_for_orders;
 use super::rule_names::ContactOrigin;
-use crate::edition::Edition;
 use crate::source::{Channel as Raw, Feed as RawFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;
@@ -301,7 +300,7 @@ pub(super) fn check_url(text: &str, at: FilePosition, label: &str, cx: &mut Comp
         && !origin.contains("{{")
     {
         let fix = "write it as https://HOST/PATH or https://HOST:PORT/PATH".to_owned();
-        cx.error_since(Edition::SECOND, "invalid_url", at, format!("{label} is not valid: {error}"), fix);
+        cx.error_unless_stored("invalid_url", at, format!("{label} is not valid: {error}"), fix);
     }
 }
 
@@ -318,7 +317,7 @@ pub fn local_path(path: &Text, label: &str, cx: &mut CompileContext<'_>) -> Name
         let message = format!("{label}: path {} is a URL, but a node only uses local files", path.value);
         let fix =
             "give a local path, and transfer the files with rclone, as in docs/how-to/query-with-sql.md";
-        cx.error_since(Edition::THIRD, "url_as_path", path.at, message, fix.to_owned());
+        cx.error_unless_stored("url_as_path", path.at, message, fix.to_owned());
     }
     path.value.as_str().into()
 }

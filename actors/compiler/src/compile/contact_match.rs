@@ -1,37 +1,23 @@
-//! Compiles the `match` of caps and quiet hours, which from edition 3 can read a contact's journey and campaign run.
+//! Compiles the `match` of caps and quiet hours, which can read a contact's journey and campaign run.
 
 use super::context::CompileContext;
 use super::rule_names::{ContactOrigin, compared_texts};
 use crate::edition::Edition;
 use crate::source::Text;
 use crate::text::{FilePosition, typo_correction};
+use playbook::Rule;
 use playbook::base::case_folding::is_same_name;
 use playbook::fields::{ORIGIN_FIELDS, ORIGIN_JOURNEY};
 use playbook::rules::expr::Expr;
 use playbook::vocabulary::NameSet;
-use playbook::{Rule, RuleInputs, Scalar, Timestamp};
 
 /// Names from other parts of the playbook that no contact has.
 const FOREIGN_FIELDS: [&str; 7] = ["price", "volume", "unit", "valid_to", "step", "run", "use_case"];
 
-/// The section that a rule belongs to.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Protection {
-    Cap,
-    QuietHours,
-}
-
-pub fn contact_match(
-    text: &Text,
-    protection: Protection,
-    label: &str,
-    cx: &mut CompileContext<'_>,
-) -> Option<Rule> {
-    if Edition::from_source(cx.source) < Edition::THIRD {
-        let rule = cx.rule(text, label)?;
-        warn_of_unknown_origin(&rule, protection, text.at, label, cx);
-        check_fields(&rule, text.at, label, cx);
-        return Some(rule);
+pub fn contact_match(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Rule> {
+    // In a stored playbook of an earlier edition, `c.journey` and `c.campaign` are fields of the request's context.
+    if Edition::from_source(cx.source) < Edition::CURRENT {
+        return cx.rule(text, label);
     }
 
     let compiled = Rule::compile(&text.value, &cx.scope().clone().with_origin());
@@ -42,34 +28,6 @@ pub fn contact_match(
         check_origin_tests(expr, text.at, label, cx);
     }
     Some(rule)
-}
-
-fn warn_of_unknown_origin(
-    rule: &Rule,
-    protection: Protection,
-    at: FilePosition,
-    label: &str,
-    cx: &mut CompileContext<'_>,
-) {
-    // Caps never count regulatory messages.
-    let may_hold_regulatory = protection == Protection::QuietHours
-        && rule.rest().is_some_and(|expr| expr.holds(&RegulatoryMessage) != Some(false));
-    let consequence = if may_hold_regulatory { ", even regulatory messages" } else { "" };
-
-    for (name, _) in ORIGIN_FIELDS {
-        if rule.reads_context().iter().any(|path| is_same_name(path, name)) {
-            let message = format!(
-                "{label}: before edition 3, c.{name} is only a field of the request's context, so the rule can \
-                 withhold the messages of every journey{consequence}"
-            );
-            cx.warning(
-                "origin_needs_edition",
-                at,
-                message,
-                "set edition: 3, or select the messages by c.offer",
-            );
-        }
-    }
 }
 
 /// Reports fields that would be looked up in the request's context, but are hardly meant to be.
@@ -86,13 +44,7 @@ fn check_fields(rule: &Rule, at: FilePosition, label: &str, cx: &mut CompileCont
             None => continue,
         };
         let fix = format!("{hint} A field of your own context needs another name, such as c.session.{path}");
-        cx.error_since(
-            Edition::THIRD,
-            "unknown_field",
-            at,
-            format!("{label}: a contact has no c.{path}"),
-            fix,
-        );
+        cx.error_unless_stored("unknown_field", at, format!("{label}: a contact has no c.{path}"), fix);
     }
 }
 
@@ -117,23 +69,9 @@ fn check_origin_tests(expr: &Expr, at: FilePosition, label: &str, cx: &mut Compi
     }
 }
 
-/// A contact of which only the purpose is known.
-struct RegulatoryMessage;
-
-impl RuleInputs for RegulatoryMessage {
-    fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        (path == "purpose").then_some(Scalar::Name("regulatory"))
-    }
-
-    fn now(&self) -> Timestamp {
-        Timestamp::from_ms(0)
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use crate::compile::{compile, edition_changes};
-    use crate::edition::Edition;
+    use crate::compile::compile;
     use playbook::Dictionary;
 
     const BASE: &str = "
@@ -143,8 +81,8 @@ offers: [{id: tips, kind: info, value: {clv: 1}}]
 journeys: [{id: survey, entry: {on: called}, steps: [{id: done, exit: done}]}]
 ";
 
-    fn files(edition: u8, policy: &str) -> [(String, String); 2] {
-        [("base.yaml".into(), format!("edition: {edition}{BASE}")), ("policy.yaml".into(), policy.into())]
+    fn files(policy: &str) -> [(String, String); 2] {
+        [("base.yaml".into(), BASE.into()), ("policy.yaml".into(), policy.into())]
     }
 
     fn cap(rule: &str) -> String {
@@ -156,8 +94,8 @@ journeys: [{id: survey, entry: {on: called}, steps: [{id: done, exit: done}]}]
     }
 
     /// Whether the playbook is valid, and the diagnostics of its policy.
-    fn validate(edition: u8, policy: &str) -> (bool, String) {
-        let compiled = compile(&files(edition, policy), &Dictionary::default());
+    fn validate(policy: &str) -> (bool, String) {
+        let compiled = compile(&files(policy), &Dictionary::default());
         let is_valid = compiled.is_ok();
         let diagnostics = compiled.map_or_else(|errors| errors, |compiled| compiled.warnings);
         let of_policy = diagnostics.iter().filter(|diagnostic| diagnostic.file == "policy.yaml");
@@ -165,7 +103,7 @@ journeys: [{id: survey, entry: {on: called}, steps: [{id: done, exit: done}]}]
     }
 
     #[test]
-    fn a_name_that_a_contact_never_has_is_an_error_from_edition_3() {
+    fn a_name_that_a_contact_never_has_is_an_error() {
         for (rule, expected) in [
             ("c.journey == 'survay'", "there is no journey survay; did you mean survey?"),
             ("c.journy == 'survey'", "a contact has no c.journy; did you mean c.journey?"),
@@ -175,40 +113,17 @@ journeys: [{id: survey, entry: {on: called}, steps: [{id: done, exit: done}]}]
             ("has(c.campaign)", "has(c.campaign) is always true; write c.campaign != ''"),
         ] {
             for policy in [cap(rule), quiet_hours(rule)] {
-                let (is_valid, text) = validate(3, &policy);
+                let (is_valid, text) = validate(&policy);
                 assert!(!is_valid && text.contains(expected), "{policy}: {text}");
-
-                let (is_valid, text) = validate(2, &policy);
-                assert!(is_valid && text.contains("warning"), "{policy}: {text}");
             }
         }
 
         let stock =
             "caps: [{id: s, match: \"c.journey != ''\", subject: offer_total, limit: 1, counts: accepted}]";
-        assert!(validate(3, stock).1.contains("an acceptance has no c.journey;"));
+        assert!(validate(stock).1.contains("an acceptance has no c.journey;"));
 
         for rule in ["c.Journey in ['Survey', '']", "c.campaign == 'any'", "c.campaign.source == c.place"] {
-            assert_eq!(validate(3, &cap(rule)), (true, String::new()), "{rule}");
-        }
-    }
-
-    #[test]
-    fn an_earlier_edition_is_warned_also_of_held_regulatory_messages() {
-        for (policy, holds_regulatory) in [
-            (quiet_hours("c.journey == 'survey'"), true),
-            (quiet_hours("c.campaign == 'spring' && t.age > 17"), true),
-            (quiet_hours("c.journey == 'survey' && c.purpose == 'service'"), false),
-            (cap("c.journey == 'survey'"), false),
-        ] {
-            let (is_valid, text) = validate(2, &policy);
-            assert!(is_valid && text.contains("before edition 3"), "{policy}: {text}");
-            assert_eq!(text.contains("regulatory"), holds_regulatory, "{policy}: {text}");
-
-            let changes = edition_changes(&files(2, &policy), Edition::THIRD);
-            assert!(
-                matches!(&changes[..], [change] if change.file == "policy.yaml"),
-                "{policy}: {changes:?}"
-            );
+            assert_eq!(validate(&cap(rule)), (true, String::new()), "{rule}");
         }
     }
 
@@ -229,7 +144,7 @@ journeys: [{id: survey, entry: {on: called}, steps: [{id: done, exit: done}]}]
             let condition = format!("offers: [{{id: a, kind: info, value: {{clv: 1}}, content: {content}}}]");
 
             for policy in [cap(rule), offer, condition] {
-                let (is_valid, text) = validate(3, &policy);
+                let (is_valid, text) = validate(&policy);
                 assert!(is_valid, "{policy}: {text}");
                 assert_eq!(text.contains("is ordered as a text"), is_warned, "{policy}: {text}");
             }

@@ -124,12 +124,17 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.warning(code, at, message, fix);
     }
 
-    /// Reports an error from `edition` on. It is a warning in earlier editions, and in a stored playbook.
-    pub fn error_since(&mut self, edition: Edition, code: &str, at: FilePosition, what: String, fix: String) {
-        if Edition::from_source(self.source) >= edition {
-            self.diagnostics.error_unless_stored(code, at, what, fix);
-        } else {
+    /// Reports an error, which is a warning in a stored playbook.
+    pub fn error_unless_stored(&mut self, code: &str, at: FilePosition, what: String, fix: String) {
+        self.diagnostics.error_unless_stored(code, at, what, fix);
+    }
+
+    /// Reports an error in a text. The first edition allows it, also in a catalogue's offers, whose decisions must replay.
+    pub fn text_error(&mut self, code: &str, at: FilePosition, what: String, fix: String) {
+        if Edition::from_source(self.source) == Edition::FIRST {
             self.warning(code, at, what, fix);
+        } else {
+            self.error_unless_stored(code, at, what, fix);
         }
     }
 

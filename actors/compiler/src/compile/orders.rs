@@ -6,7 +6,6 @@ use super::order_texts::order_texts;
 use super::shared_texts::SharedTexts;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
-use crate::edition::Edition;
 use crate::source::{Order as Raw, Source, Text};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
@@ -168,13 +167,7 @@ fn check_result_event(source: &Source, cx: &mut CompileContext<'_>) {
     for event in source.events.iter().filter(|event| event.id.value.starts_with("rapport.order")) {
         if event.id.value != RESULT_EVENT {
             let message = format!("event {} is never raised", event.id.value);
-            cx.error_since(
-                Edition::SECOND,
-                "misspelt_event",
-                event.id.at,
-                message,
-                format!("declare {RESULT_EVENT}"),
-            );
+            cx.error_unless_stored("misspelt_event", event.id.at, message, format!("declare {RESULT_EVENT}"));
             continue;
         }
         let fields = RESULT_FIELDS.map(|(name, kind)| format!("{name}: {}", kind.as_str()));
@@ -182,8 +175,7 @@ fn check_result_event(source: &Source, cx: &mut CompileContext<'_>) {
             let declared = format!("{name}: {}", kind.value.trim_end_matches('?'));
             if !fields.contains(&declared) {
                 let message = format!("event {RESULT_EVENT} has no field {declared}");
-                cx.error_since(
-                    Edition::SECOND,
+                cx.error_unless_stored(
                     "unknown_field",
                     kind.at,
                     message,

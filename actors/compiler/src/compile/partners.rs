@@ -4,7 +4,6 @@
 use super::context::CompileContext;
 use super::extras::audience_min;
 use super::texts::tags_read;
-use crate::edition::Edition;
 use crate::source::{Offer as RawOffer, Source};
 use crate::text::FilePosition;
 use playbook::base::nearest::suggest;
@@ -92,13 +91,7 @@ fn report_forbidden_read(
     cx: &mut CompileContext<'_>,
 ) {
     if usage == LIQUID_CONDITION {
-        cx.error_since(
-            Edition::SECOND,
-            "forbidden_tag",
-            at,
-            format!("{message}, so the block would be sent as it is"),
-            fix,
-        );
+        cx.text_error("forbidden_tag", at, format!("{message}, so the block would be sent as it is"), fix);
     } else {
         cx.error(at, message, fix);
     }

@@ -1,12 +1,11 @@
 //! Compiles the tenant and the contact policy: weights, caps, suppressions, calendar, holdouts and exploration.
 
 use super::campaigns::check_exclusive;
-use super::contact_match::{Protection, contact_match};
+use super::contact_match::contact_match;
 use super::context::{CompileContext, optional};
 use super::tenant_default;
 use super::times::{DayBound, parse_time};
 use crate::compile::rule_names::compared_texts;
-use crate::edition::Edition;
 use crate::source::{
     Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED_TAG_PREFIX, Source, Suppress as RawSuppress,
     Text,
@@ -48,7 +47,6 @@ const QUOTA_LIMIT_MAX: i64 = 4_000_000_000;
 
 pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
-    tenant.requires_consent_state = Edition::from_source(source) >= Edition::SECOND;
     let Some(raw) = &source.tenant else { return tenant };
 
     let mut resolve_zone = |zone: &Text| {
@@ -210,7 +208,7 @@ pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
 fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     let label = cx.enter("caps", &raw.id.value);
     let subject = cap_subject(raw, &label, cx);
-    let matches = contact_match(&raw.matches, Protection::Cap, &label, cx);
+    let matches = contact_match(&raw.matches, &label, cx);
 
     let is_quota = subject == Some(CapSubject::OfferTotal);
     let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
@@ -328,8 +326,7 @@ fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<Suppres
     } else if count.value > RESPONSES_MAX as i64 {
         let message =
             format!("{label}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
-        cx.error_since(
-            Edition::SECOND,
+        cx.error_unless_stored(
             "count_unreachable",
             count.at,
             message,
@@ -400,8 +397,7 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
                 "holdout {} has the name of a group in reports, so it can't be compared",
                 raw.id.value
             );
-            cx.error_since(
-                Edition::THIRD,
+            cx.error_unless_stored(
                 "reserved_id",
                 raw.id.at,
                 message,

@@ -1,7 +1,7 @@
 //! Validates a partner's proposed offers by substituting them for its current ones in the active playbook.
 
 use super::{compile_sections, tags};
-use crate::edition::resolve_defaults;
+use crate::edition::{Edition, resolve_defaults};
 use crate::source::{self, Offer, Source};
 use crate::text::{self, DiagnosticSink, FilePosition, NodeKind, VersionLimit};
 use playbook::base::value::Name;
@@ -62,6 +62,8 @@ pub fn propose(
     let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
     active.offers.retain(|offer| !is_owned_by(offer, &owner));
     active.offers.extend(proposed);
+    // An approved proposal is added to converted files.
+    active.edition = Edition::CURRENT.to_key();
     resolve_defaults(&mut active);
     active.sort();
     if !sink.has_errors()

@@ -155,8 +155,9 @@ fn files_comments_and_order_play_no_part_in_the_id() {
 /// Nodes, logs and journeys know a playbook by its id.
 #[test]
 fn a_playbook_keeps_its_id_when_there_are_new_keys_that_it_does_not_use() {
+    let files = files(&[("tags.yaml", TAGS), ("events.yaml", EVENTS), ("offers.yaml", OFFERS)]);
     assert_eq!(
-        &*valid_playbook().playbook.id,
+        &*id(&crate::edition::stored_form(&files, crate::edition::Edition::FIRST)),
         "2f485b80387b43af1e2d27449b9d1c356a921a6466f83bd1343120e11e7fdd9e"
     );
 }
@@ -276,7 +277,7 @@ fn an_unreachable_suppression_count_is_reported() {
         }
     };
     check(256, "");
-    check(257, "warning: suppression: 257 responses are never reached; 256 are stored");
+    check(257, "r.yaml:1: suppression: 257 responses are never reached; 256 are stored");
     check(0, "count is 0; give a number from 1 to 256");
     check(1001, "count is 1001");
 }
@@ -435,12 +436,9 @@ fn a_url_is_no_path() {
         "channels: {sms: {kind: file, path: \"gs://out/sms\"}}",
         "sources: [{id: usage, kind: folder, path: \"s3://in/usage\"}]",
     ] {
-        for edition in [2, 3] {
-            let text = format!("edition: {edition}\noffers: [{{id: a, value: {{clv: 1}}}}]\n{item}");
-            let found = mistakes(&[("p.yaml", &text)]);
-            let diagnostic = found.iter().find(|diagnostic| diagnostic.contains("rclone")).expect(item);
-            assert_eq!(diagnostic.contains("warning"), edition == 2, "{diagnostic}");
-        }
+        let found = mistakes(&[("p.yaml", &format!("offers: [{{id: a, value: {{clv: 1}}}}]\n{item}"))]);
+        let diagnostic = found.iter().find(|diagnostic| diagnostic.contains("rclone")).expect(item);
+        assert!(!diagnostic.contains("warning"), "{diagnostic}");
     }
 }
 
@@ -728,15 +726,14 @@ fn experiments_must_be_complete_with_valid_references() {
 
 #[test]
 fn holdout_may_not_have_the_name_of_a_group_in_reports() {
-    let check = |edition: u8, id: &str| {
-        let text = format!("edition: {edition}\nholdouts: [{{id: {id}, share: 0.1, salt: s}}]");
+    let check = |id: &str| {
+        let text = format!("holdouts: [{{id: {id}, share: 0.1, salt: s}}]");
         let found = mistakes(&[("h.yaml", &text)]);
         found.into_iter().find(|line| line.contains("has the name of a group in reports"))
     };
 
-    assert_eq!(check(3, "universal"), None);
+    assert_eq!(check("universal"), None);
     for id in ["test", "optimised", "listed", "follow_up", "campaign_control"] {
-        assert!(check(3, id).unwrap().starts_with(&format!("h.yaml:2: holdout {id} ")));
-        assert!(check(2, id).unwrap().starts_with("h.yaml:2: warning: "));
+        assert!(check(id).unwrap().starts_with(&format!("h.yaml:1: holdout {id} ")));
     }
 }

@@ -229,7 +229,7 @@ pub fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &
             )
         };
         let message = format!("{label}: it has {problem}, which would be sent as it is");
-        cx.error_since(Edition::SECOND, "unknown_template_tag", at, message, fix);
+        cx.text_error("unknown_template_tag", at, message, fix);
     }
     if let Some(tag) = liquid::find_foreign_tag(literal) {
         let message = format!("{label}: {tag} looks like another tool's merge tag, and is sent as it is");
@@ -242,8 +242,7 @@ pub fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &
     }
 }
 
-/// Compiles the conditions of a text. Their errors are tolerated in stored playbooks, for which `{%` was literal text. In edition 1,
-/// that also holds for `unless` and `comment` in new ones.
+/// Compiles the conditions of a text. Their errors are tolerated in stored playbooks, for which `{%` was literal text.
 fn check_conditions(
     text: &str,
     at: FilePosition,
@@ -253,7 +252,7 @@ fn check_conditions(
 ) {
     let report = |syntax: Syntax, (message, fix): TextError, cx: &mut CompileContext<'_>| match syntax {
         Syntax::Basic => cx.report_unknown_name(at, message, fix),
-        Syntax::Liquid => cx.error_since(Edition::SECOND, "invalid_condition", at, message, fix),
+        Syntax::Liquid => cx.text_error("invalid_condition", at, message, fix),
     };
     let is_balanced = |syntax| select_branches(text, syntax, &mut |_| Some(true)).is_some();
     let allows_liquid = cx.allows_version(at, ClusterVersion::V2);

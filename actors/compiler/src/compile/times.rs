@@ -1,6 +1,6 @@
 //! Dates, zones and times of day.
 
-use super::contact_match::{Protection, contact_match};
+use super::contact_match::contact_match;
 use super::context::{CompileContext, optional};
 use crate::source::{Located, Source, Text};
 use crate::text::DiagnosticSink;
@@ -91,7 +91,7 @@ pub fn quiet_hours(source: &Source, cx: &mut CompileContext<'_>) -> Vec<QuietHou
     let label = "quiet hours";
     let mut compiled = Vec::new();
     for raw in &source.quiet_hours {
-        let matches = contact_match(&raw.matches, Protection::QuietHours, label, cx);
+        let matches = contact_match(&raw.matches, label, cx);
         let local: Vec<(u16, u16)> = raw.local.iter().filter_map(|text| span(text, label, cx)).collect();
         let days = raw.days.iter().filter_map(|text| cx.keyword(text, label, &DAYS)).collect();
         let holidays: Vec<Date> = raw.holidays.iter().filter_map(|text| date(text, label, cx)).collect();

@@ -155,7 +155,7 @@ impl Offer {
 }
 
 /// Adds the rows of all tables to the offers.
-pub(super) fn add_rows(
+pub(crate) fn add_rows(
     source: &mut Source,
     files: &[(String, String)],
     diagnostics: &RefCell<DiagnosticSink>,

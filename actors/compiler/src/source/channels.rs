@@ -62,7 +62,7 @@ maps! {
         columns: Vec<Text> as omitted = List(&Text);
         /// An [opt-out notice](#footers) for its marketing messages: a text, or `{default: TEXT, de: TEXT}`.
         footer: BTreeMap<String, Text> as omitted = Either(&Text, &Map(&Text)), title("text or map by language");
-        /// The least time between two marketing [questions](journeys.md#questions) to a customer, 6h at most. Default: `30m` from edition 3, else `0s`.
+        /// The least time between two marketing [questions](journeys.md#questions) to a customer, 6h at most. Default: `30m`.
         question_gap: Option<Text> as omitted = Text, title("duration");
         /// The login to Kafka. That of the kind `http` is in `http`.
         auth: Option<TextMap> as omitted;

@@ -159,8 +159,8 @@ maps! {
         words: BTreeMap<String, LocaleSettings> = Map(&Object(&WORDS)), title("map by language");
         /// The language of untranslated texts, for their numbers and dates.
         default: Option<Text> as omitted = Text => "en";
-        /// How numbers without a filter are written: as in English, or as in the text's language. From edition 2 it defaults to `locale`.
-        separators: Option<Text> as omitted = OneOf(&["english", "locale"]) => "english";
+        /// How numbers without a filter are written: as in English, or as in the text's language.
+        separators: Option<Text> as omitted = OneOf(&["english", "locale"]) => "locale";
     }
 
     /// The built-in phrases and formats of a language.

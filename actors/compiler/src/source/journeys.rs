@@ -110,11 +110,11 @@ maps! {
         /// Orders this and waits for the result: `then` when it is done, `else` when it failed. An order sent with the acceptance that led here is
         /// not placed twice.
         order: Option<Text> as omitted = Text, title("order"), names("orders");
-        /// With `send`: `true` sends the offer only once it is the best one there; `false`, as soon as rules, consents and caps allow. Default:
-        /// `true` in edition 1, `false` from edition 2.
+        /// With `send`: `true` sends the offer only once it is the best one there; `false`, as soon as rules, consents and caps allow.
+        /// Default: `false`.
         arbitrate: Option<Located<bool>> as omitted = Flag;
         /// With `order`: if the order is in doubt, waits 30 days for its result and then ends the journey, instead of taking `else`. On by
-        /// default in edition 3.
+        /// default.
         wait_in_doubt: Option<Located<bool>> as omitted = Flag;
         /// With `message`, instead of `then`: the [replies that it asks for](#questions), and where each leads. 32 at most.
         answers: Vec<Answer> as omitted = List(&Object(&ANSWER));
@@ -158,7 +158,7 @@ maps! {
         only_while("while"): Option<Text> as omitted = Expression, title("rule");
         /// Translations of `content`.
         variants: Vec<Translation> as omitted = List(&Object(&TRANSLATION));
-        /// A YES or NO answers this message instead of an older offer. From edition 2, on by default if the next step waits for `rapport.reply`.
+        /// A YES or NO answers this message instead of an older offer. On by default if the next step waits for `rapport.reply`.
         claims_replies: Option<Located<bool>> as omitted = Flag;
     }
 

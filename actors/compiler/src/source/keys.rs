@@ -70,8 +70,8 @@ keys! {
         "pauses" = List(&Object(&policy::PAUSE));
         /// Weights that boost offers in some contexts, such as in a shop.
         "context_weights" = List(&Object(&policy::CONTEXT_WEIGHT));
-        /// The [edition](compatibility.md#editions), which selects defaults and how strictly the playbook is validated.
-        "edition" = Int, min(1), max(3) => 1;
+        /// Has no effect. Only 3 is accepted.
+        "edition" = Int, min(3), max(3);
         /// Maximum number of offers of one family in a list.
         "family_max" = Int => 3;
         /// How many people besides its author must approve the next playbook.

@@ -29,9 +29,9 @@ maps! {
         limit: Option<OrderLimit> as omitted = Object(&ORDER_LIMIT);
         /// The highest total `cost` for all customers, such as `{amount: 5000, window: {calendar: month}}`.
         budget: Option<OrderBudget> as omitted = Object(&ORDER_BUDGET);
-        /// Refuse an acceptance if its offer no longer applies. On by default from edition 2.
+        /// Refuse an acceptance if its offer no longer applies. On by default.
         recheck: Option<Located<bool>> as omitted = Flag;
-        /// After a definite failure, return the stock, cancel the price plan and lift the acceptance's suppression. On by default from edition 2.
+        /// After a definite failure, return the stock, cancel the price plan and lift the acceptance's suppression. On by default.
         release_on_failure: Option<Located<bool>> as omitted = Flag;
         /// A service message that is sent once when the order is done.
         on_done: Option<Box<OrderText>> as omitted = Object(&ORDER_TEXT);

@@ -15,8 +15,8 @@ maps! {
         zone_tag: Option<Text> = Text, title("tag"), names("tags");
         /// An `int` tag with the first day of the customer's billing month, otherwise the 1st.
         bill_day_tag: Option<Text> = Text, title("tag"), names("tags");
-        /// The zone of imported dates and times without an offset, unless their mapping names one. From edition 2 it defaults to `zone`.
-        import_zone: Option<Text> as omitted = Text => "UTC";
+        /// The zone of imported dates and times without an offset, unless their mapping names one. Default: `zone`.
+        import_zone: Option<Text> as omitted = Text;
         /// The company's name, for the unsubscribe page.
         name: Option<Text> as omitted = Text;
         /// The ISO 3166 country of national phone numbers, where neither `aliases` nor a blocklist gives one.

@@ -5,7 +5,7 @@ use super::fields::{Fields, report_wrong_type};
 use super::keys::PLAYBOOK;
 use super::shape::{Keys, Shape};
 use super::{Located, Offer, Source, Text, catalogues};
-use crate::edition;
+use crate::edition::{self, Edition};
 use crate::parallel::map_halves;
 use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
@@ -13,7 +13,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Like [`read`], with the rows of the tables among `files`, from which `nodes` were parsed.
+/// Like [`read`], with defaults, and with the rows of the tables among `files`, from which `nodes` were parsed.
 pub fn read_files(
     nodes: &[Node],
     files: &[(String, String)],
@@ -21,9 +21,8 @@ pub fn read_files(
 ) -> Source {
     let mut source = read(nodes, diagnostics);
     catalogues::add_rows(&mut source, files, diagnostics);
-    if !source.catalogues.is_empty() {
-        edition::resolve_defaults(&mut source);
-    }
+    source.edition = Edition::CURRENT.to_key();
+    edition::resolve_defaults(&mut source);
     source
 }
 
@@ -68,7 +67,6 @@ pub fn read(files: &[Node], diagnostics: &RefCell<DiagnosticSink>) -> Source {
         }
     }
     source.offers = read_offers(&offers, diagnostics, |node, sink| read_item(node, sink));
-    edition::resolve_defaults(&mut source);
     source
 }
 
@@ -96,11 +94,13 @@ pub(super) fn read_offers<T: Sync>(
 fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<DiagnosticSink>) {
     let map = || Fields::section(node, name, diagnostics);
     match name {
-        _ if matches!(node.kind, NodeKind::Null) => {}
+        // Release 0.7.0 would read an empty value as edition 1.
         "edition" => {
-            let number = whole_number(name, node, diagnostics);
-            source.edition = number.and_then(|number| edition::check(number, &mut diagnostics.borrow_mut()));
+            if let Some(number) = whole_number(name, node, diagnostics) {
+                edition::check(&number, &mut diagnostics.borrow_mut());
+            }
         }
+        _ if matches!(node.kind, NodeKind::Null) => {}
         "tenant" => source.tenant = map().and_then(Fields::read),
         "kpi" => source.kpi = map().and_then(only_text),
         "tags" => read_list(&mut source.tags, node, diagnostics),

@@ -64,7 +64,7 @@ impl<'a> Reuse<'a> {
                 && source.catalogues.iter().all(|catalogue| previous.catalogues.contains(catalogue))
                 && (source.catalogues.is_empty() || source.texts.iter().all(|text| has_text(text.id.clone())))
         };
-        if read_count != self.remaining_count || source.edition != previous.edition || !has_same_rows() {
+        if read_count != self.remaining_count || !has_same_rows() {
             return None;
         }
 

@@ -132,7 +132,7 @@ fn example(shape: Shape, use_first_alternative: bool) -> Node {
         Shape::OneOf(variants) => NodeKind::Text(variants[0].to_owned()),
         Shape::Expression | Shape::Flag => NodeKind::Bool(true),
         Shape::Number => NodeKind::Number(0.5),
-        Shape::Int => NodeKind::Int(1),
+        Shape::Int => NodeKind::Int(3),
         Shape::Range => NodeKind::List(vec![example_of(&Shape::Number), example_of(&Shape::Int)]),
         Shape::List(item) => NodeKind::List(vec![example_of(item)]),
         Shape::Map(value) => NodeKind::Map(vec![("a".to_owned(), example_of(value))]),

@@ -35,8 +35,7 @@ impl ClusterVersion {
     pub const V7: ClusterVersion = ClusterVersion(7);
     /// The formats of this release.
     pub const LATEST: ClusterVersion = ClusterVersion::V7;
-    /// A made-up next release for the upgrade drill. It adds a column, and to playbooks a key, a value, a function, a filter
-    /// and an edition.
+    /// A made-up next release for the upgrade drill. It adds a column, and to playbooks a key, a value, a function and a filter.
     #[cfg(feature = "test-util")]
     pub const TEST: ClusterVersion = ClusterVersion(ClusterVersion::LATEST.0 + 1);
 

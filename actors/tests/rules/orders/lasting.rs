@@ -11,7 +11,6 @@ use playbook::Timestamp;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 
 const NOT_OWNED: &str = "order: sale, rules: {applicable: \"!owns('pack')\"}";
 
@@ -119,11 +118,6 @@ fn without_the_key_an_offer_that_excludes_owners_waits_for_the_feed() {
     let mut ann = buyer(NOT_OWNED);
     assert!(!shows_pack(&mut ann));
     settle(&mut ann, true);
-
-    ann.version = Some(ClusterVersion::V3);
-    let earlier = ann.decide("app", Direction::Inbound);
-    ann.version = None;
-    assert_eq!(outcome_of(&accept(&mut ann, &earlier, "pack")).code, Some("already_ordered"));
 
     ann.wait(7 * DAY_MS - 1);
     assert!(!ann.owns("pack") && !shows_pack(&mut ann));

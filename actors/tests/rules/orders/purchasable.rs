@@ -18,7 +18,6 @@ use playbook::base::version::ClusterVersion;
 
 /// The tests replace `PACK` with keys of the offer, and `SALE` with keys of its order.
 const PLAYBOOK: &str = r#"
-edition: 2
 tags: [{id: is_young, type: bool}]
 events: [{type: begin}]
 explore: {start: 0, steady: 0, ramp: 1d}

@@ -18,7 +18,6 @@ use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"
-edition: 2
 tags: [{id: age, type: int}]
 events: [{type: begin}]
 channels: {app: {kind: inbound}, sms: {kind: file, path: s}, crm: {kind: webhook, url: "http://crm/", give_up_after: 1h}}
@@ -127,9 +126,9 @@ fn only_a_definite_failure_releases_the_sale_and_a_late_success_restores_it_once
 
 #[test]
 fn a_failure_lifts_only_the_suppression_of_its_acceptance() {
-    for (edition, expected_days) in [("edition: 2", 30), ("", 90)] {
-        let mut ann =
-            Subject::consenting(playbook_of(&format!("{PLAYBOOK}{SUPPRESS}").replace("edition: 2", edition)));
+    for (key, expected_days) in [("", 30), ("release_on_failure: false, ", 90)] {
+        let playbook = PLAYBOOK.replace("budget: {amount: 99}", &format!("{key}budget: {{amount: 99}}"));
+        let mut ann = Subject::consenting(playbook_of(&format!("{playbook}{SUPPRESS}")));
         let contact_id = ann.decide("sms", Direction::Outbound).items.remove(0).contact_id;
         accept(&mut ann);
         ann.respond(Response { contact_id, ..response(ResponseKind::Rejected) });
@@ -179,7 +178,11 @@ fn a_rolling_limit_refuses_until_an_order_has_left_its_window() {
 #[test]
 fn validation_reports_guards_that_would_not_work() {
     for (from, to, expected) in [
-        ("edition: 2", "", "can be accepted without on_accept; set recheck: true on order pass"),
+        (
+            "budget: {amount: 99}",
+            "recheck: false",
+            "can be accepted without on_accept; set recheck: true on order pass",
+        ),
         ("cost: \"2\", ", "", "has a budget but no cost"),
         ("cost: \"2\"", "cost: \"-2\"", "cost is -2"),
         ("budget: {amount: 99}", "limit: {count: 1, window: {calendar: day, rolling: 1d}}", "two windows"),

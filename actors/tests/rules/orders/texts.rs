@@ -17,7 +17,6 @@ const TEXTS: &str = r#"
 fn source(texts: &str) -> String {
     format!(
         r#"
-edition: 2
 tenant: {{zone: UTC}}
 tags: [{{id: debt, type: int, private: true}}]
 events: [{{type: begin}}]
@@ -118,7 +117,7 @@ fn an_order_in_doubt_sends_nothing_and_is_listed_until_its_result() {
 fn with_recheck_an_order_in_doubt_blocks_a_steps_retry() {
     let journey = "journeys: [{id: sell, purpose: service, entry: {on: begin}, steps: [
         {id: offer, offer: pass-7, on_accept: book, on_ignore: {after: 1d, then: end}},
-        {id: book, order: pass, then: end, else: rest}, {id: rest, wait: {for: 1d}, then: book}]}]";
+        {id: book, order: pass, wait_in_doubt: false, then: end, else: rest}, {id: rest, wait: {for: 1d}, then: book}]}]";
 
     for (recheck, order_count) in [(true, 1), (false, 2)] {
         let mut ann = customer(&(source(&format!("\n    recheck: {recheck}")) + journey));

@@ -80,9 +80,7 @@ pub(super) async fn apply_body(
         owned.open(&input)
     };
     let mut file = core.blocking_pool.run(open_file).await??;
-    if file.table().is_some_and(Table::lacks_consent_state)
-        && core.node.playbook().is_some_and(|active| active.playbook.tenant.requires_consent_state)
-    {
+    if file.table().is_some_and(Table::lacks_consent_state) {
         return Err(Problem::bad_request("unclear_table", NO_STATE.to_owned()));
     }
     tally.set_detected_format((!is_utf8_json).then(|| file.to_string()), reading.ignored(&file.ignored_keys));

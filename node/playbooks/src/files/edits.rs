@@ -70,6 +70,10 @@ pub(crate) fn is_editable(section: &str) -> bool {
     SECTIONS.iter().any(|editable| editable == section)
 }
 
+pub(crate) fn is_whole_section(section: &str) -> bool {
+    WHOLE_SECTIONS.contains(&section)
+}
+
 /// Validates the structure and section names of edits.
 pub(crate) fn check_sections(edits: &[ItemEdit]) -> Result<(), Problem> {
     check_edits(edits)?;

@@ -3,8 +3,8 @@
 //! Independent of playbooks. Every result is parsed again and compared with the intended value.
 
 use compiler::text::{NodeKind, plain_scalar};
-use playbook::base::typed_text::BOM;
 use granit_parser::{Event, Marker, Parser, ScalarStyle};
+use playbook::base::typed_text::BOM;
 use serde_json::{Map, Value as Json};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -78,7 +78,7 @@ impl<'a> YamlFile<'a> {
                 Event::Scalar { value, style, .. } => {
                     let key_end = stack.last().and_then(|(_, key)| Some(key.as_ref()?.1.end));
                     let json = match style {
-                        ScalarStyle::Plain => parse_plain_scalar(&value),
+                        ScalarStyle::Plain { .. } => parse_plain_scalar(&value),
                         _ => Json::from(&*value),
                     };
                     let is_implicit_null =
@@ -87,8 +87,8 @@ impl<'a> YamlFile<'a> {
                         Some(key_end) => key_end..key_end + usize::from(text[key_end..].starts_with(':')),
                         None => start..scalar_end(text, start..end.max(start), style),
                     };
-                    let is_flow =
-                        !is_implicit_null && !matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+                    let is_flow = !is_implicit_null
+                        && !matches!(style, ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. });
                     new_node(span, Shape::Scalar(json), is_flow)
                 }
                 _ => continue,
@@ -345,8 +345,8 @@ impl Child {
 /// The end of a scalar. The parser's span may include trailing whitespace and a comment.
 fn scalar_end(text: &str, span: Range<usize>, style: ScalarStyle) -> usize {
     let (quote, escape) = match style {
-        ScalarStyle::DoubleQuoted => (b'"', b'\\'),
-        ScalarStyle::SingleQuoted => (b'\'', b'\''),
+        ScalarStyle::DoubleQuoted { .. } => (b'"', b'\\'),
+        ScalarStyle::SingleQuoted { .. } => (b'\'', b'\''),
         _ => return text[..span.end].trim_end().len().max(span.start),
     };
     let bytes = text.as_bytes();
@@ -362,7 +362,7 @@ fn scalar_end(text: &str, span: Range<usize>, style: ScalarStyle) -> usize {
     span.end
 }
 
-fn parse_plain_scalar(text: &str) -> Json {
+pub(crate) fn parse_plain_scalar(text: &str) -> Json {
     match plain_scalar(text) {
         NodeKind::Bool(boolean) => boolean.into(),
         NodeKind::Int(integer) => integer.into(),

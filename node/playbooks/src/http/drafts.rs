@@ -103,7 +103,7 @@ pub(super) async fn with_edits(
     let drafts = core.state::<Playbooks>().drafts().await?;
     let is_full = drafts.len() >= DRAFTS_MAX;
     let mut draft = match drafts.into_iter().find(|draft| draft.id == id) {
-        Some(draft) => draft,
+        Some(draft) => core.state::<Playbooks>().convert_edits(draft).await?,
         None if is_full => {
             return Err(Problem::bad_request(
                 "bad_request",

@@ -4,10 +4,11 @@
 //! version, so they never cover a later change. If another version was published meanwhile, publishing applies the edits to that one and
 //! carries the approvals over, unless it changed one of the same items.
 
-use crate::files::edits::{apply_all, conflicts};
+use crate::files::edits::{apply_all, conflicts, find_item};
 use crate::publishing::approvals::{Person, Submission};
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks, run_blocking};
+use compiler::edition::Edition;
 use node_api::limits::elide_middle;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_runtime::routing::Router;
@@ -77,7 +78,29 @@ impl Draft {
 impl Playbooks {
     pub async fn draft(&self, id: &str) -> Result<Draft, PlaybookError> {
         let detail = "there is no such draft; it may have been published or discarded";
-        self.draft_document(id).get().await?.ok_or_else(|| Problem::not_found("unknown_draft", detail).into())
+        let draft = self.draft_document(id).get().await?;
+        self.convert_edits(draft.ok_or_else(|| Problem::not_found("unknown_draft", detail))?).await
+    }
+
+    /// Restates the items of a draft that was written in an earlier edition, because they are applied to converted files.
+    pub(crate) async fn convert_edits(&self, mut draft: Draft) -> Result<Draft, PlaybookError> {
+        if !self.is_of_earlier_edition(&draft.version).await? {
+            return Ok(draft);
+        }
+
+        let files = self.require_files(&draft.version).await?;
+        run_blocking(move || {
+            for edit in draft.edits.iter_mut().filter(|edit| edit.item.is_some()) {
+                let converted = find_item(&files, &edit.section, &edit.id).map(|(_, item)| item);
+                edit.item = converted.or(edit.item.take());
+            }
+            draft
+        })
+        .await
+    }
+
+    pub(crate) async fn is_of_earlier_edition(&self, id: &str) -> Result<bool, PlaybookError> {
+        Ok(self.original_files(id).await?.is_some_and(|(_, edition)| edition < Edition::CURRENT))
     }
 
     pub(crate) async fn drafts(&self) -> Result<Vec<Draft>, PlaybookError> {

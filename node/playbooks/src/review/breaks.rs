@@ -4,6 +4,7 @@
 //! campaign names it. [`ItemChanges`] applies it to the table in `sections`. Campaigns, journeys, experiments and models add the problems
 //! that do not follow from an id, such as an archived offer.
 
+mod defaults;
 mod item_changes;
 mod sections;
 mod tags;
@@ -15,8 +16,8 @@ use crate::files::price_check::large_changes;
 use crate::publishing::named_drafts::Draft;
 use crate::publishing::phases::new_phases;
 use crate::review::model_warnings::model_warnings;
-use crate::{AcceptedPlaybook, Playbooks, run_blocking};
-use compiler::edition::Edition;
+use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, run_blocking};
+use compiler::source::Source;
 use learning::active::PlaybookState;
 use learning::definitions::{Definition, DefinitionKey};
 use node_api::limits::elide_middle;
@@ -43,7 +44,44 @@ pub(crate) enum Candidate<'a> {
     Draft(&'a Draft),
 }
 
-/// Refuses a stored version of edition 3 that loses a protection. A rollback is never refused.
+/// A candidate, compiled with the catalogue's offers.
+struct NextVersion {
+    playbook: Arc<Playbook>,
+    source: Arc<Source>,
+    /// `None`: they are in the store.
+    files: Option<Arc<PlaybookFiles>>,
+}
+
+impl NextVersion {
+    async fn read(
+        playbooks: &Playbooks,
+        candidate: Candidate<'_>,
+        active: &Playbook,
+    ) -> Result<Self, Problem> {
+        let accepted = match candidate {
+            Candidate::Stored(id) => return NextVersion::stored(playbooks, id).await,
+            Candidate::Compiled(accepted) => {
+                AcceptedPlaybook { playbook: playbooks.with_offerings(accepted).await?, ..accepted.clone() }
+            }
+            Candidate::Draft(draft) => {
+                if active.id.starts_with(&draft.base)
+                    && !playbooks.is_of_earlier_edition(&draft.version).await?
+                {
+                    return NextVersion::stored(playbooks, &draft.version).await;
+                }
+                playbooks.check_with_catalogue(playbooks.draft_files(draft, &active.id).await?).await?
+            }
+        };
+        Ok(NextVersion { playbook: accepted.playbook, source: accepted.source, files: Some(accepted.files) })
+    }
+
+    async fn stored(playbooks: &Playbooks, id: &str) -> Result<Self, Problem> {
+        let playbook = playbooks.with_catalogue(id).await?;
+        Ok(NextVersion { playbook, source: playbooks.source(id).await?, files: None })
+    }
+}
+
+/// Refuses a version that loses a protection. A rollback is never refused.
 ///
 /// # Errors
 /// 409 `loses_protection`, and store errors.
@@ -60,10 +98,6 @@ pub(crate) async fn refuse_lost_protections(
 
     let activations = core.store.activations().await?;
     if activations.iter().any(|activation| activation.playbook_id == id) {
-        return Ok(());
-    }
-    let edition = core.state::<Playbooks>().source(id).await?.edition.clone();
-    if edition.is_none_or(|edition| Edition(edition.value) < Edition::THIRD) {
         return Ok(());
     }
 
@@ -88,20 +122,13 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let playbooks = core.state::<Playbooks>();
     let mut dependents = dependents::read_all(core).await?;
     let now = (core.clock)();
-    let next = match candidate {
-        Candidate::Stored(id) => playbooks.with_catalogue(id).await?,
-        Candidate::Compiled(accepted) => playbooks.with_offerings(accepted).await?,
-        Candidate::Draft(draft) if active.id.starts_with(&draft.base) => {
-            playbooks.with_catalogue(&draft.version).await?
-        }
-        Candidate::Draft(draft) => {
-            playbooks.check_with_catalogue(playbooks.draft_files(draft, &active.id).await?).await?.playbook
-        }
-    };
+    let next = NextVersion::read(playbooks, candidate, &active).await?;
+    let changed_defaults = Box::pin(defaults::find(playbooks, &active, &next)).await?;
+    let next = next.playbook;
     let changes = Box::pin(sample_changes(core, &active, &next)).await?;
 
     let compare = move || {
-        let mut breakages = Vec::new();
+        let mut breakages = changed_defaults;
         let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
             let count = breakages.len();
             breakages.extend(after.into_iter().filter(|problem| !before.contains(problem)));

@@ -29,7 +29,7 @@ pub struct Reversal {
     pub edits: Vec<ItemEdit>,
     /// The ids of the items that stay, because later changes use them.
     pub kept: Vec<String>,
-    /// The sections that the publication changed and that have no items, such as `edition`. They stay too.
+    /// The sections that the publication changed and that have no items, such as `family_max`. They stay too.
     pub other_sections: Vec<String>,
 }
 
@@ -220,8 +220,7 @@ mod tests {
     #[test]
     fn later_changes_of_other_fields_stay_and_one_of_the_same_field_conflicts() {
         let before = files(STARTER);
-        let cheaper =
-            STARTER.replace("price: 9.9", "price: 7.9").replace("edition: 3", "edition: 3\nfamily_max: 2");
+        let cheaper = format!("family_max: 2\n{}", STARTER.replace("price: 9.9", "price: 7.9"));
         let published = files(&cheaper);
 
         let renamed = files(&cheaper.replace("    title: 10 GB extra", "    title: More data"));

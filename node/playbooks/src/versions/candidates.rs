@@ -20,6 +20,8 @@ pub(crate) struct EditingCache {
     sources: Recent<(Name, Arc<Source>)>,
     /// By the hashes of their chunks.
     pub files: Recent<(Vec<String>, Arc<PlaybookFiles>)>,
+    /// Files of an earlier edition, and the same in the current one.
+    pub conversions: Recent<Arc<[PlaybookFiles; 2]>>,
     /// A candidate, a catalogue's sale number, and their combination.
     pub combinations: Recent<(Arc<Playbook>, u64, Arc<Playbook>)>,
 }
@@ -36,6 +38,7 @@ impl EditingCache {
         self.compilations.evict_unused_for(IDLE_MAX);
         self.sources.evict_unused_for(IDLE_MAX);
         self.files.evict_unused_for(IDLE_MAX);
+        self.conversions.evict_unused_for(IDLE_MAX);
         self.combinations.evict_unused_for(IDLE_MAX);
     }
 }
@@ -53,8 +56,9 @@ impl Playbooks {
         match compilation.result.clone() {
             Ok(accepted) => Ok(accepted),
             Err(InvalidPlaybook { id: Some(id), .. }) if self.store.playbook(&id).await?.is_some() => {
-                let compiled = run_blocking(move || compile_stored(&files, &dictionary)).await?;
-                Ok(self.adopt(compiled.map_err(PlaybookError::Invalid)?))
+                let input = Arc::clone(&files);
+                let compiled = run_blocking(move || compile_stored(&input, &dictionary)).await?;
+                Ok(self.adopt(compiled.map_err(PlaybookError::Invalid)?, files))
             }
             Err(invalid) => Err(PlaybookError::Invalid(invalid.diagnostics)),
         }
@@ -99,14 +103,14 @@ impl Playbooks {
             compile_after(previous, &input, &dictionary)
         });
 
-        let result = compiled.await?.map(|compiled| self.adopt(compiled));
+        let result = compiled.await?.map(|compiled| self.adopt(compiled, Arc::clone(&files)));
         let compilation = Arc::new(Compilation { files, environment, result });
         compilations.insert(Arc::clone(&compilation), |other| other.files == compilation.files);
         Ok(compilation)
     }
 
-    fn adopt(&self, compiled: CompiledPlaybook) -> AcceptedPlaybook {
+    fn adopt(&self, compiled: CompiledPlaybook, files: Arc<PlaybookFiles>) -> AcceptedPlaybook {
         let CompiledPlaybook { playbook, canonical, warnings, source } = compiled;
-        AcceptedPlaybook { playbook: self.overrides.apply(playbook), canonical, warnings, source }
+        AcceptedPlaybook { playbook: self.overrides.apply(playbook), canonical, warnings, source, files }
     }
 }

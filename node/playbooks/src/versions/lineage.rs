@@ -28,11 +28,13 @@ impl Playbooks {
         let changed = self.difference(id, &from).await?;
         let before = self.uploaded_files(&from).await?;
         let after = self.uploaded_files(id).await?;
+        // The patch is for the author's own files, so it includes their conversion from an earlier edition.
+        let original = self.original_files(&from).await?;
         let compare = move || {
-            let files = before.zip(after).map(|(before, after)| (before.files, after.files));
-            files.map(|(before, after)| (patch(&before, &after), item_changes(&before, &after))).unzip()
+            let (original, before, after) = (original?.0.files, before?.files, after?.files);
+            Some((patch(&original, &after), item_changes(&before, &after)))
         };
-        let (patch, items) = run_blocking(compare).await?;
+        let (patch, items) = run_blocking(compare).await?.unzip();
         Ok(ChangesAnswer { id: id.to_owned(), from, changed, patch, items: items.unwrap_or_default() })
     }
 
@@ -113,11 +115,11 @@ impl Playbooks {
     }
 }
 
-/// Sources as JSON, without the offers that all of them share.
+/// Sources as JSON, without their editions and the offers that all of them share.
 async fn differing_parts<const N: usize>(sources: [Arc<Source>; N]) -> Result<[Json; N], PlaybookError> {
     run_blocking(move || {
         Source::without_common_offers(sources.each_ref().map(Arc::as_ref))
-            .map(|source| serde_json::json!(source))
+            .map(|source| serde_json::json!(Source { edition: None, ..source }))
     })
     .await
 }

@@ -3,14 +3,17 @@
 //! Nodes always run the canonical form, which has the same id. Both are stored in chunks that versions share. The versions of drafts
 //! and large playbooks exist only in this form.
 
+use crate::files::edition;
 use crate::versions::catalogue_versions::authored_id;
 use crate::versions::chunks;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, run_blocking};
 use bytes::Bytes;
+use compiler::edition::Edition;
 use node_runtime::store::kv::{Document, Format, unreadable};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::sync::Arc;
 use storage::{PlaybookRow, Store};
 
 /// The key of a playbook's files is this prefix followed by its id.
@@ -54,22 +57,55 @@ impl From<PlaybookFiles> for UploadedFiles {
 }
 
 impl Playbooks {
-    /// The files of a stored playbook; `None`: only its canonical form is kept.
+    /// The files of a stored playbook, in the current edition; `None`: only its canonical form is kept.
     pub async fn uploaded_files(&self, id: &str) -> Result<Option<UploadedFiles>, PlaybookError> {
-        Ok(match self.files_document(id).get().await? {
-            None => None,
-            Some(StoredFiles::Packed(text)) => Some(decode(id, move || chunks::unpack(&text)).await?),
+        let Some((mut uploaded, edition)) = self.original_files(id).await? else { return Ok(None) };
+        if edition < Edition::CURRENT {
+            uploaded.files = self.convert_once(uploaded.files, edition).await?;
+        }
+        Ok(Some(uploaded))
+    }
+
+    /// The files as their author has them, with their edition.
+    pub(crate) async fn original_files(
+        &self,
+        id: &str,
+    ) -> Result<Option<(UploadedFiles, Edition)>, PlaybookError> {
+        let mut uploaded = match self.files_document(id).get().await? {
+            None => return Ok(None),
+            Some(StoredFiles::Packed(text)) => decode(id, move || chunks::unpack(&text)).await?,
             Some(StoredFiles::Chunked { files, base_id, .. }) => {
-                Some(UploadedFiles { files: self.read_files(id, files).await?, base_id })
+                UploadedFiles { files: self.read_files(id, files).await?, base_id }
             }
-        })
+        };
+        let unmark = move || {
+            let edition = edition::unmark(&mut uploaded.files);
+            Some((uploaded, edition))
+        };
+        run_blocking(unmark).await
+    }
+
+    async fn convert_once(
+        &self,
+        files: PlaybookFiles,
+        edition: Edition,
+    ) -> Result<PlaybookFiles, PlaybookError> {
+        let conversions = &self.editing.conversions;
+        if let Some(conversion) = conversions.find(|conversion| conversion[0] == files) {
+            return Ok(conversion[1].clone());
+        }
+
+        let original = files.clone();
+        let converted = run_blocking(move || edition::convert(files, edition)).await??;
+        conversions.insert(Arc::new([original, converted.clone()]), |_| false);
+        Ok(converted)
     }
 
     /// [`UploadedFiles::base_id`], without reading the files.
     pub(crate) async fn base_id(&self, id: &str) -> Result<Option<String>, PlaybookError> {
         match self.files_document(id).get().await? {
             Some(StoredFiles::Chunked { base_id, .. }) => Ok(base_id),
-            _ => Ok(self.uploaded_files(id).await?.and_then(|uploaded| uploaded.base_id)),
+            _ => Ok(self.original_files(id).await?.and_then(|(uploaded, _)| uploaded.base_id)),
         }
     }
 
@@ -80,8 +116,8 @@ impl Playbooks {
         uploaded: UploadedFiles,
     ) -> Result<(), PlaybookError> {
         let UploadedFiles { files, base_id } = uploaded;
-        let json =
-            run_blocking(move || serde_json::to_vec(&files).expect("strings serialise to JSON")).await?;
+        let encode = move || serde_json::to_vec(&edition::mark(files)).expect("strings serialise to JSON");
+        let json = run_blocking(encode).await?;
         let stored = StoredFiles::Chunked {
             files: chunks::write(&*self.store, json.into()).await?,
             canonical: chunks::write(&*self.store, Bytes::from_owner(accepted.canonical.clone())).await?,
@@ -141,7 +177,6 @@ mod tests {
     use super::*;
     use node_runtime::store::kv::Revision;
     use playbook::Timestamp;
-    use std::sync::Arc;
     use storage::Memory;
 
     fn open(store: &Arc<dyn Store>) -> Playbooks {

@@ -463,7 +463,7 @@ fn a_journeys_control_group_gets_none_of_its_messages_and_offers_and_measures_it
 }
 
 #[test]
-fn drafts_lists_campaigns_an_experiment_shows_its_price_and_old_addresses_redirect() {
+fn drafts_lists_campaigns_and_an_experiment_shows_its_price() {
     let experiment = r#"experiments:
   - {id: words, salt: w, arms: [{id: a, share: 0.5}, {id: b, share: 0.5, content: {sale: {sms: {text: "Only {{ price | money }}"}}}}]}
 "#;
@@ -477,19 +477,6 @@ fn drafts_lists_campaigns_an_experiment_shows_its_price_and_old_addresses_redire
     let draft = json!({"run": "spring", "title": "Spring sale", "channel": "sms"});
     ok(&tenant.client().json("PUT", "/v1/campaign-drafts/d", &draft));
     check(&visible(&tenant, "drafts"), &["Nothing is waiting", "Spring sale Campaign Draft"], &["Approvals"]);
-    for (old, new) in [
-        ("approvals", "drafts"),
-        ("reports/offers?period=last-month", "offers?period=last-month"),
-        ("reports/campaigns", "campaigns"),
-        ("reports/journeys", "journeys"),
-        ("reports/segments", "reports/audiences"),
-    ] {
-        assert_eq!(
-            tenant.client().get(&format!("/console/{old}")).headers["location"],
-            format!("/console/{new}")
-        );
-        html(&tenant, new);
-    }
     tenant.stop();
 }
 

@@ -10,7 +10,6 @@ use storage::CustomerStore;
 use tests::harness::until;
 
 const PLAYBOOK: &str = r#"
-edition: 3
 tenant: {zone: UTC}
 aliases: [{kind: phone, country: DE}]
 tags: [{id: age, type: int}, {id: msisdn, type: string}]

@@ -9,8 +9,7 @@ use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::DAY_MS;
 use std::time::Duration;
 
-const PLAYBOOK: &str =
-    "edition: 3\ntags: [{id: age, type: int}]\noffers: [{id: p0, value: {clv: 1}, lasts: forever}]";
+const PLAYBOOK: &str = "tags: [{id: age, type: int}]\noffers: [{id: p0, value: {clv: 1}, lasts: forever}]";
 const MAPPING: &str = "customer: Buyer
 ends: complete
 columns:

@@ -1,5 +1,4 @@
 # The demo's tenant, data, policy and measurement. Its programmes are the recipes, and its other offers are in offers.yaml.
-edition: 3
 tenant: {name: Demo Mobile, country: DE, phone_tag: phone, zone: Europe/Berlin, currency: EUR}
 # Offers are valued by their margin in the first year (clv), and by their revenue in the first 30 days (revenue_30d).
 kpi: {active: clv}

@@ -16,7 +16,6 @@ use crate::cmd::flags::parse_time;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, format_count, print_status};
 use clap::Args;
-use compiler::edition::Edition;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
 use node_tables::column_plan::TableSchema;
@@ -103,9 +102,9 @@ fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
     let source =
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
     let defaults = TableSchema::opt_out(source, Some(at.to_string()));
-    let (schema, edition) = built_in_schema(&args.transfer, RowKind::Consents)?;
+    let schema = built_in_schema(&args.transfer, RowKind::Consents)?;
     let mut file = OpenedFile::open(&args.file, mapping, TableSchema { defaults, ..schema })?;
-    if edition >= Edition::SECOND && file.table().is_some_and(Table::lacks_consent_state) {
+    if file.table().is_some_and(Table::lacks_consent_state) {
         return Err(Failure::Usage(format!("{}: {NO_STATE}", args.file.display())));
     }
     print_status(&file);

@@ -30,7 +30,7 @@ pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
     let schema = TableSchema { defaults, ..TableSchema::plain(RowKind::Contacts) };
     let file = OpenedFile::open_declared(&args.file, &mapping, schema, &|schema| {
-        Ok(built_in_schema(&args.transfer, schema.kind)?.0)
+        Ok(built_in_schema(&args.transfer, schema.kind)?)
     })?;
     send(file, ImportRoute::import("/v1/imports/contacts"), &args.transfer)
 }

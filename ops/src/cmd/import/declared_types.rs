@@ -1,8 +1,7 @@
-//! The parts of the active playbook that imports need: the types of tags and event fields, the zone, the currency and the edition.
+//! The parts of the active playbook that imports need: the types of tags and event fields, the zone and the currency.
 
 use super::send::TransferArgs;
 use crate::client::{CallError, Client, TypedResponse};
-use compiler::edition::Edition;
 use node_api::playbook::PlaybookSummary;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, FieldList, RowKind};
@@ -14,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The parts of the playbook document that table imports need.
 #[derive(Debug, Deserialize)]
 struct Document {
-    edition: Option<i64>,
     tenant: Option<Tenant>,
     tags: Vec<DeclaredTag>,
     events: Vec<DeclaredEvent>,
@@ -42,14 +40,11 @@ pub fn schema(client: &Client, kind: RowKind) -> Result<TableSchema, CallError> 
     Ok(to_schema(fetch_active_playbook(client)?, kind))
 }
 
-/// Like [`schema`], with the edition, for rows that have only built-in fields. A dry run of those works without a node.
-pub fn built_in_schema(args: &TransferArgs, kind: RowKind) -> Result<(TableSchema, Edition), CallError> {
+/// Like [`schema`], for rows that have only built-in fields. A dry run of those works without a node.
+pub fn built_in_schema(args: &TransferArgs, kind: RowKind) -> Result<TableSchema, CallError> {
     match fetch_active_playbook(&args.call.client()) {
-        Ok(playbook) => {
-            let edition = playbook.document.edition.map_or(Edition::FIRST, Edition);
-            Ok((to_schema(playbook, kind), edition))
-        }
-        Err(CallError::NoNode { .. }) if args.dry_run => Ok((TableSchema::plain(kind), Edition::FIRST)),
+        Ok(playbook) => Ok(to_schema(playbook, kind)),
+        Err(CallError::NoNode { .. }) if args.dry_run => Ok(TableSchema::plain(kind)),
         Err(error) => Err(error),
     }
 }

@@ -136,9 +136,7 @@ impl ImportRoute {
 /// Opens a file whose rows have built-in fields only, and no defaults.
 pub fn open_built_in(path: &Path, kind: RowKind, args: &TransferArgs) -> Result<OpenedFile, Failure> {
     let mapping = args.table.read_mapping()?;
-    OpenedFile::open_declared(path, &mapping, TableSchema::plain(kind), &|_| {
-        Ok(built_in_schema(args, kind)?.0)
-    })
+    OpenedFile::open_declared(path, &mapping, TableSchema::plain(kind), &|_| Ok(built_in_schema(args, kind)?))
 }
 
 /// Prints the detected format and sends all rows, or previews the first rows in a dry run.

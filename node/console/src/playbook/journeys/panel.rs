@@ -207,7 +207,7 @@ impl<'a> Panel<'a> {
 
                 let hint = "Not set: it is shown when the customer visits a channel.";
                 self.add_input("send", "Send by", hint, self.channels());
-                let hint = "Yes: it is sent only if it outranks all other offers. Default: yes in edition 1, no in later ones.";
+                let hint = "Yes: it is sent only if it outranks all other offers. Default: no.";
                 self.add_input("arbitrate", "Compete before sending", hint, Kind::Flag);
                 self.add_duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
             }
@@ -260,8 +260,7 @@ impl<'a> Panel<'a> {
                 let orders = choice(playbook.orders.keys().map(|id| (id, id_label(id))));
                 self.add_input("order", "Order", "The journey waits for its result.", orders).is_required =
                     true;
-                let hint =
-                    "Yes: after a timeout it waits 30 more days, and then ends. Default: yes from edition 3.";
+                let hint = "Yes: after a timeout it waits 30 more days, and then ends. Default: yes.";
                 self.add_input("wait_in_doubt", "Keep waiting if in doubt", hint, Kind::Flag);
             }
             "goal" => {
@@ -302,7 +301,7 @@ impl<'a> Panel<'a> {
             }
             "offer" => {
                 let starts = choice([("step", "Reaching the step"), ("sent", "Sending the offer")]);
-                let hint = "Not set: reaching the step in edition 1, sending in later ones.";
+                let hint = "Not set: sending.";
                 self.add_input("on_ignore.from", "The wait counts from", hint, starts);
             }
             "event" => {

@@ -279,8 +279,8 @@ pub(super) const SETTINGS: &[Setting] = &[
             (MORE, &[
                 ("done_when", "Done when the system", Select(Fixed(&[("reported", "Reports success"), ("taken", "Takes the order")])), ""),
                 ("report_within", "Result due within", Duration, "Empty: 7 days."),
-                ("recheck", "Refuse outdated acceptances", Select(BY_EDITION), ""),
-                ("release_on_failure", "Undo the sale after a failure", Select(BY_EDITION), "Returns the stock, and permits another attempt."),
+                ("recheck", "Refuse outdated acceptances", Select(YES_BY_DEFAULT), ""),
+                ("release_on_failure", "Undo the sale after a failure", Select(YES_BY_DEFAULT), "Returns the stock, and permits another attempt."),
             ]),
         ],
     },
@@ -394,7 +394,7 @@ pub(super) const SENDING: Group = ("Sending", &[
     ("translated_footers", "Its translations", Lines, "One on each line, such as `de: Abmelden mit STOP`."),
     ("rate", "Messages per second", Number, "Empty: no limit."),
     ("question_gap", "Time between marketing questions", Optional(Fixed(&[("0s", "None"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("1h", "1 hour"), ("3h", "3 hours")])),
-        "So that a YES has one meaning. Not set: 30 minutes from edition 3."),
+        "So that a YES has one meaning. Not set: 30 minutes."),
     ("delivery", "If delivery is in doubt", Optional(Fixed(&[("at_least_once", "Send again"), ("at_most_once", "Never repeat")])),
         "Not set: SMPP and SMTP never repeat a message; others do."),
     ("timeout", "Timeout", Duration, "Empty: 10 seconds."),
@@ -415,7 +415,7 @@ pub(super) const OPERATIONS: &[(&str, &str)] = &[
 const PERIODS: &[(&str, &str)] =
     &[("day", "Day"), ("week", "Week"), ("month", "Month"), ("quarter", "Quarter")];
 const NO_YES: Options = Fixed(&[("false", "No"), ("true", "Yes")]);
-const BY_EDITION: Options = Fixed(&[("", "Default (yes from edition 2)"), ("true", "Yes"), ("false", "No")]);
+const YES_BY_DEFAULT: Options = Fixed(&[("", "Default (yes)"), ("true", "Yes"), ("false", "No")]);
 const YES_NO: Options = Fixed(&[("true", "Yes"), ("false", "No")]);
 const CHANNELS: Field = ("match.channel", "Channels", MultiSelect(Options::Channels), "None ticked: all.");
 const PURPOSES: Field = ("match.purpose", "Purposes", MultiSelect(Options::Purposes), "None ticked: all.");

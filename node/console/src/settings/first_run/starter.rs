@@ -8,14 +8,12 @@ use crate::playbook::general::General;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use compiler::compile::compile;
-use compiler::edition::Edition;
 use maud::html;
 use node_playbooks::PlaybookFiles;
 use node_playbooks::files::edits::{apply_all, find_item};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use playbook::Dictionary;
-use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 
 const STARTER: &str = include_str!("../../../../../playbooks/starter/playbook.yaml");
@@ -55,12 +53,8 @@ pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Resu
     Ok(page(&context, &general, &form))
 }
 
-/// The starter playbook, in the newest edition that the cluster accepts.
 fn files() -> PlaybookFiles {
-    let line = |Edition(number)| format!("edition: {number}");
-    let accepted = Edition::newest_in(ClusterVersion::active()).min(Edition::LATEST);
-    let text = STARTER.replace(&line(Edition::LATEST), &line(accepted));
-    vec![("playbook.yaml".to_owned(), text)]
+    vec![("playbook.yaml".to_owned(), STARTER.to_owned())]
 }
 
 fn open(form: &mut Form) -> Result<General, Problem> {

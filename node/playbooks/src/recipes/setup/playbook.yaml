@@ -1,4 +1,3 @@
-edition: 3
 # Quiet hours, caps and reports follow this time zone.
 tenant: {zone: ZONE, currency: CURRENCY}
 # Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.

@@ -119,6 +119,23 @@ pub(super) static SECTIONS: &[Section] = &[
         ..ROW
     },
     Section {
+        key: "tenant",
+        kind: "tenant",
+        items: |playbook| {
+            let zone =
+                playbook.tenant.import_zone.as_ref().and_then(|zone| zone.iana_name()).unwrap_or("UTC");
+            Items::from([("import_zone".into(), vec![("value".to_owned(), zone.to_owned())])])
+        },
+        state: State::Customers(|customer, _| {
+            let has_purchases = !customer.holdings.is_empty() || !customer.purchases.is_empty();
+            Vec::from_iter(has_purchases.then(|| "import_zone".into()))
+        }),
+        loss: "keep refunds and repeated files from finding the imported purchases, which are known by their time",
+        protection: Protection::Always,
+        fix: "write the present zone as `import_zone` under `tenant`",
+        ..ROW
+    },
+    Section {
         key: "tags",
         kind: "tag",
         items: |playbook| from_ids(playbook.tag_numbers.keys()),
