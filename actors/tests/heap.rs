@@ -11,7 +11,7 @@ use engine::state::Customer;
 use engine::turn::Command;
 use learning::active::PlaybookState;
 use peak_alloc::PeakAlloc;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
@@ -65,6 +65,7 @@ fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
         at: now,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
         assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).effects.changed);

@@ -19,7 +19,7 @@ use learning::supplement::TableSupplement;
 use learning::{
     InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
 };
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::version::ClusterVersion;
@@ -106,6 +106,7 @@ impl Node {
             at: now,
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         };
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
         let turn = Turn::new(&self.active, now, ClusterVersion::active());

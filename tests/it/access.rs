@@ -77,7 +77,7 @@ fn operator_issues_tokens_and_no_secret_is_logged() {
     let next = rotated.stdout.trim();
     rapport_with(&admin, &["access", "token", "revoke", &id, "--server", node.server()]).assert_success();
     assert_eq!(rapport_with(&ingest, &import).exit_code, 1, "it was revoked");
-    rapport_with(next, &[&import[..], &["--again"]].concat()).assert_success();
+    rapport_with(next, &import).assert_success();
 
     let audit = audit_with(&["revokeToken"], &admin, &node);
     assert!(audit.contains("createToken"), "{audit}");

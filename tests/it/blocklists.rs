@@ -36,14 +36,14 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
             "line 3: not a phone number",
             "bob cyd",
         ),
-        ("address\nann\nbob\n+491701111111\n", &["--replace"], 1, "the list is unchanged", "bob cyd"),
-        ("address\n", &["--replace"], 1, "the list is unchanged", "bob cyd"),
-        ("id,number\n1,+491701111111\n", &["--replace"], 2, "no column is called address", "bob cyd"),
+        ("address\nann\nbob\n+491701111111\n", &["--replace"], 1, "2 of 3 rows are invalid", "ann bob cyd"),
+        ("address\n", &["--replace"], 1, "the file has no rows", "ann bob cyd"),
+        ("id,number\n1,+491701111111\n", &["--replace"], 2, "no column is called address", "ann bob cyd"),
         ("+491701111111\n", &["--replace"], 0, "new content of blocklist dnd", "ann"),
         ("Account\n200341\n200342\n", &["--replace", "--force"], 1, "2 of 2 rows are invalid", "ann"),
         ("area,address\n0170,2222222\n", &[], 1, "write it in one column", "ann"),
         (&register, &["--replace"], 0, "30 addresses", "cyd"),
-        ("+491701111111\n", &["--replace"], 1, "the previous one had 30", "cyd"),
+        ("+491701111111\n", &["--replace"], 1, "the previous one had 30", "ann cyd"),
         ("+491701111111\n", &["--replace", "--force"], 0, "new content", "ann"),
     ];
     for (number, (text, flags, exit_code, says, blocked)) in cases.into_iter().enumerate() {

@@ -474,9 +474,12 @@ fn resending_events_after_the_deduplication_window_needs_a_flag() {
     );
     let refused = import(&[]);
     assert_eq!((refused.exit_code, refused.stdout.as_str()), (1, ""));
-    assert!(refused.stderr.contains("Nothing was sent") && refused.stderr.contains("--again"), "{refused:?}");
+    assert!(
+        refused.stderr.contains("nothing was written") && refused.stderr.contains("--force"),
+        "{refused:?}"
+    );
     assert_eq!(
-        import(&["--again"]).assert_success().stdout.trim(),
+        import(&["--force"]).assert_success().stdout.trim(),
         "2,500 in = 0 accepted + 2,500 duplicate + 0 rejected"
     );
 }
@@ -505,7 +508,7 @@ fn an_import_without_a_node_fails_and_says_what_to_do() {
     let output = rapport(&["import", "events", &file, "--server", "http://127.0.0.1:1"]);
     assert_eq!(output.exit_code, 1);
     assert!(
-        output.stderr.contains("no node answers") && output.stderr.contains("Run it again"),
+        output.stderr.contains("no node answers") && output.stderr.contains("start one with"),
         "{output:?}"
     );
 }

@@ -90,7 +90,7 @@ fn a_file_of_customers_is_added_to_an_audience_replaces_it_or_is_removed() {
         assert_eq!(members.collect::<Vec<_>>(), expected);
     };
     check("c1\nc2\nc9", &[], "3 in = 2 matched + 1 unknown + 0 rejected", &["c1", "c2"]);
-    check("c8\nc9", &["--replace"], "audience vip is unchanged", &["c1", "c2"]);
+    check("c8\nc9", &["--replace"], "2 of 2 rows name no customer", &["c1", "c2"]);
     check("c3\nc1,x\nc2,x", &["--replace"], "2 of 3 rows are invalid", &["c1", "c2"]);
     check("c2\nc3", &["--replace"], "1 former members removed", &["c2", "c3"]);
     check("c3", &["--remove"], "1 matched", &["c2"]);

@@ -2,6 +2,7 @@
 
 pub mod formats;
 mod ways;
+mod doors;
 mod checks;
 mod purchases;
 mod catalogues;
@@ -137,7 +138,7 @@ fn a_table_is_the_same_over_http() {
     assert_eq!(post(stated, b"customer;city\nc5;K\xf6ln\n").ok()["applied"], 1);
     assert_eq!(client.value("c5", "city"), "Köln");
 
-    let lines: Vec<u8> = "{\"customer\":\"4917\",\"source\":\"x\",\"set\":{\"city\":\"Łódź\"}}\n"
+    let lines: Vec<u8> = "\u{feff}{\"customer\":\"4917\",\"source\":\"x\",\"set\":{\"city\":\"Łódź\"}}\n"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
@@ -396,5 +397,5 @@ fn large_opt_out_import_over_http_holds_marketing_until_applied() {
     assert_eq!(client.get("/v1/holds").ok()["holds"], json!([]));
     assert_eq!(client.view("c07999")["consents"][0]["state"], "withdrawn");
     let bad = "{\"customer\":\"c1\",\"purpose\":\"marketing\",\"channel\":\"any\",\"state\":\"perhaps\"}\n";
-    assert_eq!(client.lines("/v1/imports/consents", bad).ok()["rejected"][0]["code"], "bad_request");
+    assert_eq!(client.lines("/v1/imports/consents", bad).ok()["rejected"][0]["code"], "unreadable_state");
 }

@@ -8,7 +8,7 @@ use engine::state::Customer;
 use engine::turn::Command;
 use learning::active::PlaybookState;
 use playbook::Timestamp;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use tests::rng::Rng;
@@ -69,5 +69,6 @@ fn draw_call(rng: &mut Rng, now: Timestamp) -> Command {
         at,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     }])
 }

@@ -17,7 +17,7 @@ use learning::active::PlaybookState;
 use learning::supplement::TableSupplement;
 use learning::uplift::TrialExample;
 use playbook::Dictionary;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
@@ -117,6 +117,7 @@ fn decide(id: &CustomerId, set: Vec<(String, Value)>, turn: Turn<'_>) -> LoggedD
         at: turn.now,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     };
     let mut customer = Customer::new(id);
     let _ = customer.apply(&Command::PutConsents(vec![consent("marketing"), consent("profiling")]), turn);

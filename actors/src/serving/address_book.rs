@@ -27,6 +27,9 @@ pub trait AddressBook: Debug + Send + Sync {
     /// Looks an address up as it is written, in one read of the store for each form that it may be stored under.
     async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError>;
 
+    /// Whether any erased customer may have left an objection.
+    fn has_objections(&self) -> bool;
+
     /// Records the address's latest recipient. `known_version` is the version of its record.
     async fn set_recipient(
         &self,

@@ -6,7 +6,7 @@ use engine::inputs::UnitsLeft;
 use engine::profile::tags::TagPatch;
 use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
@@ -446,6 +446,7 @@ fn let_a_basis_run_out(subject: &mut Subject) {
         at: subject.now,
         expires_at: Some(subject.now.plus_ms(1)),
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     }]));
     subject.wait(1);
 }

@@ -157,6 +157,7 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
                 at,
                 expires_at: lasts.map(|days| at.plus_ms(days * DAY_MS)),
                 zone_shift_ms: 0,
+                dating: playbook::base::consent::Dating::Stated,
             }
         },
     )

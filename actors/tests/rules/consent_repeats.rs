@@ -230,8 +230,9 @@ impl Twins {
         // The full history does not get an undated grant that changes nothing.
         let is_undated_grant = record.state == Granted && record.at == ConsentRecord::undated();
         if is_undated_grant && self.folded.history(person) == before {
-            let is_equal =
-                |stored: &ConsentRecord| ConsentRecord { at: record.at, ..stored.clone() } == *record;
+            let is_equal = |stored: &ConsentRecord| {
+                ConsentRecord { at: record.at, dating: record.dating, ..stored.clone() } == *record
+            };
             assert!(before.iter().any(is_equal), "{record:?} is dropped, and {before:?} lack it");
             self.assert_grant_is_redundant(person, record);
             return;

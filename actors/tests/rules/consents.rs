@@ -179,6 +179,7 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
             at: at("2026-11-01T00:00:00Z").plus_ms(day * DAY_MS),
             expires_at: None,
             zone_shift_ms: 0,
+            dating: playbook::base::consent::Dating::Stated,
         }
     })
 }

@@ -5,7 +5,7 @@ use engine::inputs::response::Response;
 use engine::state::fact::{Fact, decode, encode};
 use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
@@ -73,6 +73,7 @@ fn consents_and_overrides_emit_facts() {
         at: subject.now,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     };
     let no = Command::PutConsents(vec![consent(ConsentState::Withdrawn)]);
     assert_eq!(describe(&subject.apply(&no).effects.facts), ["consent withdrawn"]);

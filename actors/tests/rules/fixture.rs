@@ -21,7 +21,7 @@ use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use learning::PriorTable;
 use learning::active::PlaybookState;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::identity::{IdentityReply, IdentityStep};
@@ -94,6 +94,7 @@ pub fn grant(purpose: &str, at: Timestamp) -> ConsentRecord {
         at,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     }
 }
 

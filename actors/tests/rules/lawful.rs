@@ -6,7 +6,7 @@ use engine::inputs::event::EventOutcome;
 use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use playbook::Playbook;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
@@ -165,6 +165,7 @@ fn a_consent_that_runs_out_takes_the_tags_out_of_the_very_next_decision() {
         at: ann.now,
         expires_at: Some(ends),
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     }]));
     ann.now = ends.plus_ms(-1);
     assert!(offers(&mut ann).contains(&"data-s".to_owned()));

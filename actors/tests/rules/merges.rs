@@ -9,7 +9,7 @@ use engine::inputs::response::Response;
 use engine::profile::tags::TagPatch;
 use engine::turn::view::CustomerView;
 use engine::turn::{Command, Reply};
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -55,6 +55,7 @@ impl World {
             at: Timestamp::from_ms(at_ms),
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         };
         self.send_command(customer, Command::PutConsents(vec![record])).await.map(|_| "noted".to_owned())
     }

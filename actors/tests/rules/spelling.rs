@@ -5,7 +5,7 @@ use crate::fixture::{Subject, playbook_with, request};
 use engine::decision::Decision;
 use engine::policy::external_contact::ExternalContact;
 use engine::turn::{Command, Reply};
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
@@ -45,6 +45,7 @@ fn consent(purpose: &str, channel: &str, state: ConsentState, ann: &Subject) -> 
         at: ann.now,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     }
 }
 

@@ -4,7 +4,7 @@ use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
 use engine::decision::Decision;
 use engine::turn::Command;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
@@ -163,7 +163,7 @@ proptest! {
             ann.apply(&Command::PutConsents(vec![ConsentRecord {
                 purpose: (*purpose).into(), channel: (*channel).into(), state: *state, basis: None, source: None,
                 text_version: None, at: began.plus_ms(day * DAY_MS - 40 * DAY_MS), expires_at: None,
-zone_shift_ms: 0,
+zone_shift_ms: 0, dating: Dating::Stated,
             }]));
         }
         ann.now = began;

@@ -426,6 +426,7 @@ async fn a_customer_that_would_grow_too_large_is_refused_and_stays_as_it_was() {
                 at: Timestamp::from_ms(n),
                 expires_at: None,
                 zone_shift_ms: 0,
+                dating: playbook::base::consent::Dating::Stated,
             })
             .collect(),
     );

@@ -8,7 +8,7 @@ use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::Command;
 use learning::active::PlaybookState;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::splitmix::SplitMix64;
@@ -242,6 +242,7 @@ fn snapshot(
         at: now,
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     };
     let patch = TagPatch { source: "lake".into(), as_of: Some(now), set, unset: vec![] };
     let mut customer = Customer::new(id);

@@ -11,7 +11,7 @@ use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
 use learning::active::PlaybookState;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::DAY_MS;
@@ -110,6 +110,7 @@ impl World {
             at: today(),
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         };
         let set =
             tags.iter().enumerate().map(|(ix, value)| (format!("t{ix:04}"), Value::Int(*value))).collect();

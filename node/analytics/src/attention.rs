@@ -6,13 +6,15 @@ mod losses;
 mod webhook;
 
 use crate::results::changes::Changes;
-use node_api::attention::{AttentionAnswer, AttentionItem};
+use node_api::attention::{AttentionAnswer, AttentionItem, ImportProblem, STOPPED, UNREADABLE_STATE};
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
+use node_web::import_problems::{stopped_files, unreadable_words};
 use node_web::masks::TagMask;
+use playbook::statistics::shares::Share;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -77,7 +79,36 @@ async fn search(core: &Core, playbook: &Playbook) -> JobResult {
 pub(crate) async fn list(core: &Core, mask: &TagMask) -> Result<AttentionAnswer, Problem> {
     let mut answer = failures::find(core, mask).await?;
     answer.items.splice(..0, findings(core).peek_or_default().await?.items);
+    answer.items.splice(..0, import_items(core).await?);
     Ok(answer)
+}
+
+async fn import_items(core: &Core) -> Result<Vec<AttentionItem>, Problem> {
+    let item = |id: &str, reason, import| AttentionItem {
+        import: Some(import),
+        ..AttentionItem::new("import", id, reason, Share { count: 0, total: 0 })
+    };
+    let files =
+        stopped_files(core).peek_or_default().await?.into_iter().filter(|file| file.decision.is_none());
+    let words = unreadable_words(core).peek_or_default().await?.into_iter().filter(|word| !word.is_dismissed);
+
+    let files = files.map(|file| {
+        let name = format!("{} ({})", file.name, file.kind);
+        item(
+            &file.id,
+            STOPPED,
+            ImportProblem { name, detail: file.refusal(), can_be_released: file.folder.is_some() },
+        )
+    });
+    let words = words.map(|word| {
+        let name = format!("from {}", word.source);
+        item(
+            &word.id,
+            UNREADABLE_STATE,
+            ImportProblem { name, detail: word.advice(), can_be_released: false },
+        )
+    });
+    Ok(files.chain(words).collect())
 }
 
 /// For results that any caller may read later: that of a caller without private tags.

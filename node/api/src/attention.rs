@@ -21,6 +21,11 @@ pub const FELL: &str = "fell";
 /// The reason for an active item that does worse than its own control group.
 pub const WORSE: &str = "worse";
 
+/// The reason for a file that a guard has stopped.
+pub const STOPPED: &str = "stopped";
+/// The reason for a word that a source sends in place of a consent's state.
+pub const UNREADABLE_STATE: &str = "unreadable_state";
+
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionAnswer {
@@ -39,9 +44,9 @@ pub struct AttentionAnswer {
 /// history whose models were much worse than the previous one, and the largest falls and losses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
-    /// `journey`, `campaign`, `order`, `offer` or `model`.
+    /// `journey`, `campaign`, `order`, `offer`, `model` or `import`.
     pub kind: EnumStr,
-    /// The journey, run, order or offer; `history` for the model.
+    /// The journey, run, order or offer; `history` for the model. For an import, its id in `GET /v1/imports`.
     pub id: Name,
     /// The journey's step; null for its entry.
     pub step: Option<Name>,
@@ -50,7 +55,7 @@ pub struct AttentionItem {
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
     /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, `undelivered` for failure receipts,
-    /// `held_back` or `degraded` for the model, and `fell` or `worse`.
+    /// `held_back` or `degraded` for the model, `fell` or `worse`, and `stopped` or `unreadable_state` for an import.
     pub reason: String,
     /// With `fell`. `total` is then the usual count of a week, and `failed` is how much of it the last week lacked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,6 +66,20 @@ pub struct AttentionItem {
     /// The offer to diagnose after a fall, or that is still active after a campaign lost money with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offer: Option<Name>,
+    /// For an import. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub import: Option<ImportProblem>,
+}
+
+/// What is wrong with an import. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportProblem {
+    /// Its file or its source.
+    pub name: String,
+    /// What was seen, and what to do about it.
+    pub detail: String,
+    /// Whether it is a file that waits in a folder.
+    pub can_be_released: bool,
 }
 
 /// What fell, and when. Since `ClusterVersion::V6`.
@@ -96,17 +115,24 @@ impl AttentionItem {
             fall: None,
             loss: None,
             offer: None,
+            import: None,
         }
     }
 
     /// Such as `journey welcome, step hello`.
     pub fn subject(&self) -> String {
+        if let Some(import) = &self.import {
+            return format!("import {}", import.name);
+        }
         let step = self.step.as_ref().map(|step| format!(", step {step}")).unwrap_or_default();
         format!("{} {}{step}", self.kind, self.id)
     }
 
     /// Describes the figures and the reason.
     pub fn problem(&self, format_count: fn(u64) -> String) -> String {
+        if let Some(import) = &self.import {
+            return import.detail.clone();
+        }
         let total = format_count(self.total);
         let money = self.loss.as_ref().map(|loss| format!("{} {}", loss.currency, format_count(loss.amount)));
         if let Some(fall) = &self.fall {

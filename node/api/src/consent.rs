@@ -4,7 +4,7 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::normalisation::UnderstoodWord;
 use crate::time::Time;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
@@ -93,6 +93,7 @@ impl ConsentBody {
             at,
             expires_at: self.expires_at.map(|at| at.0),
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         })
     }
 }

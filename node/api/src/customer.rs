@@ -453,6 +453,9 @@ pub struct ReceiptAnswer {
     /// Members whose files were left unchanged, because the upgrade from 0.2 is not finalised. Only release 0.3 reports any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped_nodes: Vec<String>,
+    /// The customer had opted out, so keyed hashes of their ids and addresses stay on the list `suppression`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_objection: bool,
 }
 
 /// The number of rows that an erasure removed, by kind.
@@ -478,11 +481,22 @@ impl From<Receipt> for ReceiptAnswer {
             removed: RemovedRows { snapshots, contacts, decisions, plans },
             pending_nodes: Vec::new(),
             skipped_nodes: Vec::new(),
+            keeps_objection: false,
         }
     }
 }
 
 impl ReceiptAnswer {
+    /// What happens if another system still has the person.
+    pub fn outlook(&self) -> String {
+        let objection =
+            "The opt-out is kept as keyed hashes of the ids and addresses, and still withholds marketing. ";
+        format!(
+            "{}An export that still lists this person creates them again.",
+            if self.keeps_objection { objection } else { "" }
+        )
+    }
+
     /// A sentence about the files that may still name the customer, if there are any.
     pub fn remaining_files(&self) -> Option<String> {
         let nodes = self.pending_nodes.join(", ");

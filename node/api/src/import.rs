@@ -21,6 +21,16 @@ pub struct ImportQuery {
     pub source: Option<String>,
     /// The observation time, for rows that have none; default: the time of arrival. Without it, such opt-outs end every grant.
     pub as_of: Option<Time>,
+    /// Apply the rows although a guard would stop them.
+    #[serde(default)]
+    pub force: bool,
+    /// Only run the guards.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The `content` of the sample by which these rows have passed a check. They are not judged again.
+    pub checked: Option<String>,
+    /// A random number that the requests with the consents of one file share. Its opt-outs then beat its undated grants.
+    pub part_of: Option<u64>,
 }
 
 /// One line of a tag import.
@@ -188,6 +198,9 @@ pub struct ImportAnswer {
     /// The import's parameters and mapping keys that have no meaning for this body. Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignored: Vec<String>,
+    /// What is unusual about the rows, but may be real. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 pub(crate) fn is_zero(count: &u64) -> bool {

@@ -2,6 +2,7 @@
 
 use crate::event::EventsAnswer;
 use crate::import::{ImportAnswer, is_zero};
+use crate::import_problems::{StoppedFile, UnreadableWord};
 use crate::strict;
 use crate::time::Time;
 use schemars::JsonSchema;
@@ -15,6 +16,12 @@ pub const IMPORT_NAME_BYTES_MAX: usize = 64;
 pub struct ImportsAnswer {
     /// At most 100, the latest first.
     pub imports: Vec<ImportSummary>,
+    /// The files that a guard has stopped.
+    #[serde(default)]
+    pub stopped: Vec<StoppedFile>,
+    /// The words that sources have sent in place of a consent's state.
+    #[serde(default)]
+    pub unreadable_words: Vec<UnreadableWord>,
 }
 
 /// An import, identified by its kind, name and start.
@@ -59,6 +66,11 @@ pub struct ImportCounts {
 }
 
 impl ImportCounts {
+    /// The rows that were applied or changed nothing.
+    pub fn read(&self) -> u64 {
+        self.applied.saturating_add(self.unchanged)
+    }
+
     /// Adds the counts of another part of the import.
     pub fn merge(&mut self, other: ImportCounts) {
         self.applied = self.applied.saturating_add(other.applied);

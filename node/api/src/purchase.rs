@@ -82,6 +82,12 @@ pub const CORRECTION_LINES_MAX: usize = 100_000;
 pub struct CorrectionQuery {
     /// Only count what would change.
     pub dry_run: Option<bool>,
+    /// With `dry_run`: list a file that has an objection as stopped. For a client that judges all its requests before it applies one.
+    #[serde(default)]
+    pub check: bool,
+    /// Apply it although the lines look wrong for it.
+    #[serde(default)]
+    pub force: bool,
 }
 
 /// The outcome of a correction of imported purchases.
@@ -99,6 +105,9 @@ pub struct CorrectionAnswer {
     pub rejected_count: u64,
     /// The first 1,000 of them.
     pub rejected: Vec<RejectedLine>,
+    /// In a dry run: why the correction would be stopped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub objection: Option<String>,
 }
 
 /// A period in which a customer owns a product.

@@ -57,6 +57,10 @@ pub const DATA: Remedies = &[
         "Format the column of the ids as text where the file comes from, and export it again.",
     ),
     ("unmapped_value", "Add the word to the `values` of its column in the mapping, or correct the cell."),
+    (
+        "unreadable_state",
+        "Add the word to the `values` of the state's column in the mapping. Until then the customer gets no marketing.",
+    ),
     ("events_refused", "Correct the events that `rejected` lists. The others of the batch are durable."),
     ("bad_time", "Send `time` as RFC 3339 with its offset: `2026-03-01T09:00:00Z`."),
     ("unknown_event_type", "Declare the type under `events` in the playbook, or correct it."),
@@ -191,6 +195,11 @@ pub const OPERATION: Remedies = &[
         "unknown_audience",
         "Declare the audience under `audiences` with `list: true`, or name a list that `GET /v1/audiences` shows.",
     ),
+    (
+        "import_stopped",
+        "Correct the file and send it again. If what `detail` describes is intended, repeat the request with `force`.",
+    ),
+    ("unknown_import", "Name a stopped file that `GET /v1/attention` lists."),
     ("unknown_load", "Import the file again: another load of the list has begun since."),
     ("unknown_address", "Name the customer in the path. No recent message was sent to this address."),
     (

@@ -225,7 +225,7 @@ mod tests {
     use crate::run::{RunSettings, RunSpec};
     use actors::serving::options::Clock;
     use node_runtime::routing::{Priority, test_node};
-    use playbook::base::consent::{ConsentRecord, ConsentState};
+    use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
     use playbook::base::customer_id::CustomerId;
     use playbook::base::timestamp::DAY_MS;
     use std::sync::atomic::{AtomicI64, Ordering};
@@ -257,6 +257,7 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
             at: clock(),
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         };
         router
             .call(&ann, Command::PutConsents(vec![granted]), Priority::Event)

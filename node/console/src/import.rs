@@ -4,6 +4,7 @@ pub mod columns;
 pub mod meanings;
 pub mod kept;
 mod dry_run;
+pub mod delivery;
 
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -15,12 +16,12 @@ use crate::ui::{self, Header, Tone};
 use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use columns::{Columns, NewAttribute};
+use delivery::Delivery;
 use dry_run::DryRun;
 use kept::Kept;
 use maud::{Markup, html};
 use meanings::Meanings;
 use node_api::import::ImportAnswer;
-use node_api::url::encode;
 use node_tables::cell_values::bare_id;
 use node_tables::cells::quoted;
 use node_tables::column_plan::TableSchema;
@@ -41,6 +42,8 @@ const REJECTED_ROWS_MAX: usize = 20;
 const PREVIEWED: &str = "previewed";
 /// The hidden field with the column of consents that the purpose and the channel are about.
 const STATE_COLUMN: &str = "state-column";
+/// The checkbox that accepts a file without some columns of its kept mapping.
+const WITHOUT_COLUMNS: &str = "without-columns";
 const KINDS: [(RowKind, &str, &str, Right); 3] = [
     (RowKind::Tags, "tags", "Attributes", Right::Ingest),
     (RowKind::Consents, "consents", "Consents", Right::LoadConsents),
@@ -92,12 +95,13 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
 
     let kept = kept::find(&context.core, kind, &upload).await?;
     let is_kept = kept.is_some();
-    let Kept { mapping: base, consents, new_columns } = match kept {
+    let Kept { mapping: base, mut consents, new_columns, missing_columns } = match kept {
         Some(kept) => kept,
         None => Kept {
             mapping: guess(&upload, &schema, &form).await,
             consents: Vec::new(),
             new_columns: Vec::new(),
+            missing_columns: Vec::new(),
         },
     };
     let is_new = form.file("file").is_some();
@@ -110,25 +114,40 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
     // What a proposal leaves open is no error of the user's.
     let mut checked_form = form.clone();
     let mut columns = columns::read(&upload, &schema, base, &checked_form);
-    let meanings = read_meanings(&upload, &mut columns.mapping, &mut checked_form).await;
+    let mut meanings = read_meanings(&upload, &mut columns.mapping, &mut checked_form).await;
+    if context.may(Right::LoadConsents) {
+        for mapping in &mut consents {
+            mapping.id = columns.mapping.id.or(mapping.id);
+            meanings.extend(ask_meanings(&upload, mapping, false, &mut checked_form).await);
+        }
+    }
     let dry_run = check(&context, &upload, &columns, &checked_form).await;
     form = if is_new { Form::from_pairs(&as_pairs(&checked_form)) } else { checked_form };
 
     let mut preview = None;
     if let Some(dry_run) = dry_run {
         let hash = hex::encode(digest(&SHA256, columns.mapping_text().as_bytes()));
+        let delivery = Delivery::new(&context, &form);
+        let (consent_counts, mappings) = check_consents(&context, &upload, &columns, &consents, &form).await;
+        let (findings, is_stopped) = Box::pin(delivery.judge(&upload, &mappings, &form)).await;
+
         if change::is_submitted(&form) {
-            if form.has(PREVIEWED) && form.text(PREVIEWED) != hash {
+            if !missing_columns.is_empty() && !form.has(WITHOUT_COLUMNS) {
+                form.fail(WITHOUT_COLUMNS, "Confirm this, or upload a file with these columns.");
+            } else if is_stopped && !delivery.is_forced() {
+                form.fail("", "Nothing was imported. Correct the file, or confirm below that it is right.");
+            } else if form.has(PREVIEWED) && form.text(PREVIEWED) != hash {
                 form.fail("", "Your choices have changed. Check the new dry run, and import again.");
             } else if let Some(response) =
-                Box::pin(apply(&context, &upload, (&columns, &dry_run), &consents, &mut form)).await?
+                Box::pin(apply(&context, &delivery, &upload, (&columns, &dry_run), &consents, &mut form))
+                    .await?
             {
                 return Ok(response);
             }
         }
         columns.mapping.add_settings(dry_run.settled_formats.iter().cloned());
         preview = Some(
-            html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) },
+            html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) (consent_counts) (findings) },
         );
     }
 
@@ -137,10 +156,14 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
             (context.form_fields())
             @for name in ["kind", "sheet", STATE_COLUMN] { input type="hidden" name=(name) value=(form.text(name)); }
             @if is_kept { (kept_notice(&context, &upload, &consents)) }
+            @if !missing_columns.is_empty() {
+                (ui::notice(Tone::Warn, html! { "The last file also had " bdi { (missing_columns.join(", ")) } ". Nothing is imported from these columns." }))
+                (form.field(WITHOUT_COLUMNS, "Import the file without them").checkbox())
+            }
             @for warning in &columns.mapping.warnings { (ui::notice(Tone::Warn, html! { (with_code_spans(&capitalize(warning))) "." })) }
             (upload.preview())
             (columns::fields(&context, &upload, &subject(&context, &form, &[]), &form))
-            @if kind != RowKind::Tags { (meanings_card(kind, &meanings, &form)) }
+            (meanings_card(kind, &meanings, &form))
             @if let Some(preview) = &preview { (preview) }
             @if kind == RowKind::Tags { p.quiet { "New attributes are reviewed first. The file is imported when you publish them." } }
             div.actions {
@@ -215,21 +238,13 @@ fn kept_notice(context: &PageContext, upload: &Upload, consents: &[ProposedMappi
 
 /// Applies the user's choices for the values of the status, and for the purpose and the channel of consents.
 async fn read_meanings(upload: &Upload, mapping: &mut ProposedMapping, form: &mut Form) -> Vec<Meanings> {
-    let (export, copy) = (upload.export.clone(), mapping.clone());
     let is_named_like_a_choice = |index: usize| ConsentGuess::from_name(&upload.columns()[index]).is_some();
     let is_consents = mapping.kind() == RowKind::Consents;
     // A column such as `state` has the words of the API.
     let needs_answers =
         mapping.column_of("state").is_some_and(|index| !is_consents || is_named_like_a_choice(index));
 
-    let mut all = Vec::new();
-    if needs_answers {
-        all = run_blocking(form, "", move || Ok(Meanings::read(&export, &copy))).await.unwrap_or_default();
-    }
-    for meanings in &all {
-        meanings.apply(mapping, form);
-        meanings.require(form);
-    }
+    let all = ask_meanings(upload, mapping, needs_answers, form).await;
 
     if let Some(index) = mapping.column_of("state").filter(|_| is_consents) {
         // Otherwise a newly chosen column about SMS would grant consent in every channel.
@@ -252,6 +267,54 @@ async fn read_meanings(upload: &Upload, mapping: &mut ProposedMapping, form: &mu
         mapping.set_constants(&Vec::from_iter(constants.map(|name| (name, form.text(name)))));
     }
     all
+}
+
+/// Applies the user's answers about the values of a status column. Unless `is_always_asked`, only for consents that have a new word.
+async fn ask_meanings(
+    upload: &Upload,
+    mapping: &mut ProposedMapping,
+    is_always_asked: bool,
+    form: &mut Form,
+) -> Vec<Meanings> {
+    let (export, copy) = (upload.export.clone(), mapping.clone());
+    let read = move || {
+        let states = copy.column_of("state").filter(|_| copy.kind() == RowKind::Consents);
+        let is_asked = is_always_asked || states.is_some_and(|index| copy.has_new_words(&export, index));
+        Ok(if is_asked { Meanings::read(&export, &copy) } else { Vec::new() })
+    };
+
+    let all = run_blocking(form, "", read).await.unwrap_or_default();
+    for meanings in &all {
+        meanings.apply(mapping, form);
+        meanings.require(form);
+    }
+    all
+}
+
+/// Counts the consents in a table of customers. Also returns the mappings that the node can judge already.
+async fn check_consents(
+    context: &PageContext,
+    upload: &Upload,
+    columns: &Columns,
+    consents: &[ProposedMapping],
+    form: &Form,
+) -> (Markup, Vec<(RowKind, String)>) {
+    let schema = subject(context, &Form::from_pairs(&[("kind", "consents")]), &[]);
+    let mut mappings =
+        Vec::from_iter(columns.created.is_empty().then(|| (columns.mapping.kind(), columns.mapping_text())));
+    let mut counts = Vec::new();
+
+    for mapping in consents.iter().filter(|_| context.may(Right::LoadConsents)) {
+        mappings.push((RowKind::Consents, mapping.to_string()));
+        let (file, text, schema) = (upload.clone(), mapping.to_string(), schema.clone());
+        let dry_run = run_blocking(form, "", move || DryRun::new(&file, &text, &schema)).await;
+        let column = mapping.column_of("state").map(|index| &upload.columns()[index]);
+        counts.extend(column.zip(dry_run.and_then(|dry_run| dry_run.consents())));
+    }
+    (
+        html! { @for (column, text) in counts { p { "The column " bdi { (column) } " has " (text) "." } } },
+        mappings,
+    )
 }
 
 fn meanings_card(kind: RowKind, meanings: &[Meanings], form: &Form) -> Markup {
@@ -307,20 +370,10 @@ async fn check(context: &PageContext, upload: &Upload, columns: &Columns, form: 
     run_blocking(form, "", move || DryRun::new(&upload, &mapping, &schema)).await
 }
 
-pub async fn send(
-    context: &PageContext,
-    upload: &Upload,
-    kind: RowKind,
-    mapping: &str,
-) -> Result<ImportAnswer, ApiError> {
-    let route = KINDS.iter().find(|other| other.0 == kind).map_or("tags", |kind| kind.1);
-    let route = format!("/v1/imports/{route}?source=console&mapping={}", encode(mapping));
-    context.api.post_table(&route, &upload.bytes).await
-}
-
 /// `None` if the form has errors.
 async fn apply(
     context: &PageContext,
+    delivery: &Delivery<'_>,
     upload: &Upload,
     (columns, dry_run): (&Columns, &DryRun),
     consents: &[ProposedMapping],
@@ -339,15 +392,13 @@ async fn apply(
             }
         }
     }
-    let sent = send(context, upload, columns.mapping.kind(), &columns.mapping_text()).await;
+    let sent = delivery.send(upload, columns.mapping.kind(), &columns.mapping_text()).await;
     let Ok(report) = sent.map_err(|error| form.add_api_error(&error, &[])) else { return Ok(None) };
 
-    let mut consents = consents.to_vec();
-    consents.iter_mut().for_each(|mapping| mapping.id = columns.mapping.id.or(mapping.id));
     let mut mapping = columns.mapping.clone();
     mapping.add_settings(dry_run.settled_formats.iter().cloned());
     let kept = if mapping.id.is_some() {
-        kept::keep(&context.core, upload, &mapping, &consents).await
+        kept::keep(&context.core, upload, &mapping, consents).await
     } else {
         Ok(())
     };
@@ -355,7 +406,7 @@ async fn apply(
     let body = html! {
         (result(&upload.name, &report))
         @for mapping in consents.iter().filter(|_| context.may(Right::LoadConsents)) {
-            @match send(context, upload, RowKind::Consents, &mapping.to_string()).await {
+            @match delivery.send(upload, RowKind::Consents, &mapping.to_string()).await {
                 Ok(report) => { (result("Consents", &report)) }
                 Err(error) => { (error_notice("The result for consents", &error)) }
             }
@@ -411,6 +462,7 @@ pub fn result(name: &str, report: &ImportAnswer) -> Markup {
         @if report.older_than_stored > 0 {
             " Older than stored: " (pluralize(report.older_than_stored, "row")) ". The stored values still apply."
         }
+        @for note in &report.notes { " " (with_code_spans(&capitalize(note))) "." }
         @if report.hold.is_some() { " Marketing is paused until you upload this file again." }
         @if !report.rejected.is_empty() {
             ul { @for line in report.rejected.iter().take(REJECTED_ROWS_MAX) {

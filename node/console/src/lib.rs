@@ -69,6 +69,7 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/sign-out", web::post().to(sign_in::sign_out))
         .route("/import", web::get().to(import::show))
         .route("/import", web::post().to(import::submit))
+        .route("/attention", web::post().to(results::attention::settle_import))
         .route("/banner", web::get().to(banner::fragment))
         .route("/demo/{name}", web::get().to(tour::embedded_page))
         .route("/search", web::get().to(search::page))

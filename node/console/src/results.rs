@@ -7,7 +7,7 @@ pub mod trend;
 pub mod uplift;
 pub mod what_if;
 mod activity;
-mod attention;
+pub(crate) mod attention;
 mod experiments;
 mod fairness;
 mod home;

@@ -9,6 +9,7 @@ use engine::turn::view::CustomerView;
 use engine::turn::{Command, Reply};
 use node_api::customer::ReceiptAnswer;
 use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
+use node_delivery::addresses::objections::keep_objection;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_runtime::routing::router::AdmittedCall;
@@ -187,6 +188,7 @@ pub async fn erase_customer(
 ) -> Result<(ReplyOrigin, ReceiptAnswer), Problem> {
     let ids = all_ids(core, customer).await?;
     let journaled = journal::begin_erasure(core, &ids).await?;
+    let keeps_objection = Box::pin(keep_objection(core, &ids)).await?;
     // Do this first, while the aliases still resolve: the retry of an interrupted call may name one of them.
     let files = FileErasure::begin(core, &ids).await?;
     erase_in_features(core, &ids).await?;
@@ -199,7 +201,9 @@ pub async fn erase_customer(
     journal::complete_erasure(core, &journaled).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Erased(receipt) => Ok((origin, ReceiptAnswer { pending_nodes, ..receipt.into() })),
+        Reply::Erased(receipt) => {
+            Ok((origin, ReceiptAnswer { pending_nodes, keeps_objection, ..receipt.into() }))
+        }
         _ => Err(reply::unexpected_reply()),
     }
 }

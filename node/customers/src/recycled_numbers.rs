@@ -5,6 +5,7 @@ use actors::serving::error::TurnError;
 use actors::serving::identity;
 use engine::turn::{Command, Reply};
 use node_delivery::addresses::Addresses;
+use node_delivery::addresses::objections::lift_objection;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::router::AdmittedCall;
 use node_web::Core;
@@ -31,6 +32,9 @@ pub(crate) async fn retire(
     at: Timestamp,
 ) -> Result<bool, CallError> {
     let Some(address) = address_for(core, alias) else { return Ok(false) };
+    // After an erasure, nobody holds the alias.
+    lift_objection(core, alias, at).await.map_err(|problem| interrupted(&problem))?;
+
     let step = IdentityStep::RetireAlias { alias: alias.clone(), reassigned_at: Some(at) };
     let reply = run_step(admitted, customer, step).await?;
     if let Some(at) = retired_at(admitted, customer, alias).await?

@@ -18,6 +18,7 @@
 //! look-ups and removals cover all of them.
 
 pub(crate) mod lists;
+pub mod objections;
 mod retirement;
 mod suppression;
 
@@ -28,7 +29,7 @@ use actors::serving::options::Clock;
 use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use engine::inputs::addresses::{AddressLookups, BlocklistStatus};
+use engine::inputs::addresses::{AddressLookups, BlocklistStatus, ID_PREFIX};
 use engine::state::Customer;
 use engine::turn::journal::{BlocklistEntries, JournalRecord};
 use futures_util::future::try_join_all;
@@ -121,7 +122,10 @@ impl Addresses {
         let addresses =
             playbook.channels.keys().filter_map(|channel| customer.address(channel, playbook, now));
         let mut lookups = AddressLookups::default();
-        for address in BTreeSet::from_iter(addresses.map(|address| address.raw)) {
+        lookups.has_objections = self.has_objections();
+        let ids =
+            customer.ids().filter(|_| lookups.has_objections).map(|id| format!("{ID_PREFIX}{}", id.as_str()));
+        for address in BTreeSet::from_iter(addresses.map(|address| address.raw).chain(ids)) {
             let record = self.look_up(&address, playbook).await;
             lookups.insert(address, record.ok().map(|record| record.blocklist_status));
         }
@@ -280,16 +284,17 @@ impl Addresses {
 
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
-        let partitions = self.read_partitions(&playbook.stored_forms(address)).await?;
+        let partitions = self.read_partitions(&forms_under(Some(playbook), address)).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
         let causes = SuppressionCauses::from_partitions(&partitions, &states.lifts);
         let mut listing = BlocklistStatus {
             has_bounced: causes.has(SuppressionCause::Bounced),
-            stopped_at: causes.stopped_at(),
+            stopped_at: causes.added_at(SuppressionCause::Stopped),
+            erased_at: causes.added_at(SuppressionCause::Erased),
             ..BlocklistStatus::default()
         };
         listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));
-        for list in &playbook.blocklists {
+        for list in playbook.blocklists.iter().filter(|_| !address.starts_with(ID_PREFIX)) {
             let state = state(&list.id);
             let is_listed = partitions.iter().any(|(_, entries)| status(entries, &list.id, &state).is_some());
             listing.lists.extend(is_listed.then(|| list.id.clone()));
@@ -312,6 +317,10 @@ impl AddressBook for Addresses {
     async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let record = self.read(address, playbook).await;
         record.inspect_err(|_| crate::metrics::count_failed_lookup())
+    }
+
+    fn has_objections(&self) -> bool {
+        self.lists.last_read().is_none_or(|states| states.has_objections())
     }
 
     async fn set_recipient(
@@ -348,17 +357,28 @@ fn status<'a>(entries: &'a [AddressEntry], list: &str, state: &ListState) -> Opt
     let effective_entry =
         |name: String| entries.iter().find(|entry| entry.name == name && entry.version >= state.active);
     let loaded = || effective_entry(side_name(list, state.is_side_b));
-    effective_entry(change_name(list))
+    let change = effective_entry(change_name(list));
+    let is_stopped_load = |entry: &&AddressEntry| {
+        state.stopped_load.is_some_and(|load| entry.version >= load)
+            && change.is_none_or(|change| change.version < entry.version)
+    };
+    effective_entry(side_name(list, !state.is_side_b))
+        .filter(is_stopped_load)
+        .or(change)
         .or_else(loaded)
         .map(|entry| &*entry.value)
         .filter(|value| *value != REMOVED)
 }
 
 fn stored_forms(router: &Router, address: &str) -> Vec<String> {
-    router
-        .node()
-        .playbook()
-        .map_or_else(|| equivalent_forms(address), |active| active.playbook.stored_forms(address))
+    forms_under(router.node().playbook().as_ref().map(|active| &*active.playbook), address)
+}
+
+fn forms_under(playbook: Option<&Playbook>, address: &str) -> Vec<String> {
+    if address.starts_with(ID_PREFIX) {
+        return vec![address.to_owned()];
+    }
+    playbook.map_or_else(|| equivalent_forms(address), |playbook| playbook.stored_forms(address))
 }
 
 fn change_name(list: &str) -> String {

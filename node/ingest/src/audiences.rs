@@ -3,10 +3,12 @@
 //! Each member stores the number of the last load that included it. A replacement takes the next number and stages its customers. After the
 //! commit, a scan adds them and removes the members with a lower number. Without a commit, nothing changes.
 
+pub(crate) mod sizes;
+pub(crate) mod backfill;
+
 use crate::batches;
 use crate::lines::group_by_customer;
-use crate::list_sizes;
-use actix_web::web;
+use actix_web::{HttpRequest, web};
 use engine::profile::audiences::{Membership, MembershipChange};
 use engine::state::Customer;
 use engine::turn::{Command, Reply};
@@ -14,11 +16,16 @@ use node_api::audience::{
     AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudienceMembersPage,
     AudiencesAnswer, CUSTOMERS_MAX,
 };
+use node_api::import_problems::CommitQuery;
 use node_api::scan::{EngagedQuery, ListFilter};
 use node_runtime::call_error::Applied;
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
+use node_tables::fields::RowKind;
+use node_tables::list::ListCounts;
+use node_web::bulk::while_awaited;
 use node_web::error::Problem;
+use node_web::list_loads::Load;
 use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::request::Body;
 use node_web::scan::lists::committed_load;
@@ -81,6 +88,7 @@ pub async fn members(
 
 /// `POST /v1/audiences/{id}`
 pub async fn change(
+    request: HttpRequest,
     core: web::Data<Core>,
     AudiencePath(id): AudiencePath,
     body: Body<AudienceChange>,
@@ -121,10 +129,16 @@ pub async fn change(
             ));
         }
     }
-    match body.load {
-        Some(load) if load != current => Err(unknown_load(load)),
-        _ => Ok(reply::json(&apply(&core, &audience, changes).await?)),
+    if let Some(load) = body.load.filter(|load| *load != current) {
+        return Err(unknown_load(load));
     }
+
+    let response = while_awaited(&core, &request, apply(&core, &audience, changes)).await?;
+    if let Some(number) = body.load {
+        let counts = ListCounts { accepted: response.matched, unknown: response.unknown, rejected: 0 };
+        Load { core: &core, kind: RowKind::Customers, list: &audience, number }.count(counts).await?;
+    }
+    Ok(reply::json(&response))
 }
 
 /// `POST /v1/audiences/{id}/loads`
@@ -140,10 +154,17 @@ pub async fn begin_load(
 /// `POST /v1/audiences/{id}/loads/{load}/commit`. Safe to repeat.
 pub async fn commit_load(
     core: web::Data<Core>,
+    query: web::Query<CommitQuery>,
     AudiencePath(id): AudiencePath,
     load: Result<LoadPath, Problem>,
 ) -> ApiResult<AudienceLoadAnswer> {
     let (audience, load, id) = find_load(&id, load, &core).await?;
+    if committed_load(&core, &audience).get_or_default().await? < load {
+        Load { core: &core, kind: RowKind::Customers, list: &audience, number: load }
+            .judge(&query, None)
+            .await?;
+    }
+
     let params = json!([audience, load]);
     let scan = scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, start: ScanStart::Beginning })
         .await?;
@@ -210,7 +231,7 @@ impl WritingScan for Sweep<'_> {
 
     async fn count(&self, _: &PartPage<Self::Item>, outcomes: Vec<String>) -> JobResult<ScanCounters> {
         if !outcomes.is_empty() {
-            list_sizes::invalidate(self.core).await?;
+            sizes::invalidate(self.core).await?;
         }
         Ok(count_outcomes(outcomes))
     }
@@ -230,7 +251,7 @@ async fn apply(
     let mut replies = Vec::new();
     batches::run_commands(core, commands, Applied::No, |_, index, reply| replies.push((index, reply))).await;
     if !replies.is_empty() {
-        list_sizes::invalidate(core).await?;
+        sizes::invalidate(core).await?;
     }
     let mut response = AudienceChangeAnswer::default();
     for (index, reply) in replies {

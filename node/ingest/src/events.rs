@@ -1,31 +1,33 @@
-//! Ingests events: a single one, a batch, or an NDJSON stream. For the encoding of CloudEvents in a request, see [`super::content_modes`].
+//! Ingests events: a single one, a batch, or an NDJSON stream. For the encoding of CloudEvents in a request, see [`content_modes`].
 //!
 //! A single event goes straight to its customer. Multiple events are grouped by customer: each customer's events stay in order and share
 //! turns, and customers are processed concurrently. The response is sent once everything is durable.
 
+mod content_modes;
+pub(crate) mod sink;
+pub(crate) mod calls;
+pub(crate) mod retirements;
+pub(crate) mod recent;
+pub(crate) mod last;
+
 use crate::batches;
 use crate::batches::CommandQueue;
-use crate::content_modes::{ContentMode, read_binary};
-use crate::import_relay::{ImportFormat, PartialResult};
-use crate::imports::RowTally;
+use crate::events::content_modes::{ContentMode, read_binary};
+use crate::events::recent::RecentEvents;
+use crate::events::retirements::{RETIRED_EVENT, retire};
 use crate::lines;
 use crate::lines::{Line, LineFormat, LineReader};
 use crate::metrics;
-use crate::recent_events::RecentEvents;
-use crate::retirements::{RETIRED_EVENT, retire};
-use crate::sources::EventStatus;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_api::event::{CloudEvent, EventsAnswer, RejectedEvent};
-use node_api::import_history::ImportCounts;
 use node_api::limits::{FieldError, elide_middle};
 use node_api::strict;
 use node_runtime::call_error::{Applied, CallError};
 use node_runtime::routing::Priority;
-use node_tables::row::Reject;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -42,10 +44,23 @@ const RETIRE_CONCURRENCY: usize = 16;
 /// Maximum rejected events listed in a response; all are counted.
 pub const REJECTED_LISTED_MAX: usize = 1000;
 
+/// The result of applying an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EventStatus {
+    /// The event is durable.
+    Accepted,
+    /// The event was already applied.
+    Duplicate,
+    /// The event is permanently rejected.
+    Refused(FieldError),
+    /// The event was not applied, or the outcome is unknown. A retry may succeed.
+    Retry(String),
+}
+
 /// An event or its parse error, with its index in the body.
-pub(super) struct BodyEvent {
+pub(crate) struct BodyEvent {
     index: u64,
-    pub(super) event: Result<(CustomerId, Event), (Option<String>, FieldError)>,
+    pub(crate) event: Result<(CustomerId, Event), (Option<String>, FieldError)>,
 }
 
 /// `POST /v1/events`
@@ -88,7 +103,7 @@ pub async fn post(
 ///
 /// # Errors
 /// The whole batch is unreadable, or has too many events (413).
-pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally) -> Result<(), Problem> {
+pub(crate) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally) -> Result<(), Problem> {
     let events_max = core.options.batch_events_max;
     let parse = move |body: &Bytes| read_batch(body, events_max);
     let mut events = request::parse_body(core, body, parse).await?.into_iter().peekable();
@@ -147,7 +162,7 @@ type FailedCustomers = HashMap<CustomerId, EventFailure>;
 
 /// Sends events to their customers and counts the outcomes. In a batch, `failed` keeps a customer's later events from overtaking failed
 /// ones; a stream continues regardless.
-async fn apply_events(
+pub(crate) async fn apply_events(
     core: &Core,
     events: Vec<Line>,
     tally: &mut EventTally,
@@ -208,7 +223,7 @@ async fn apply_events(
 }
 
 /// Refuses an event of a type that the caller's token does not list.
-pub(super) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldError> {
+pub(crate) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldError> {
     let Some(allowed) = caller.events() else { return Ok(()) };
     if allowed.iter().any(|kind| **kind == *event.kind) {
         return Ok(());
@@ -258,7 +273,7 @@ impl LineFormat for EventLines {
 }
 
 /// Describes an invalid event.
-fn rejected_event(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
+pub(crate) fn rejected_event(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
     let id = id.map(elide_middle);
     let detail = elide_middle(detail);
     RejectedEvent { index, id, code: code.to_owned(), detail, retryable: false }
@@ -328,7 +343,7 @@ impl SentEvent {
 }
 
 #[derive(Clone)]
-enum EventFailure {
+pub(crate) enum EventFailure {
     Call(CallError),
     Refused { code: &'static str, detail: String },
 }
@@ -450,30 +465,30 @@ impl CommandQueue for EventQueue {
 
 /// Counts the outcomes of a body's events.
 #[derive(Default)]
-pub(super) struct EventTally {
-    pub(super) response: EventsAnswer,
+pub(crate) struct EventTally {
+    pub(crate) response: EventsAnswer,
     /// The number of events without an outcome because a call failed.
-    pub(super) failed_count: u64,
-    pub(super) first_failure: Option<CallError>,
-    earlier_attempt: Applied,
+    pub(crate) failed_count: u64,
+    pub(crate) first_failure: Option<CallError>,
+    pub(crate) earlier_attempt: Applied,
     /// The caller, if its token is restricted to certain event types.
     restricted_caller: Option<Caller>,
 }
 
 impl EventTally {
-    pub(super) fn new(caller: Caller) -> EventTally {
+    pub(crate) fn new(caller: Caller) -> EventTally {
         EventTally { restricted_caller: caller.events().is_some().then_some(caller), ..EventTally::default() }
     }
 
     /// Creates a tally that also counts new customers.
-    pub(super) fn for_import() -> EventTally {
+    pub(crate) fn for_import() -> EventTally {
         EventTally {
             response: EventsAnswer { created: Some(0), ..EventsAnswer::default() },
             ..EventTally::default()
         }
     }
 
-    fn add_created(&mut self, count: u64) {
+    pub(crate) fn add_created(&mut self, count: u64) {
         self.response.created = self.response.created.map(|created| created + count);
     }
 
@@ -509,7 +524,7 @@ impl EventTally {
         }
     }
 
-    fn add_rejected(&mut self, rejected: RejectedEvent) {
+    pub(crate) fn add_rejected(&mut self, rejected: RejectedEvent) {
         self.response.rejected_count += 1;
         if self.response.rejected.len() < REJECTED_LISTED_MAX {
             self.response.rejected.push(rejected);
@@ -517,12 +532,12 @@ impl EventTally {
     }
 
     /// Records the results in the metrics.
-    pub(super) fn record_metrics(&self) {
+    pub(crate) fn record_metrics(&self) {
         metrics::count_events(self.response.accepted, self.response.duplicate, self.response.rejected_count);
     }
 
     /// Builds the response. If every event failed with a call error, the whole request fails with the first one.
-    pub(super) fn into_response(mut self) -> ApiResult<EventsAnswer> {
+    pub(crate) fn into_response(mut self) -> ApiResult<EventsAnswer> {
         let total = self.response.accepted + self.response.duplicate + self.response.rejected_count;
         self.record_metrics();
 
@@ -533,44 +548,6 @@ impl EventTally {
         }
         self.response.rejected.sort_by_key(|rejected| rejected.index);
         Ok(reply::json(&self.response))
-    }
-}
-
-impl RowTally for EventTally {
-    async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
-        apply_events(core, lines, self, None).await
-    }
-
-    fn set_earlier_attempt(&mut self, applied: Applied) {
-        self.earlier_attempt = applied;
-    }
-
-    fn reject(&mut self, _: &Core, reject: Reject) {
-        self.add_rejected(rejected_event(reject.line - 1, None, &reject.code, reject.detail));
-    }
-
-    fn set_detected_format(&mut self, description: Option<String>, ignored: Vec<String>) {
-        self.response.found = description;
-        self.response.ignored = ignored;
-    }
-
-    fn format(&self) -> ImportFormat {
-        ImportFormat::Events
-    }
-
-    fn counts(&self) -> ImportCounts {
-        ImportCounts::from(&self.response)
-    }
-
-    fn merge(&mut self, partial: &[u8]) -> Option<()> {
-        let other: EventsAnswer =
-            PartialResult::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
-        self.response.accepted += other.accepted;
-        self.response.duplicate += other.duplicate;
-        self.add_created(other.created.unwrap_or(0));
-        self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
-        other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
-        Some(())
     }
 }
 
@@ -598,7 +575,7 @@ impl BodyEvent {
         }
     }
 
-    pub(super) fn from_event(index: u64, event: CloudEvent) -> Self {
+    pub(crate) fn from_event(index: u64, event: CloudEvent) -> Self {
         BodyEvent { index, event: event.into_event() }
     }
 }
@@ -607,7 +584,7 @@ impl BodyEvent {
 ///
 /// # Errors
 /// The body is not a JSON object.
-pub(super) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
+pub(crate) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
     // Valid input is parsed once. On failure, parse again to distinguish a malformed body from an invalid event.
     strict::check_values(body)?;
     if let Ok(event) = strict::read(body) {

@@ -1,6 +1,6 @@
 //! Reads a stream of lines in batches, without buffering the whole body.
 //!
-//! For the meaning of lines, see [`super::events`] and [`super::imports`].
+//! For the meaning of lines, see [`crate::events`] and [`crate::imports`].
 
 use actix_web::web;
 use bytes::{Bytes, BytesMut};
@@ -36,7 +36,7 @@ pub struct Line {
 }
 
 impl Line {
-    fn length(&self) -> usize {
+    pub(crate) fn length(&self) -> usize {
         self.text.as_ref().map_or(0, Bytes::len)
     }
 }

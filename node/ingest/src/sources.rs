@@ -20,7 +20,6 @@ mod decoder;
 #[cfg(feature = "kafka")]
 mod marks;
 pub mod health;
-pub(crate) mod subjects;
 pub(crate) mod folder;
 #[cfg(feature = "kafka")]
 mod connection;
@@ -33,18 +32,16 @@ mod assigned_partition;
 #[cfg(feature = "kafka")]
 mod reader;
 
+use crate::events::EventStatus;
+use crate::imports::apply::subjects::{self, RowContext, SourceRow};
 use actors::serving::options::Clock;
-use bytes::Bytes;
-use engine::inputs::event::Event;
 use futures_util::future::LocalBoxFuture;
 use health::SourceHealth;
-use node_api::limits::FieldError;
 use node_outbound::kafka::ClientSettings;
 use node_runtime::jobs::{Job, JobContext, StopPhase};
+use node_runtime::random;
 use node_runtime::routing::NodeState;
 use node_web::Core;
-use playbook::base::customer_id::CustomerId;
-use playbook::base::word::intern;
 use playbook::{EventSource, Name, Playbook};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -61,27 +58,6 @@ const LEASE_LAPSED: &str = "this node's lease has lapsed";
 const UNREADY_MAX: Duration = Duration::from_secs(5);
 /// How often shutdown checks for running readers.
 const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// The result of applying an event.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventStatus {
-    /// The event is durable.
-    Accepted,
-    /// The event was already applied.
-    Duplicate,
-    /// The event is permanently rejected.
-    Refused(FieldError),
-    /// The event was not applied, or the outcome is unknown. A retry may succeed.
-    Retry(String),
-}
-
-/// What a source makes of a record. Its `rows` determines the variant.
-#[derive(Clone, Debug)]
-pub enum SourceRow {
-    Event(CustomerId, Event),
-    /// A line of an import.
-    Line(Bytes),
-}
 
 /// Applies rows in per-customer order, and returns the result of each. A row that needs a retry blocks its customer's later ones.
 pub type ApplyRows =
@@ -105,11 +81,6 @@ pub struct SourceContext {
     pub event_bytes_max: usize,
 }
 
-/// The error of a row that a table or an import has rejected with this code.
-pub(crate) fn refusal(code: &str, detail: String) -> FieldError {
-    FieldError { code: intern(code).unwrap_or("bad_value"), detail }
-}
-
 /// Starts the job that reads the playbook's sources. On shutdown it stops reading, waits until consumed records are applied and committed,
 /// and leaves the consumer groups.
 pub(crate) fn start_job(core: &Arc<Core>) {
@@ -123,7 +94,8 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             let core = Arc::clone(&shared_core);
             Box::pin(async move {
                 let row_count = rows.len();
-                let applying = Box::pin(subjects::apply(&core, &id, kind, policy, None, rows));
+                let context = RowContext { source: &id, kind, policy, header: None, file: random::nonce() };
+                let applying = Box::pin(subjects::apply(&core, &context, rows));
                 match core.router.while_leased(|| true, applying).await {
                     Some((statuses, _)) => statuses,
                     None => vec![EventStatus::Retry(LEASE_LAPSED.to_owned()); row_count],

@@ -20,7 +20,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, journal};
-use playbook::base::consent::ConsentRecord;
+use playbook::base::consent::{ConsentRecord, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
 use serde::Deserialize;
@@ -51,6 +51,9 @@ struct Consent {
     /// `basis` and `source` quote the text and the id of a STOP, so they can exceed the API's limits.
     basis: Option<String>,
     source: Option<String>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    dated_by: Option<String>,
 }
 
 /// The `data` of a voucher.
@@ -143,12 +146,15 @@ async fn replay_consent(
     customer: &CustomerId,
     mut fact: FactAnswer,
 ) -> Result<ReplayEffect, Problem> {
-    let Consent { zone_shift_ms, merged, basis, source } = data(&fact)?;
+    let Consent { zone_shift_ms, dated_by, merged, basis, source } = data(&fact)?;
     let fields = ["purpose", "channel", "state", "text_version", "expires_at"];
     fact.data.retain(|name, _| fields.contains(&name.as_str()));
     let body = ConsentBody { at: Some(fact.time), ..data(&fact)? };
+    let dating =
+        [Dating::Request, Dating::Import].into_iter().find(|dating| dating.dated_by() == dated_by.as_deref());
     let record = ConsentRecord {
         zone_shift_ms: zone_shift_ms as i32,
+        dating: dating.unwrap_or_default(),
         basis,
         source,
         ..body.into_record(fact.time.0)?

@@ -32,7 +32,7 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use playbook::addresses::{AddressKind, AddressSource};
 use playbook::arms::is_in_holdout;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
@@ -179,6 +179,7 @@ impl DryRun {
                 at: self.simulator.now,
                 expires_at: None,
                 zone_shift_ms: 0,
+                dating: Dating::Stated,
             };
             let grants = PURPOSES.map(Name::from).into_iter().chain(declared).map(grant).collect();
             self.apply(&Command::PutConsents(grants))?;

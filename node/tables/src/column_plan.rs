@@ -11,7 +11,7 @@ use crate::cell_values::{
 };
 use crate::cells::Cells;
 use crate::consent_column::ConsentGuess;
-use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
+use crate::consent_line::{NO_CHOICE, UTC_ASSUMED, is_plausible, may_be_opt_out};
 use crate::currency::without_currency;
 use crate::dates::{DateOrder, DateStyle, EpochUnit, ParsedTime, is_excel_day};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
@@ -24,6 +24,7 @@ use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
 use playbook::Playbook;
+use playbook::base::consent::UNREADABLE;
 use playbook::base::timestamp::DAY_MS;
 use playbook::channels::is_csv_column;
 use playbook::phone::without_decimal_zeros;
@@ -43,6 +44,11 @@ pub struct TableSchema {
     pub zone: Option<TimeZone>,
     /// The tenant's, which a table may write beside the amount of a purchase.
     pub currency: Option<String>,
+}
+
+/// The zone of imported times without an offset. For a tenant elsewhere, UTC is only assumed: its files may well have local times.
+pub fn known_zone(import_zone: Option<&TimeZone>, tenant_zone: &TimeZone) -> Option<TimeZone> {
+    import_zone.filter(|zone| zone.iana_name() != Some("UTC") || *zone == tenant_zone).cloned()
 }
 
 impl TableSchema {
@@ -73,7 +79,7 @@ impl TableSchema {
             }
             _ => FieldList::default(),
         };
-        let zone = playbook.tenant.import_zone.clone();
+        let zone = known_zone(playbook.tenant.import_zone.as_ref(), &playbook.tenant.zone);
         let currency = Some(playbook.tenant.currency.to_string());
         TableSchema { kind, declared_fields, defaults: Vec::new(), zone, currency }
     }
@@ -340,12 +346,12 @@ impl ColumnPlan {
         }
     }
 
-    /// Whether a record is an opt-out. In a consent table without a state column, every record is.
+    /// Whether a record is or might be an opt-out. In a consent table without a state column, every record is.
     pub fn is_opt_out(&self, cells: &Cells) -> bool {
         let has_opt_out_state =
             |column: &PlannedColumn| match column.read(cells.get(column.index), &self.booleans) {
-                Ok(CellValue::Text(state)) => is_opt_out(&state),
-                Ok(CellValue::Json(state)) => state.as_str().is_some_and(is_opt_out),
+                Ok(CellValue::Text(state)) => may_be_opt_out(&state),
+                Ok(CellValue::Json(state)) => state.as_str().is_some_and(may_be_opt_out),
                 _ => false,
             };
         let state = || self.columns.iter().find(|column| column.rule.target == "state");
@@ -372,21 +378,22 @@ impl ColumnPlan {
         matches!(result, Some(Ok(CellValue::Empty)))
     }
 
+    /// Whether a record is a consent whose cell for the state is empty, or has a word that states nothing.
+    pub(crate) fn states_nothing(&self, cells: &Cells) -> bool {
+        let mut states = self.columns.iter().filter(|column| column.kind == FieldKind::Consent);
+        self.kind == RowKind::Consents
+            && states.any(|column| {
+                !cells.is_absent(column.index)
+                    && matches!(column.read(cells.get(column.index), &self.booleans), Ok(CellValue::Empty))
+            })
+    }
+
     /// Whether a table of consents has the proof of an opt-in, but no state.
     pub(crate) fn lacks_consent_state(&self) -> bool {
         let has_field = |field: &str| self.columns.iter().any(|column| column.rule.target == field);
         self.kind == RowKind::Consents
             && !has_field("state")
             && (has_field("basis") || has_field("text_version"))
-    }
-
-    /// The tags that the columns set.
-    pub(crate) fn tags(&self) -> Vec<String> {
-        self.columns
-            .iter()
-            .filter(|column| column.section == RowSection::Set)
-            .map(|column| column.rule.target.clone())
-            .collect()
     }
 
     fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellError> {
@@ -620,7 +627,8 @@ impl PlannedColumn {
         if let Some(values) = &self.rule.values
             && let Some(value) = values.get(trimmed).or_else(|| values.get(cell))
         {
-            return Ok(CellValue::Json(value));
+            let is_no_choice = self.kind == FieldKind::Consent && *value == NO_CHOICE;
+            return Ok(if is_no_choice { CellValue::Empty } else { CellValue::Json(value) });
         }
         if self.section == RowSection::TopLevel && self.rule.target == "alias" && is_non_text_null(cell) {
             return Err(CellError::new(
@@ -644,6 +652,10 @@ impl PlannedColumn {
         if is_empty {
             return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Empty });
         }
+        // The prefix keeps a word such as `granted` from counting where the mapping does not list it.
+        if self.rule.values.is_some() && self.kind == FieldKind::Consent {
+            return Ok(CellValue::Text(format!("{UNREADABLE}{cell}").into()));
+        }
         if self.rule.values.is_some() && self.kind != FieldKind::OrderState {
             let detail =
                 format!("column {}: `{}` is not in its values", self.name, truncate_for_display(cell));
@@ -661,10 +673,7 @@ impl PlannedColumn {
                 if self.consent_guess == Some(ConsentGuess::Contradicted)
                     && booleans.has_plain_meaning(cell) =>
             {
-                return Err(CellError::new(
-                    Reject::UNCLEAR,
-                    ConsentGuess::Contradicted.describe(&self.name).join("; "),
-                ));
+                Some(CellValue::Text(format!("{UNREADABLE}{cell}").into()))
             }
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
             FieldKind::OrderState => {

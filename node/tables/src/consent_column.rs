@@ -40,7 +40,7 @@ const OPT_OUT_WORDS: [&str; 12] =
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConsentGuess {
-    /// The column's name says opt-out, so it is refused.
+    /// The column's name says opt-out, so a yes or no in it can't be read.
     Contradicted,
     /// It is read, with a warning.
     Unconfirmed,

@@ -5,7 +5,7 @@ use crate::cell_values::bare_id;
 use crate::dates::DateStyle;
 use crate::mapping::Mapping;
 use playbook::Timestamp;
-use playbook::base::consent::CONSENT_AT_MS_MIN;
+use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentState};
 use serde_json::{Map, Value};
 
 /// The field that marks an `at` which had no offset and was read as UTC.
@@ -21,6 +21,19 @@ pub fn is_opt_out(state: &str) -> bool {
     matches!(state, "withdrawn" | "denied")
 }
 
+/// The meaning, in a mapping's `values`, of a word that states nothing.
+pub const NO_CHOICE: &str = "skip";
+
+/// Whether a state is one that the API names.
+pub fn is_readable(state: &str) -> bool {
+    ConsentState::from_name(state).is_some()
+}
+
+/// Whether a state is an opt-out, or might be one. Such a row is never rejected for its times.
+pub fn may_be_opt_out(state: &str) -> bool {
+    is_opt_out(state) || !is_readable(state)
+}
+
 /// Whether this is a plausible time for a consent. Databases and spreadsheets write earlier ones for "no date".
 pub fn is_plausible(at: Timestamp) -> bool {
     at.ms() > CONSENT_AT_MS_MIN
@@ -31,7 +44,7 @@ pub fn normalize(fields: &mut Map<String, Value>, mapping: &Mapping) {
     if let Some(Value::String(id)) = fields.get_mut("customer") {
         *id = bare_id(id).to_owned();
     }
-    let is_opt_out = fields.get("state").and_then(Value::as_str).is_some_and(is_opt_out);
+    let is_opt_out = fields.get("state").and_then(Value::as_str).is_some_and(may_be_opt_out);
     for field in ["at", "expires_at"] {
         let Some(raw) = fields.get(field) else { continue };
         let time = raw.as_str().and_then(|text| match mapping.dates {

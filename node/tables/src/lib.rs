@@ -11,7 +11,7 @@
 //! For another system's [`export`] there is a [`proposal`] of its mapping, on which the reader of [`products`] builds.
 //!
 //! A source only fetches records; the import's mapping reads them: `source.rs`,
-//! `node/ingest/src/imports/source_lines.rs`.
+//! `node/ingest/src/imports/apply/source_lines.rs`.
 
 pub mod input;
 pub mod row_file;

@@ -9,8 +9,8 @@ const ROWS_PER_INVALID_ADDRESS: u64 = 100;
 /// A list of this size is not expected to halve from one file to the next.
 const STABLE_SIZE_MIN: u64 = 20;
 
-/// The outcomes of the rows of a list.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The outcomes of the rows of a list. Since `ClusterVersion::V7`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ListCounts {
     /// Valid addresses, or ids of customers.
     pub accepted: u64,

@@ -67,8 +67,6 @@ pub struct BadCell {
 impl Reject {
     /// The code of a row that a source's `when` skips. It is no error, but counts towards the file's trailer and checkpoint.
     pub const FILTERED: &str = "filtered";
-    /// The code of a row that is valid, but that the mapping can't read. A source waits at such a row.
-    pub const UNCLEAR: &str = "unclear_table";
 
     /// The outcome of a row that does not pass a source's `when`.
     pub fn from_filter(line: u64, passes: Result<bool, String>) -> Option<Reject> {

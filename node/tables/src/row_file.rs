@@ -7,6 +7,7 @@ use crate::input::{FileFormat, Input, ROW_COLUMN, Text};
 use crate::json_lines::JsonLines;
 use crate::mapping::Mapping;
 use crate::row::{ImportLine, Reject, Row};
+use crate::sample::sample;
 use crate::table::Table;
 use crate::table_layout::{TableLayout, TableRecord};
 use std::fmt;
@@ -17,6 +18,7 @@ use std::iter::from_fn;
 pub type Items<T> = Box<dyn Iterator<Item = io::Result<T>> + Send>;
 
 /// A file whose rows can be read.
+#[derive(Clone)]
 pub struct RowFile {
     pub text: Text,
     /// The keys of the mapping that have no meaning for the file's format.
@@ -24,6 +26,7 @@ pub struct RowFile {
     contents: Contents,
 }
 
+#[derive(Clone)]
 enum Contents {
     Table(Box<Table>),
     /// With the layout of the table of rejected rows that holds them, if any.
@@ -107,6 +110,27 @@ impl RowFile {
             })
             .transpose()
         }))
+    }
+
+    /// A random sample of [`RowFile::lines`], and the number of rows. The first line of JSON stays first, since it may be a header. Blocks.
+    pub fn sample_lines(&self, count: usize) -> io::Result<(Vec<Result<ImportLine, Reject>>, u64)> {
+        let bytes = (self.text.open)()?;
+        let (mut json, layout) = match &self.contents {
+            Contents::Table(table) => {
+                let (rows, total) = table.sample_rows(bytes, count)?;
+                return Ok((rows.into_iter().map(Row::into_line).collect(), total));
+            }
+            Contents::Lines(json, layout) => (json.clone(), layout.as_ref()),
+        };
+
+        let mut total = 0;
+        let mut texts = self.json_texts(bytes, layout).inspect(|_| total += 1);
+        let first = texts.next().transpose()?;
+        let sampled = first.into_iter().chain(sample(texts, count - 1)?);
+        let convert = |text: Result<(u64, String), Reject>| {
+            text.map_or_else(|reject| Some(Err(reject)), |(line, text)| json.convert(line, &text))
+        };
+        Ok((sampled.filter_map(convert).collect(), total))
     }
 
     /// The lines that are not blank, with their numbers.

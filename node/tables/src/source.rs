@@ -7,6 +7,7 @@ use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::mapping::{Column, Mapping, ValueColumn};
 use playbook::sources::{FolderSource, RowReading, SourceRows};
 use playbook::{Diagnostic, EventSource, Playbook, Severity};
+use std::collections::BTreeMap;
 
 /// Placeholder event id for a row without one, until the folder reader assigns an id.
 pub const NO_ID: &str = "row-without-id";
@@ -96,10 +97,30 @@ pub fn check_consent_guesses(
                 "a number in column {name} counts from UTC, so a local time could let a grant undo a later opt-out"
             );
             let fix = "add `local: true` for a wall clock, such as a database's timestamp without a zone, or else `local: false`";
-            diagnostics.push(source.diagnostic(Severity::Warning, [problem, fix.to_owned()], files));
+            let severity = if is_new { Severity::Error } else { Severity::Warning };
+            diagnostics.push(source.diagnostic(severity, [problem, fix.to_owned()], files));
         }
     }
     diagnostics
+}
+
+/// The `values` of a mapping's column of states.
+pub fn state_meanings(mapping: &Mapping) -> BTreeMap<String, String> {
+    let values =
+        find_column(mapping, "state").and_then(|(_, rule)| rule.values.as_ref()).into_iter().flatten();
+    values.filter_map(|(word, meaning)| Some((word.clone(), meaning.as_str()?.to_owned()))).collect()
+}
+
+/// For each source of consents, the `source` of its records and its [`state_meanings`].
+pub fn consent_meanings(playbook: &Playbook) -> Vec<(String, BTreeMap<String, String>)> {
+    let of_source = |source: Source<'_>| {
+        let mapping = parse_mapping(source.reading).ok()?;
+        Some((mapping.source.clone().unwrap_or_else(|| source.id.to_owned()), state_meanings(&mapping)))
+    };
+    sources(playbook)
+        .filter(|source| source.reading.rows == SourceRows::Consents)
+        .filter_map(of_source)
+        .collect()
 }
 
 /// What folders and topics have in common.

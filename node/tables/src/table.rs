@@ -32,10 +32,8 @@ use std::io::{self, Read};
 /// Added to a summary when [`Table::assumes_utc`] is set.
 pub const UTC_NOTE: &str =
     "UTC is assumed for times without an offset (`zone` in a mapping names another zone)";
-
-/// The error for [`Table::lacks_consent_state`].
-pub const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no column `state`, which makes every row an \
-    opt-out. Add that column with granted or withdrawn, or put `constants: {state: granted}` into a mapping";
+const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no column `state`, which makes every row an \
+    opt-out (add that column, or put `constants: {state: granted}` into a mapping)";
 
 /// A table, ready to be read.
 #[derive(Clone, Debug)]
@@ -50,7 +48,8 @@ pub struct Table {
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
     id_doubt: Option<IdDoubt>,
-    consent_warning: Option<String>,
+    /// Set if a yes or no has to be guessed, with the problem and its fix.
+    consent_guess: Option<(ConsentGuess, String)>,
     /// Set for purchases with a column `state`.
     order_states: Option<OrderStates>,
     twin_rows: TwinRows,
@@ -116,7 +115,7 @@ impl Table {
             settled_formats: Vec::new(),
             undated_opt_out: None,
             id_doubt: None,
-            consent_warning: None,
+            consent_guess: None,
             order_states: None,
             twin_rows: TwinRows::default(),
             twins_last_line: 0,
@@ -126,7 +125,7 @@ impl Table {
             is_source: mapping.is_source,
             threads,
         };
-        table.consent_warning = table.check_consent_guess(reopen, mapping)?;
+        table.consent_guess = table.find_consent_guess(reopen, mapping)?;
         table.detect_formats(reopen, mapping)?;
         if subject.kind == RowKind::Purchases {
             table.read_order_states(reopen)?;
@@ -163,21 +162,33 @@ impl Table {
         self.plan.write_by_position(header_bytes_max)
     }
 
-    /// A random sample of [`Table::rows`]. The other records are not parsed.
-    pub fn sample_rows(&self, bytes: Box<dyn Read + Send>, count: usize) -> io::Result<Vec<Row>> {
+    /// A random sample of [`Table::rows`], and the number of records. The other records are not parsed.
+    pub(crate) fn sample_rows(
+        &self,
+        bytes: Box<dyn Read + Send>,
+        count: usize,
+    ) -> io::Result<(Vec<Row>, u64)> {
         let mut reader = self.records(bytes);
-        let records = sample(std::iter::from_fn(|| reader.next_raw().transpose()), count)?;
-        Ok(records.into_iter().filter_map(|record| self.row(record)).collect())
+        let mut total = 0;
+        let records =
+            sample(std::iter::from_fn(|| reader.next_raw().transpose()).inspect(|_| total += 1), count)?;
+        Ok((records.into_iter().filter_map(|record| self.row(record)).collect(), total))
     }
 
-    /// The tags that the table's columns set.
-    pub fn tags(&self) -> Vec<String> {
-        self.plan.tags()
+    /// Why the meaning or the ids of a table of consents are in doubt.
+    pub fn consent_doubt(&self) -> Option<String> {
+        if self.plan.lacks_consent_state() {
+            return Some(NO_STATE.to_owned());
+        }
+        match &self.consent_guess {
+            Some((ConsentGuess::Contradicted, problem)) => Some(problem.clone()),
+            _ => self.describe_id_doubt(),
+        }
     }
 
-    /// Whether a table of consents looks like opt-ins, but would be applied as opt-outs.
-    pub fn lacks_consent_state(&self) -> bool {
-        self.plan.lacks_consent_state()
+    fn describe_id_doubt(&self) -> Option<String> {
+        let (name, doubt) = (truncate_for_display(self.id_column()), self.id_doubt?);
+        Some(format!("column {name} {doubt} (`customer` in a mapping names the column with the id)"))
     }
 
     /// The name of the column with the id.
@@ -209,7 +220,9 @@ impl Table {
         match record.parse(&self.layout) {
             TableRecord::Cells { cells, .. } if self.plan.lacks_call_result(&cells) => None,
             TableRecord::Cells { line, cells, raw } => {
-                let refusal = self.apply_filter(line, &cells);
+                let skipped =
+                    || self.plan.states_nothing(&cells).then(|| Reject::new(line, Reject::FILTERED, ""));
+                let refusal = self.apply_filter(line, &cells).or_else(skipped);
                 let cells = refusal.map_or_else(|| self.apply_order_states(line, cells), Err);
                 Some(match cells {
                     Err(reject) if reject.code == Reject::FILTERED && !self.is_source => return None,
@@ -308,24 +321,18 @@ impl Table {
         self.layout.records(self.text.lines(bytes))
     }
 
-    /// Returns a warning if a consent rests on a guess, and fails if the column's name contradicts that.
-    fn check_consent_guess(
+    fn find_consent_guess(
         &self,
         reopen: &Reopen<'_>,
         mapping: &Mapping,
-    ) -> Result<Option<String>, TableError> {
+    ) -> Result<Option<(ConsentGuess, String)>, TableError> {
         let Some((column, guess)) = self.plan.consent_guess() else { return Ok(None) };
         let mut records = self.records(reopen()?);
         while let Some(record) = records.next_record()? {
             if let TableRecord::Cells { cells, .. } = record
                 && mapping.booleans.has_plain_meaning(clean_cell(cells.get(column.index)))
             {
-                let text = guess.describe(&column.name).join("; ");
-                return if guess == ConsentGuess::Contradicted {
-                    Err(TableError::Format(text))
-                } else {
-                    Ok(Some(text))
-                };
+                return Ok(Some((guess, guess.describe(&column.name).join("; "))));
             }
         }
         Ok(None)
@@ -506,11 +513,8 @@ impl fmt::Display for Table {
         if self.layout.columns.len() > 1 {
             write!(f, ", ids in column {id_name}")?;
         }
-        if let Some(doubt) = self.id_doubt {
-            write!(
-                f,
-                "; warning: column {id_name} {doubt} (`customer` in a mapping names the column with the id)"
-            )?;
+        if let Some(doubt) = self.describe_id_doubt() {
+            write!(f, "; warning: {doubt}")?;
         }
         if self.plan.call_results().is_some() {
             f.write_str("; rows without a response are skipped")?;
@@ -537,7 +541,7 @@ impl fmt::Display for Table {
         if columns.iter().any(|column| column.is_date_order_unknown) {
             f.write_str("; opt-outs whose day and month could be swapped count from the import (`dates` in a mapping says which is which)")?;
         }
-        if let Some(warning) = &self.consent_warning {
+        if let Some((ConsentGuess::Unconfirmed, warning)) = &self.consent_guess {
             write!(f, "; warning: {warning}")?;
         }
         if let Some(line) = self.undated_opt_out {
@@ -809,10 +813,10 @@ mod tests {
             let declared_fields = (0..width).map(|index| (format!("t{index}"), FieldKind::Int)).collect();
             NAME_KEY_CALLS.set(0);
             let mapping = Mapping::parse(&format!("customer: id\ncolumns: {{{rules}}}")).unwrap();
-            assert_eq!(
-                detect(&file, &mapping, &TableSchema { declared_fields, ..tags() }).tags().len(),
-                width
-            );
+            let table = detect(&file, &mapping, &TableSchema { declared_fields, ..tags() });
+            let Some(Ok(Row::Ready(row))) = table.rows(Box::new(Cursor::new(file))).next() else { panic!() };
+            let json: serde_json::Value = serde_json::from_slice(&row.json).unwrap();
+            assert_eq!(json["set"].as_object().unwrap().len(), width);
             NAME_KEY_CALLS.get()
         };
         let [narrow, wide] = [60, 600].map(normalised_names);

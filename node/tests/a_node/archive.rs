@@ -105,10 +105,8 @@ fn ten_customers_get_their_message_after_400_publications_and_a_restart() {
     setup.restart(0);
     assert_eq!(count_messages_after(&setup, 23), 0);
     assert_eq!(count_messages_after(&setup, 2), 10);
-    assert!(
-        setup.site.store.calls(Operation::Playbook) - reads_before < 20,
-        "earlier playbooks are not read"
-    );
+    let reads = setup.site.store.calls(Operation::Playbook) - reads_before;
+    assert!(reads < 20, "{reads} earlier playbooks are read");
 }
 
 #[test]

@@ -82,6 +82,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         Kind::Late,
         "a consent may be given for ever, and as long as the calendar has days",
     ),
+    ("importConsents", "state", Kind::Any, "an unreadable state may be an opt-out, and withholds marketing"),
     ("importConsents", "basis", Kind::Control, "as for putConsents"),
     ("importConsents", "basis", Kind::Empty, "as for putConsents"),
     ("importConsents", "text_version", Kind::Control, "as for putConsents"),
@@ -143,6 +144,18 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         Kind::EmptyList,
         "a file may hold nobody: the hold then concerns nobody",
     ),
+    ("checkImport", "name", Kind::Any, "a name is only displayed, and is cleaned for that"),
+    ("checkImport", "content", Kind::Empty, "a stream has no hash"),
+    ("checkImport", "row_count", Kind::Any, "any number of rows"),
+    ("checkImport", "rows", Kind::EmptyList, "no row of the sample was readable"),
+    ("checkImport", "rows[0]", Kind::Any, "a sample may have invalid rows"),
+    ("checkImport", "unreadable", Kind::EmptyList, "every row was readable"),
+    ("checkImport", "unreadable[0]", Kind::Any, "a column of the file, whatever its name"),
+    ("checkImport", "doubt", Kind::Any, "a text of the sender's"),
+    ("checkImport", "source", Kind::Any, "the rows are checked, when they are imported"),
+    ("checkImport", "meanings", Kind::EmptyMap, "the mapping translates no word"),
+    ("checkImport", "meanings.ja", Kind::Any, "the mapping is checked where it is read"),
+    ("checkImport", "events_per_customer_max", Kind::Any, "any number of events"),
     ("checkTagDrift", "rows", Kind::EmptyList, "no row of the sample was readable"),
     ("checkTagDrift", "rows[0].customer", Kind::Any, "a sample may have invalid rows"),
     ("checkTagDrift", "rows[0].source", Kind::Any, "a sample may have invalid rows"),
@@ -369,7 +382,11 @@ fn binary_mode_event_is_validated_by_the_same_rules() {
 fn allowed(body: &Body, mutation: &Mutation) -> Option<usize> {
     // These take the same bodies as another operation.
     let is_event = ["postCloudEvents", "importEvents"].contains(&body.operation);
-    let asked = if is_event { "postEvents" } else { body.operation.trim_end_matches("ByAddress") };
+    let asked = match body.operation {
+        _ if is_event => "postEvents",
+        "checkTagsImport" | "checkConsentsImport" | "checkEventsImport" => "checkImport",
+        other => other.trim_end_matches("ByAddress"),
+    };
     let fits = |(operation, field, kind, _): &(&str, &str, Kind, &str)| {
         (*operation == "*" || *operation == asked)
             && *field == mutation.field.trim_start_matches("[0].").trim_start_matches("[1].")

@@ -8,5 +8,6 @@ mod dated;
 mod addresses;
 mod replies;
 mod erasure_requests;
+mod files;
 mod lifts;
 mod phone_numbers;

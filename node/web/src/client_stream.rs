@@ -9,8 +9,10 @@ use crate::error::Problem;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use actix_web::rt::net::TcpStream;
+use std::cell::Cell;
 use std::io;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
@@ -21,6 +23,19 @@ pub struct ClientStream {
     stream: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     node: HeaderValue,
     replacement: Option<ReplacementResponse>,
+    pub presence: ClientPresence,
+}
+
+/// Whether the client of a connection still waits. It is among the connection data of each request.
+#[derive(Clone, Default)]
+pub struct ClientPresence {
+    has_left: Rc<Cell<bool>>,
+}
+
+impl ClientPresence {
+    pub fn has_left(&self) -> bool {
+        self.has_left.get()
+    }
 }
 
 /// A problem response that is written in place of a bare status response.
@@ -43,7 +58,7 @@ impl ClientStream {
             None => Either::Left(stream),
             Some(tls) => Either::Right(Box::new(tls.accept(stream).await?)),
         };
-        Ok(ClientStream { stream, node, replacement: None })
+        Ok(ClientStream { stream, node, replacement: None, presence: ClientPresence::default() })
     }
 
     /// The underlying socket.
@@ -87,7 +102,13 @@ impl AsyncWrite for ClientStream {
 
 impl AsyncRead for ClientStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
+        let this = self.get_mut();
+        let room = buf.remaining();
+        let result = ready!(Pin::new(&mut this.stream).poll_read(cx, buf));
+        if result.is_err() || room > 0 && buf.remaining() == room {
+            this.presence.has_left.set(true);
+        }
+        Poll::Ready(result)
     }
 }
 

@@ -64,7 +64,10 @@ pub fn serve_http(
             })
             .keep_alive(IDLE_CONNECTION_MAX)
             .client_disconnect_timeout(Duration::from_secs(CONNECTIONS_LINGER_S))
-            .on_connect_ext(move |client: &ClientStream, _| set_timeout(client.tcp()))
+            .on_connect_ext(move |client: &ClientStream, data| {
+                set_timeout(client.tcp());
+                data.insert(client.presence.clone());
+            })
             .finish(map_config(app, |()| AppConfig::default()));
         let tls = tls.clone();
         let accept = move |stream: TcpStream| {

@@ -23,11 +23,10 @@ mod list_upload;
 mod parquet_table;
 mod declared_types;
 mod preview;
-mod drift;
+mod check;
 mod history;
 mod send;
 mod rejects;
-mod import_record;
 mod transfer;
 
 pub use send::TableArgs;
@@ -72,8 +71,12 @@ pub enum ImportCommand {
     /// Write or refresh a catalogue from a table of products, or convert another tool's campaigns into draft offers
     #[command(after_help = OFFERS_HELP)]
     Offers(OffersArgs),
-    /// List the recent imports with their counts
+    /// List the recent imports with their counts, the stopped files and the states that can't be read
     List(CallArgs),
+    /// Apply a file in a source's folder although a guard has stopped it
+    Release(history::StoppedArgs),
+    /// Give up a stopped file, so that marketing to its customers resumes, or dismiss an unreadable state
+    Discard(history::StoppedArgs),
 }
 
 pub fn run(command: &ImportCommand) -> Result<(), Failure> {
@@ -89,5 +92,7 @@ pub fn run(command: &ImportCommand) -> Result<(), Failure> {
         ImportCommand::Audience(args) => audience::run(args),
         ImportCommand::Offers(args) => offers::run(args),
         ImportCommand::List(call) => history::list(call),
+        ImportCommand::Release(args) => history::release(args),
+        ImportCommand::Discard(args) => history::discard(args),
     }
 }

@@ -1,11 +1,12 @@
-//! A node is frozen in the middle of a folder's file. The others finish the file, and customers are erased or changed. When the node
-//! thaws, it must not apply the rest of its rows.
+//! A node is frozen in the middle of a file from a folder or a request. The others finish the file, and customers are erased or changed.
+//! When the node thaws, it must not apply the rest of its rows.
 
 use super::fleet::{Fleet, signal, wait_until_drained};
 use crate::harness::{Client, FAILOVER, rapport, until};
 use serde_json::json;
 use std::fs;
 use std::path::Path;
+use std::thread;
 
 const CUSTOMERS: usize = 90;
 const ERASED: usize = 30;
@@ -22,17 +23,28 @@ fn a_node_that_thaws_revives_no_erased_customer_and_no_old_value() {
     let fleet = Fleet::with(&["n1", "n2", "n3"], &[allowed, FAILOVER]);
     publish(&fleet, folder.path());
 
-    for (prefix, freezes_reader) in [("applied", false), ("read", true)] {
+    for (prefix, freezes_reader, is_posted) in
+        [("applied", false, false), ("read", true, false), ("posted", false, true)]
+    {
         let reader = until("a node to read the folder", || find_reader(&fleet));
         let frozen = if freezes_reader { reader } else { (reader + 1) % 3 };
         let witness = fleet.node((frozen + 1) % 3);
         let client = witness.client();
         let customers = Vec::from_iter((0..CUSTOMERS).map(|number| format!("{prefix}{number}")));
 
-        write_file(folder.path(), prefix, &customers);
+        let request = is_posted.then(|| {
+            let (client, table) = (Client::new(fleet.node(frozen).server()), table(&customers));
+            thread::spawn(move || client.try_send("POST", "/v1/imports/tags", &[], table.as_bytes()))
+        });
+        if !is_posted {
+            write_file(folder.path(), prefix, &customers);
+        }
         until("the first rows", || customers.iter().any(|id| score(client, id).is_some()).then_some(()));
         signal(fleet.node(frozen), "-STOP");
         wait_until_drained(witness, fleet.name(frozen));
+        if is_posted {
+            write_file(folder.path(), prefix, &customers);
+        }
         until("the others to finish the file", || has_finished(&fleet, prefix).then_some(()));
 
         let (erased, changed) = customers.split_at(ERASED);
@@ -45,6 +57,9 @@ fn a_node_that_thaws_revives_no_erased_customer_and_no_old_value() {
 
         signal(fleet.node(frozen), "-CONT");
         fleet.settle();
+        if let Some(Ok(reply)) = request.map(|request| request.join().unwrap()) {
+            assert_ne!(reply.status, 200, "{reply}");
+        }
         // By the end of another file, the thawed node would have applied the rest of the first.
         let later = format!("after-{prefix}");
         write_file(
@@ -77,11 +92,14 @@ fn find_reader(fleet: &Fleet) -> Option<usize> {
     (0..3).find(|ix| !fleet.node(*ix).client().get("/v1/cluster").ok()["sources"][0].is_null())
 }
 
-fn write_file(folder: &Path, name: &str, customers: &[String]) {
+fn table(customers: &[String]) -> String {
     let rows =
         (0..ROWS_PER_CUSTOMER).flat_map(|score| customers.iter().map(move |id| format!("{id},{score}\n")));
-    fs::write(folder.join(format!("{name}.csv")), format!("customer,score\n{}", String::from_iter(rows)))
-        .unwrap();
+    format!("customer,score\n{}", String::from_iter(rows))
+}
+
+fn write_file(folder: &Path, name: &str, customers: &[String]) {
+    fs::write(folder.join(format!("{name}.csv")), table(customers)).unwrap();
 }
 
 fn has_finished(fleet: &Fleet, name: &str) -> bool {

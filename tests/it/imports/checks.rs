@@ -20,7 +20,8 @@ offers: [{id: upgrade, title: Upgrade, value: {clv: 1}, rules: {eligible: "t.pla
 
 /// Returns the breakages.
 pub(super) fn publish(client: &Client, text: &str) -> Json {
-    let body = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
+    let body =
+        json!({"files": [{"name": "all.yaml", "text": text}], "activate": true, "accept_breaks": true});
     let reply = client.json("POST", "/v1/playbooks", &body);
     assert!(reply.status < 300, "{reply}");
     serde_json::from_slice::<Json>(&reply.body).expect("JSON")["breaks"].take()
@@ -62,7 +63,7 @@ fn drift_stops_a_wrong_file_and_passes_ordinary_ones() {
         (in_cents.clone(), "charges: many values are several times"),
         (nightly_file(31, &|charges| (-charges).to_string()), "charges: many values have changed their sign"),
         (nightly_file(31, &|_| String::new()), "charges: it is empty"),
-        (nightly_file(31, &|_| "lots".to_owned()), "charges: most of its values would be rejected"),
+        (nightly_file(31, &|_| "lots".to_owned()), "charges: most rows would be rejected"),
         (
             ordinary(31).replace("gold", "G").replace("basic", "B"),
             "plan: most of its values would be rejected",
@@ -119,8 +120,8 @@ fn opt_ins_without_a_state_are_refused_and_a_wrong_opt_out_can_be_repaired() {
 
     let file = NO_STATE.replace("ann", "bob");
     let output = load(&file);
-    assert!(output.exit_code == 2 && output.stderr.contains("constants: {state: granted}"), "{output:?}");
-    assert_eq!(post(&file).status, 400);
+    assert!(output.exit_code == 1 && output.stderr.contains("constants: {state: granted}"), "{output:?}");
+    assert_eq!(post(&file).status, 409);
     assert_eq!(client.view("bob")["revision"], 0);
 }
 

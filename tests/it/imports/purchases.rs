@@ -106,6 +106,7 @@ fn a_correction_stops_if_its_file_looks_wrong() {
     load(&first(100), stated, &[]).assert_success();
     let refusal = load(&first(79), stated, &["--replace"]);
     assert!(refusal.stderr.contains("would lose 21 of their 100 rows") && count("cy") == 100, "{refusal:?}");
+    assert!(node.client().get("/v1/imports").ok()["stopped"].to_string().contains("would lose 21"));
     load(&first(80), stated, &["--replace"]).assert_success();
     load(&first(10), stated, &["--replace", "--force"]).assert_success();
     assert_eq!(count("cy"), 10);

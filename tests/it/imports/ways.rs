@@ -65,7 +65,7 @@ fn cases() -> [Case; 7] {
         Case {
             kind: "consents",
             mapping: json!({"customer": "Nr", "columns": {
-                "purpose": {"field": "purpose"}, "channel": {"field": "channel"}, "state": {"field": "state"}, "Day": {"field": "at"},
+                "purpose": {"field": "purpose"}, "channel": {"field": "channel"}, "state": {"field": "state"}, "Day": {"field": "at", "local": false},
             }}),
             columns: &[
                 ("purpose", &["marketing", "profiling"]),
@@ -73,7 +73,8 @@ fn cases() -> [Case; 7] {
                 ("state", &["yes", "no", "opt-out", "perhaps"]),
                 ("Day", &["TIME"]),
             ],
-            console: &["customer", "purpose", "channel", "state", "at"],
+            // The console asks what each word means, so it rejects none.
+            console: &[],
         },
         Case {
             kind: "consents",
@@ -154,13 +155,13 @@ fn json_lines(table: &str) -> String {
     })
 }
 
-struct Site {
-    home: Home,
-    node: Node,
+pub(super) struct Site {
+    pub home: Home,
+    pub node: Node,
 }
 
 impl Site {
-    fn start(playbook: &str) -> Site {
+    pub fn start(playbook: &str) -> Site {
         let home = Home::new();
         let dir = home.path().join("playbook");
         fs::create_dir(&dir).unwrap();
@@ -169,8 +170,17 @@ impl Site {
         Site { node: home.start(), home }
     }
 
-    fn post(&self, path: &str, body: &[u8]) -> crate::harness::Reply {
+    pub fn post(&self, path: &str, body: &[u8]) -> crate::harness::Reply {
         self.node.client().send("POST", &format!("/v1/imports/{path}"), &[], body)
+    }
+
+    /// How many files the folders have applied.
+    pub fn applied_files(&self) -> usize {
+        let metrics = String::from_utf8(self.node.client().get("/metrics").body).unwrap();
+        let applied = metrics
+            .lines()
+            .filter(|line| line.starts_with("node_source_files_total") && line.contains("applied"));
+        applied.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum()
     }
 
     /// What is stored about the customers with this prefix.
@@ -219,13 +229,11 @@ impl Site {
         read_rejects(&fs::read_to_string(file.path()).unwrap())
     }
 
-    /// Returns the page with the result.
-    fn by_console(&self, case: &Case, file: &[u8]) -> String {
+    /// Imports in the console, with a choice for each column, and returns the page with the result.
+    pub fn submit(&self, kind: &str, choices: &[&str], file: &[u8]) -> String {
         let mut fields =
-            vec![("form".to_owned(), "f"), ("do".to_owned(), "review"), ("kind".to_owned(), case.kind)];
-        fields.extend(
-            case.console.iter().enumerate().map(|(index, choice)| (format!("column-{index}"), *choice)),
-        );
+            vec![("form".to_owned(), "f"), ("do".to_owned(), "review"), ("kind".to_owned(), kind)];
+        fields.extend(choices.iter().enumerate().map(|(index, choice)| (format!("column-{index}"), *choice)));
         let mut packed = Vec::new();
         std::io::copy(&mut flate2::read::ZlibEncoder::new(file, flate2::Compression::fast()), &mut packed)
             .unwrap();
@@ -284,14 +292,7 @@ fn every_way_in_stores_and_rejects_the_same_rows_in_every_format() {
             fs::write(folder.join(&prefix), write(&table.replace('@', &prefix))).unwrap();
         }
     }
-    until("all files are applied", || {
-        let metrics = String::from_utf8(site.node.client().get("/metrics").body).unwrap();
-        let applied = metrics
-            .lines()
-            .filter(|line| line.starts_with("node_source_files_total") && line.contains("applied"));
-        let count: usize = applied.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum();
-        (count == cases.len() * formats.len()).then_some(())
-    });
+    until("all files are applied", || (site.applied_files() == cases.len() * formats.len()).then_some(()));
 
     for (number, (case, table)) in cases.iter().zip(&tables).enumerate() {
         let mut first = None;
@@ -304,7 +305,7 @@ fn every_way_in_stores_and_rejects_the_same_rows_in_every_format() {
                     ("api", _) => site.by_api(case, &file),
                     ("folder", _) => site.by_folder(&prefix),
                     (_, Some((_, rejected))) if !case.console.is_empty() && !format.starts_with("json") => {
-                        let page = site.by_console(case, &file);
+                        let page = site.submit(case.kind, case.console, &file);
                         assert!(
                             page.contains(&format!(" unchanged, {} rejected", Vec::len(rejected))),
                             "{prefix}: {page}"

@@ -130,7 +130,7 @@ pub fn record_facts(node: &Node, numbers: Range<usize>, customers: usize) {
         lines.push(consent.to_string());
     }
     for part in lines.chunks(500) {
-        node.client().lines("/v1/imports/consents", &part.join("\n")).ok();
+        node.client().lines("/v1/imports/consents?force=true", &part.join("\n")).ok();
     }
 }
 

@@ -29,7 +29,10 @@ const MAPPINGS: [(&str, &str); 2] = [
         "~city: {tag: city, empty: unset}, ~bill: {tag: bill}, ~joined: {tag: joined, unit: days}, ~state: skip, \
          ~changed: {field: as_of}",
     ),
-    ("consents", "~city: skip, ~bill: skip, ~joined: skip, ~state: {field: state}, ~changed: {field: at}"),
+    (
+        "consents",
+        "~city: skip, ~bill: skip, ~joined: skip, ~state: {field: state}, ~changed: {field: at, local: false}",
+    ),
 ];
 
 #[test]

@@ -12,6 +12,7 @@ use syn::{Data, Expr, Type};
 const NOT_STORED: &[&str] = &[
     "node_api",
     "node_console",
+    "node_ingest::imports::read",
     "node_outbound",
     "node_protocols",
     "node_simulator",

@@ -139,7 +139,8 @@ pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
         .with_optional_field(
             "zone_shift_ms",
             (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)),
-        );
+        )
+        .with_optional_field("dated_by", record.dating.dated_by());
     let personal = FactFields::new()
         .with_optional_field("basis", record.basis.as_ref())
         .with_optional_field("source", record.source.as_ref())

@@ -8,9 +8,15 @@ use serde::Deserialize;
 use serde::Serialize;
 use std::cell::RefCell;
 
+/// Precedes a customer's id where it is looked up like an address. No address has a control character, so an id is never read as a
+/// phone number.
+pub const ID_PREFIX: &str = "\0id ";
+
 /// The addresses that were looked up for a turn.
 #[derive(Debug, Default)]
 pub struct AddressLookups {
+    /// Whether any erased customer has left an objection. Until then, ids need no lookup.
+    pub has_objections: bool,
     results: Vec<(String, AddressCheck)>,
     missing: RefCell<Vec<String>>,
 }
@@ -68,4 +74,7 @@ pub struct BlocklistStatus {
     /// When the latest STOP was received, if that is why it is on the built-in list. The turn resolves it, so it is not logged.
     #[serde(skip)]
     pub stopped_at: Option<Timestamp>,
+    /// The same for the erasure of a customer who had opted out.
+    #[serde(skip)]
+    pub erased_at: Option<Timestamp>,
 }

@@ -8,10 +8,11 @@ use crate::inputs::Turn;
 use crate::profile::{ProfileMut, undated};
 use crate::state::profile::consent::series::{Novelty, SeriesRules};
 use crate::state::profile::consent::{RECORDS_MAX, interact};
-use crate::state::{Customer, Fact};
+use crate::state::{Customer, Fact, IdHash};
 use playbook::base::command_error::CommandError;
-use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
+use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState, Dating};
 use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp, Vocabulary};
 use std::collections::BTreeSet;
 
@@ -56,8 +57,15 @@ impl ProfileMut<'_> {
                 self.recent_mut().record_response(id, turn.now);
             }
 
-            let mut is_change =
-                self.record_opt_out(vocabulary.normalize_consent(record), turn, &mut recording);
+            let normalized = vocabulary.normalize_consent(record);
+            if let Dating::InFile(file) = record.dating {
+                self.recent_mut()
+                    .record_response(IdHash::denial_in_file(file, &normalized.purpose), turn.now);
+                recording.has_stored = true;
+            }
+            self.end_doubt(&normalized, &mut recording);
+
+            let mut is_change = self.record_opt_out(normalized, turn, &mut recording);
             for interpretation in vocabulary.expand_opt_out(record, records) {
                 is_change |= self.record_opt_out(interpretation, turn, &mut recording);
             }
@@ -73,7 +81,7 @@ impl ProfileMut<'_> {
             Some(refusal) => Err(refusal),
             None => {
                 for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
-                    recorded += usize::from(self.record_consent(
+                    recorded += usize::from(self.record_unknown(
                         vocabulary.normalize_consent(record),
                         turn,
                         &mut recording,
@@ -110,6 +118,7 @@ impl ProfileMut<'_> {
         recording: &mut Recording,
     ) -> bool {
         let now = turn.now;
+        record.dating = Dating::Stated;
         let is_dated = is_plausible(record.at, now);
         record.at = opt_out_time(record.at, now);
 
@@ -121,8 +130,31 @@ impl ProfileMut<'_> {
         };
         record.at =
             self.consents.latest_grant_after(&record, since, &turn.active.playbook).unwrap_or(record.at);
+        if self.consents.is_new(&record) {
+            record.at =
+                self.consents.latest_imported_grant(&record, &turn.active.playbook).unwrap_or(record.at);
+        }
         recording.opt_outs.push(record.clone());
         self.record_consent(record, turn, recording)
+    }
+
+    /// Returns whether the record is a change. An empty unreadable word only ends the doubt.
+    fn record_unknown(&mut self, record: ConsentRecord, turn: Turn<'_>, recording: &mut Recording) -> bool {
+        let word = record.unreadable_word();
+        if self.consents.unreadable_before(&record).is_some_and(|earlier| earlier.unreadable_word() == word) {
+            return false;
+        }
+        self.end_doubt(&record, recording);
+        word != Some("") && self.record_consent(record, turn, recording)
+    }
+
+    /// Removes the unreadable state that the record's source has sent earlier.
+    fn end_doubt(&mut self, record: &ConsentRecord, recording: &mut Recording) {
+        if let Some(earlier) = self.consents.unreadable_before(record).cloned() {
+            self.consents_mut().remove_unreadable(&earlier);
+            self.invalidate_recommendations();
+            recording.has_stored = true;
+        }
     }
 
     /// Records all grants or none. Returns how many were changes, and the opt-outs that override a grant without a timestamp.
@@ -143,8 +175,14 @@ impl ProfileMut<'_> {
         let mut prevailing_opt_outs = Vec::new();
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
             let mut grant = vocabulary.normalize_consent(record);
+            self.end_doubt(&grant, recording);
             if grant.at == ConsentRecord::undated() {
-                let opt_out = self.consents.prevailing_opt_out(&grant, &turn.active.playbook);
+                let opt_out = self.opt_out_against(&grant, &turn.active.playbook);
+                grant.dating = match grant.dating {
+                    Dating::InFile(_) => Dating::Import,
+                    _ if turn.version >= ClusterVersion::V7 => Dating::Request,
+                    _ => Dating::Stated,
+                };
                 grant.at =
                     opt_out.map_or_else(|| self.grant_time(&grant, recording, turn), |opt_out| opt_out.at);
                 prevailing_opt_outs.extend(opt_out.cloned());
@@ -192,6 +230,18 @@ impl Customer {
         SeriesRules { playbook: &turn.active.playbook, identity: &self.identity, now: turn.now }
     }
 
+    /// The opt-out that blocks an undated grant. A source can reverse its own denial, but not within one file.
+    fn opt_out_against(&self, grant: &ConsentRecord, playbook: &Playbook) -> Option<&ConsentRecord> {
+        match grant.dating {
+            Dating::InFile(file)
+                if self.recent.contains_response(IdHash::denial_in_file(file, &grant.purpose)) =>
+            {
+                self.consents.any_opt_out_against(grant, playbook)
+            }
+            _ => self.consents.prevailing_opt_out(grant, playbook),
+        }
+    }
+
     /// The time of an undated grant that no opt-out blocks. A denial that comes with it is not reversed.
     fn grant_time(&self, grant: &ConsentRecord, recording: &Recording, turn: Turn<'_>) -> Timestamp {
         let playbook = &turn.active.playbook;
@@ -216,10 +266,9 @@ impl Customer {
     /// The opt-outs in effect that these records' grants would have to override.
     fn opt_outs_against(&self, records: &[ConsentRecord], playbook: &Playbook) -> Vec<ConsentRecord> {
         let opt_out = |grant: &ConsentRecord| {
-            // A denial from the grant's own source counts too.
-            let grant =
-                ConsentRecord { source: Some(String::new()), ..playbook.vocabulary.normalize_consent(grant) };
-            self.consents.prevailing_opt_out(&grant, playbook).cloned()
+            self.consents
+                .any_opt_out_against(&playbook.vocabulary.normalize_consent(grant), playbook)
+                .cloned()
         };
         records.iter().filter(|record| record.state == ConsentState::Granted).filter_map(opt_out).collect()
     }

@@ -1,6 +1,7 @@
 //! The addresses to which a turn sends, and their blocklist status. For the lookups, see [`crate::inputs::addresses`].
 
 use crate::effects::{Effects, RecipientChange};
+use crate::inputs::addresses::{AddressLookups, ID_PREFIX};
 use crate::inputs::{AddressCheck, Turn};
 use crate::policy::clearance::Objection;
 use crate::sending::SendingMut;
@@ -8,6 +9,9 @@ use crate::state::sending::addresses::UsedAddress;
 use crate::state::{Contact, Customer};
 use playbook::Name;
 use playbook::addresses::SUPPRESSION;
+
+/// Each costs a read of the store for every message. The customer's own id is the first.
+const CHECKED_IDS_MAX: usize = 8;
 
 impl SendingMut<'_> {
     /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.
@@ -31,23 +35,44 @@ impl SendingMut<'_> {
 }
 
 impl Customer {
-    /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
+    /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`, and no id is listed.
     pub(crate) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
         let playbook = &turn.active.playbook;
         let Some(lookups) = turn.addresses else {
             return AddressCheck::without_lookup(self, channel, playbook, turn.now);
         };
-        playbook.address_source(channel)?;
-        Some(match self.address(channel, playbook, turn.now) {
-            None => AddressCheck::Missing,
-            Some(address) => self.apply_resubscription(lookups.get(address.raw), channel),
-        })
+        let check =
+            playbook.address_source(channel).map(|_| match self.address(channel, playbook, turn.now) {
+                None => AddressCheck::Missing,
+                Some(address) => self.apply_resubscription(lookups.get(address.raw), channel),
+            });
+
+        match (check, self.check_ids(channel, lookups)) {
+            (Some(AddressCheck::Found(mut status)), Some(AddressCheck::Found(of_id))) => {
+                status.lists.extend(of_id.lists);
+                Some(AddressCheck::Found(status))
+            }
+            // A bounce also blocks the service messages that a failed lookup lets pass.
+            (Some(AddressCheck::Found(status)), Some(failed)) if status.lists.is_empty() => Some(failed),
+            (check, of_ids) => check.or(of_ids),
+        }
     }
 
-    /// A STOP from an address no longer blocks the customer who wrote it and has consented again since.
+    /// Finds the objection of an erased customer with one of these ids, whom an export has created again.
+    fn check_ids(&self, channel: &str, lookups: &AddressLookups) -> Option<AddressCheck> {
+        let ids = self.ids().take(if lookups.has_objections { CHECKED_IDS_MAX } else { 0 });
+        // All are requested at once, so that the turn is repeated only once.
+        let checks = Vec::from_iter(ids.map(|id| lookups.get(format!("{ID_PREFIX}{}", id.as_str()))));
+        let mut checks = checks.into_iter().map(|check| self.apply_resubscription(check, channel));
+        checks.find(|check| !matches!(check, AddressCheck::Found(status) if status.lists.is_empty()))
+    }
+
+    /// A STOP from an address no longer blocks the customer who wrote it and has consented again since. An erased customer's objection
+    /// yields only to a grant with a later time of its own: the export that creates them again still has their old grant.
     fn apply_resubscription(&self, mut check: AddressCheck, channel: &str) -> AddressCheck {
         if let AddressCheck::Found(status) = &mut check
-            && status.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
+            && (status.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
+                || status.erased_at.take().is_some_and(|at| self.consents.has_dated_grant_after(channel, at)))
         {
             status.lists.retain(|list| **list != *SUPPRESSION);
         }

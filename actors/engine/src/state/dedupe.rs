@@ -226,6 +226,11 @@ impl IdHash {
         IdHash::from_parts(&["nameless", decision_id, offer, kind])
     }
 
+    /// That a file has denied a purpose.
+    pub fn denial_in_file(file: u64, purpose: &str) -> IdHash {
+        IdHash::from_parts(&["denial", &file.to_string(), purpose])
+    }
+
     /// The identity of an undated opt-out: its contents, including the marker of its request.
     pub fn opt_out(record: &ConsentRecord) -> Self {
         let ConsentRecord { purpose, channel, state, basis, source, text_version, at, .. } = record;

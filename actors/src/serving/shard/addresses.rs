@@ -7,6 +7,7 @@ use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error};
 use engine::effects::RecipientChange;
 use engine::inputs::addresses::AddressLookups;
+use futures_util::future::join_all;
 use std::slice;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -15,7 +16,6 @@ use tokio::time::{Instant, timeout_at};
 const LOOKUP_TIMEOUT_MIN: Duration = Duration::from_millis(250);
 
 /// The addresses that one turn has looked up.
-#[derive(Default)]
 pub(super) struct TurnAddresses {
     /// The lookup results passed to the command.
     pub lookups: AddressLookups,
@@ -23,6 +23,13 @@ pub(super) struct TurnAddresses {
 }
 
 impl Shard {
+    pub(super) fn new_turn_addresses(&self) -> TurnAddresses {
+        let mut lookups = AddressLookups::default();
+        lookups.has_objections =
+            self.shared.options.addresses.as_ref().is_some_and(|book| book.has_objections());
+        TurnAddresses { lookups, records: Vec::new() }
+    }
+
     /// Looks up the addresses that the command needs. Failures are cached too, so no address is looked up twice.
     pub(super) async fn look_up_addresses(
         &self,
@@ -32,9 +39,12 @@ impl Shard {
     ) {
         let Some(address_book) = &self.shared.options.addresses else { return };
         let playbook = self.shared.playbook.current().playbook;
-        for address in missing {
-            let record =
-                timeout_at(lookup_deadline(call.deadline), address_book.look_up(&address, &playbook)).await;
+        let deadline = lookup_deadline(call.deadline);
+        let lookups =
+            missing.iter().map(|address| timeout_at(deadline, address_book.look_up(address, &playbook)));
+        let records = join_all(lookups).await;
+
+        for (address, record) in missing.into_iter().zip(records) {
             let record = record.ok().and_then(Result::ok);
             addresses
                 .lookups

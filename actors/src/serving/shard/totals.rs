@@ -28,7 +28,7 @@ impl Shard {
     ) -> Result<(Outcome, EntryUpdate, TurnAddresses), TurnError> {
         let mut units_left = self.shared.leases.sold_out();
         let mut rounds = 0;
-        let mut addresses = TurnAddresses::default();
+        let mut addresses = self.new_turn_addresses();
         let mut definitions = TurnDefinitions::default();
         loop {
             let (outcome, after) =

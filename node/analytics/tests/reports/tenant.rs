@@ -21,7 +21,7 @@ use node_analytics::results::{counts::Activity, watch};
 use node_api::report::{GroupAnswer, KpiAnswer, OverviewAnswer, ResultsAnswer, ResultsQuery};
 use node_runtime::consumer::Consumer;
 use node_web::masks::counts::Rounding;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -117,6 +117,7 @@ impl Tenant {
             at: self.now,
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         }
     }
 

@@ -15,7 +15,6 @@ use node_api::url::encode;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
-use node_tables::list::ListCounts;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use node_web::access::rights::Right;
@@ -93,6 +92,7 @@ fn preview(context: &PageContext, id: &str, form: &Form, upload: &Upload) -> Htt
             div.card.fields {
                 (form.field("column", "Column with the ids").hint("The other columns are skipped.").required().select(columns))
                 (form.field("mode", "What to do with these customers").select(modes))
+                (form.field("force", "Replace them even if the file is much shorter, or has invalid or unknown ids").checkbox())
             }
             div.actions { button.primary { "Import" } }
         }
@@ -127,14 +127,15 @@ fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
 
 /// Applies a file as the form's `mode` says, and shows the audience's page with the result.
 async fn load(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiError> {
-    let outcome = Box::pin(apply(context, id, form.text("mode"), file)).await.unwrap_or_else(|error| {
+    let outcome = Box::pin(apply(context, id, form, file)).await.unwrap_or_else(|error| {
         let fix = "Some rows may have been applied. Upload the file again: repeating it is safe.";
         ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", error.detail()))
     });
     Box::pin(page(context, id, form, &outcome)).await
 }
 
-async fn apply(context: &PageContext, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiError> {
+async fn apply(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Result<Markup, ApiError> {
+    let mode = form.text("mode");
     let route = format!("/v1/audiences/{}", encode(id));
     let load = match mode {
         "replace" => {
@@ -153,16 +154,20 @@ async fn apply(context: &PageContext, id: &str, mode: &str, file: &IdFile) -> Re
         (matched, changed) = (matched + response.matched, changed + response.changed);
         unknown.extend(response.unknown_indexes.iter().filter_map(|index| rows.get(*index)));
     }
-    let counts = ListCounts {
-        accepted: matched,
-        unknown: unknown.len() as u64,
-        rejected: file.unreadable.len() as u64,
-    };
-    let replacement_error = load.and_then(|_| counts.check_replacement(RowKind::Customers, None).err());
-    if let Some(load) = load.filter(|_| replacement_error.is_none()) {
-        context.api.post::<AudienceLoadAnswer>(&format!("{route}/loads/{load}/commit"), &json!({})).await?;
+    let mut refusal = None;
+    if let Some(load) = load {
+        let path = format!(
+            "{route}/loads/{load}/commit?force={}&unreadable={}",
+            form.has("force"),
+            file.unreadable.len()
+        );
+        match context.api.post::<AudienceLoadAnswer>(&path, &json!({})).await {
+            Err(error) if error.problem.code == "import_stopped" => refusal = Some(error),
+            committed => drop(committed?),
+        }
     }
-    let rows = counts.rows();
+
+    let rows = (file.ids.len() + file.unreadable.len()) as u64;
     let mut unmatched: Vec<_> = file.unreadable.iter().chain(unknown.iter().copied()).collect();
     unmatched.sort_unstable();
     unmatched.truncate(UNMATCHED_ROWS_MAX);
@@ -181,8 +186,8 @@ async fn apply(context: &PageContext, id: &str, mode: &str, file: &IdFile) -> Re
             }
             @if matched == 0 {
                 (ui::notice(Tone::Warn, "No row names a customer, so the members are unchanged. Check the file and its column."))
-            } @else if let Some(reason) = &replacement_error {
-                (ui::notice(Tone::Warn, format!("{reason}, so the members are unchanged. Correct or delete these rows, and upload the file again.")))
+            } @else if let Some(refusal) = &refusal {
+                (ui::notice(Tone::Warn, format!("The members are unchanged, because {}.", refusal.detail())))
             } @else if load.is_some() {
                 p { "The members are being replaced in the background." }
             }

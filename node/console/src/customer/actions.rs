@@ -96,8 +96,11 @@ pub(super) async fn perform(
         }
         "erase" => {
             let receipt: ReceiptAnswer = context.api.delete(&path).await?;
-            let notice =
-                format!("The customer has been erased. {}", receipt.remaining_files().unwrap_or_default());
+            let notice = format!(
+                "The customer has been erased. {} {}",
+                receipt.outlook(),
+                receipt.remaining_files().unwrap_or_default()
+            );
             return Ok(context.redirect_with_notice(&MenuItem::Customers.path(), notice.trim_end()));
         }
         _ => return Err(ApiError::bad_request("the form names no action; reload the page")),
@@ -152,7 +155,8 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
         ),
         "erase" => (
             "Erase this customer?",
-            "All data under all of the customer's IDs is deleted for good.",
+            "All data under all of the customer's IDs is deleted for good. An opt-out is kept, as keyed hashes of the IDs and addresses. \
+             An export that still lists this person creates them again.",
             "Erase for good",
             Tone::Bad,
         ),

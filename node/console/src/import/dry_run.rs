@@ -6,20 +6,17 @@ use crate::upload::Upload;
 use maud::{Markup, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::consent_line::is_opt_out;
+use node_tables::consent_line::{is_opt_out, is_readable};
 use node_tables::fields::RowKind;
 use node_tables::input::Input;
 use node_tables::mapping::Mapping;
 use node_tables::reject_causes::RejectCauses;
 use node_tables::row::{Reject, Row};
 use node_tables::row_file::RowFile;
-use node_tables::table::Table;
 use serde_json::Value as Json;
 
 /// Enough rows of each outcome to spot a misread column.
 const SHOWN_MAX: usize = 5;
-const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no state, so every row would be an opt-out. Add a \
-    column state with granted or withdrawn";
 
 #[derive(Default)]
 pub(super) struct DryRun {
@@ -29,6 +26,8 @@ pub(super) struct DryRun {
     rejected_count: u64,
     grant_count: u64,
     opt_out_count: u64,
+    /// Consents whose state has no known meaning.
+    unreadable_count: u64,
     /// The first rows, with their lines.
     ready: Vec<(u64, String)>,
     rejected: Vec<Reject>,
@@ -41,9 +40,6 @@ impl DryRun {
         let mapping = Mapping::parse(mapping).map_err(TableError::Format)?;
         let file =
             RowFile::open(&Input::new(upload.format, upload.export.text.clone(), 1), &mapping, schema)?;
-        if file.table().is_some_and(Table::lacks_consent_state) {
-            return Err(TableError::Format(NO_STATE.to_owned()));
-        }
 
         let mut run = DryRun::default();
         if let Some(table) = file.table() {
@@ -56,13 +52,27 @@ impl DryRun {
         Ok(run)
     }
 
+    /// Such as `2 opt-outs and 1 grant`; `None` if the rows have no consents.
+    pub(super) fn consents(&self) -> Option<String> {
+        let mut text = format!(
+            "{} and {}",
+            pluralize(self.opt_out_count, "opt-out"),
+            pluralize(self.grant_count, "grant")
+        );
+        if self.unreadable_count > 0 {
+            text += &format!(
+                ", and {} of unknown meaning, which will withhold marketing",
+                pluralize(self.unreadable_count, "state")
+            );
+        }
+        (self.grant_count + self.opt_out_count + self.unreadable_count > 0).then_some(text)
+    }
+
     pub(super) fn card(&self, mapping: &str) -> Markup {
         let body = html! {
             p {
                 "Nothing is imported yet. " (pluralize(self.ready_count, "row")) " can be read, and " (format_count(self.rejected_count)) " cannot."
-                @if self.grant_count + self.opt_out_count > 0 {
-                    " The file has " (pluralize(self.opt_out_count, "opt-out")) " and " (pluralize(self.grant_count, "grant")) "."
-                }
+                @if let Some(consents) = self.consents() { " The file has " (consents) "." }
             }
             p.quiet { (with_code_spans(&capitalize(&self.description))) "." }
             @if let Some(advice) = self.causes.advice(self.ready_count + self.rejected_count) {
@@ -88,6 +98,7 @@ impl DryRun {
                     let consent: Json = serde_json::from_slice(&row.json).unwrap_or_default();
                     self.grant_count += u64::from(consent["state"] == "granted");
                     self.opt_out_count += u64::from(consent["state"].as_str().is_some_and(is_opt_out));
+                    self.unreadable_count += u64::from(!consent["state"].as_str().is_some_and(is_readable));
                 }
                 if self.ready.len() < SHOWN_MAX {
                     self.ready.push((row.line, String::from_utf8_lossy(&row.json).into_owned()));

@@ -30,16 +30,18 @@ pub struct Kept {
     pub consents: Vec<ProposedMapping>,
     /// The indexes of the columns that the earlier file lacked.
     pub new_columns: Vec<usize>,
+    /// The mapped columns that this file lacks.
+    pub missing_columns: Vec<String>,
 }
 
-/// The closest layout all of whose mapped columns the file has.
+/// The closest layout, without the columns that the file lacks.
 ///
 /// Most columns must be the same, and consents may have no new one: a list of opt-outs that shares only its column of ids
 /// with an earlier file would otherwise be read without its purposes and channels.
 pub async fn find(core: &Core, kind: RowKind, upload: &Upload) -> Result<Option<Kept>, ApiError> {
     let fit = |row: &Row| {
         let layout: Layout = decode(row).ok()?;
-        let parse = |text: &str, kind| ProposedMapping::parse_all(text, &upload.export, kind).ok();
+        let parse = |text: &str, kind| ProposedMapping::parse_available(text, &upload.export, kind).ok();
         let is_new = |index: &usize| !layout.columns.contains(&upload.columns()[*index]);
         let new_columns = Vec::from_iter((0..upload.columns().len()).filter(is_new));
 
@@ -49,16 +51,22 @@ pub async fn find(core: &Core, kind: RowKind, upload: &Upload) -> Result<Option<
             return None;
         }
 
-        Some(Kept {
-            mapping: parse(&layout.mapping, kind)?.pop()?,
-            consents: layout
-                .consents
-                .as_deref()
-                .map_or(Some(Vec::new()), |text| parse(text, RowKind::Consents))?,
-            new_columns,
-        })
+        let (mut mappings, mut missing_columns) = parse(&layout.mapping, kind)?;
+        let (mut consents, mut missing_consents) = layout
+            .consents
+            .as_deref()
+            .map_or(Some(Default::default()), |text| parse(text, RowKind::Consents))?;
+        // Without its column of states, a mapping would opt everybody out.
+        consents.retain(|mapping| mapping.column_of("state").is_some());
+        missing_columns.append(&mut missing_consents);
+
+        let mapping = mappings.pop()?;
+        let lacks_states =
+            kind == RowKind::Consents && mapping.column_of("state").is_none() && !missing_columns.is_empty();
+        (!lacks_states).then_some(Kept { mapping, consents, new_columns, missing_columns })
     };
-    Ok(latest_first(core, kind).await?.iter().filter_map(fit).min_by_key(|kept| kept.new_columns.len()))
+    let rows = latest_first(core, kind).await?;
+    Ok(rows.iter().filter_map(fit).min_by_key(|kept| (kept.new_columns.len(), kept.missing_columns.len())))
 }
 
 /// Replaces what was kept for the same columns.

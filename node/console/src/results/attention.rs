@@ -1,14 +1,20 @@
 //! "Needs attention" on Home.
 
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_count};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::offer_path;
 use crate::table::{Cell, Table};
 use crate::ui;
+use actix_web::http::Method;
+use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::attention::{AttentionAnswer, AttentionItem, WORSE};
+use node_api::attention::{AttentionAnswer, AttentionItem, STOPPED, WORSE};
+use node_api::url::encode;
 use node_web::access::rights::Right;
+
+const PATH: &str = "/console/attention";
 
 /// Empty if there is no problem.
 pub(super) async fn section(context: &PageContext) -> Markup {
@@ -30,7 +36,33 @@ pub(super) async fn section(context: &PageContext) -> Markup {
         .render(context)
 }
 
+/// `POST /console/attention`: releases or discards a stopped file, or dismisses an unreadable state.
+pub(crate) async fn settle_import(
+    context: PageContext,
+    payload: web::Payload,
+) -> Result<HttpResponse, ApiError> {
+    let form = context.read_form(payload).await?;
+    let path = format!("/v1/imports/stopped/{}", encode(form.text("id")));
+    let notice = if form.text("do") == "release" {
+        context.api.send(Method::POST, &format!("{path}/release"), &()).await?;
+        "The file is being imported."
+    } else {
+        context.api.send(Method::DELETE, &path, &()).await?;
+        "It no longer needs attention."
+    };
+    Ok(context.redirect_with_notice("/console", notice))
+}
+
 fn action(context: &PageContext, item: &AttentionItem) -> Markup {
+    if let Some(import) = &item.import {
+        let button = |verb, label| context.button(PATH, label, "small", &[("do", verb), ("id", &item.id)]);
+        return html! {
+            @if crate::import::require(context).is_ok() {
+                @if import.can_be_released { (button("release", "Import it anyway")) }
+                (button("discard", if item.reason == STOPPED { "Discard the file" } else { "Dismiss" }))
+            }
+        };
+    }
     match (&item.offer, &item.fall) {
         (Some(offer), Some(fall)) => super::why::button(context, offer, [&fall.from, &fall.to]),
         (Some(offer), None) => ui::link_button(&offer_path(offer), "Review the offer", "small"),

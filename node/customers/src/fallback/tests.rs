@@ -13,7 +13,7 @@ use node_web::access::caller::Caller;
 use node_web::feature::States;
 use node_web::routes::RouteTable;
 use playbook::Timestamp;
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::Direction;
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -74,6 +74,7 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, request: Decis
         at: (core.clock)(),
         expires_at: None,
         zone_shift_ms: 0,
+        dating: Dating::Stated,
     };
     send_command(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();

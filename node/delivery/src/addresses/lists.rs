@@ -9,7 +9,7 @@ use node_web::Core;
 use node_web::dependents::{Dependent, Dependents};
 use node_web::error::Problem;
 use parking_lot::Mutex;
-use playbook::addresses::Blocklist;
+use playbook::addresses::{Blocklist, SUPPRESSION};
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -41,6 +41,12 @@ pub struct ListState {
     /// The highest version of a single change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest_change: Option<i64>,
+    /// The first load that was stopped since the active one. Its addresses and those of later loads count as added. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_load: Option<i64>,
+    /// For the built-in list: whether an erased customer has left an objection. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_objections: bool,
 }
 
 impl ListState {
@@ -77,6 +83,10 @@ impl ListStates {
     pub fn get(&self, list: &str) -> Option<&ListState> {
         self.lists.get(list)
     }
+
+    pub fn has_objections(&self) -> bool {
+        self.get(SUPPRESSION).is_some_and(|state| state.has_objections)
+    }
 }
 
 /// The states of all lists.
@@ -110,6 +120,11 @@ impl ListStateStore {
             Some(states) => Ok(states),
             None => self.read().await,
         }
+    }
+
+    /// Like [`Self::cached`], however old the copy is.
+    pub fn last_read(&self) -> Option<Arc<ListStates>> {
+        self.cache.lock().as_ref().map(|(_, states)| Arc::clone(states))
     }
 
     pub async fn read(&self) -> Result<Arc<ListStates>, StoreError> {

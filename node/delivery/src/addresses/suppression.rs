@@ -13,6 +13,7 @@ use storage::StoreError;
 
 /// Every node holds all lifts, and compares each listed address with them.
 const LIFTS_MAX: usize = 256;
+const OBJECTIONS: [SuppressionCause; 2] = [SuppressionCause::Stopped, SuppressionCause::Erased];
 
 playbook::string_enum! {
     /// Why an address is on the built-in list.
@@ -25,6 +26,8 @@ playbook::string_enum! {
         Complained = "complained",
         /// A STOP reply. START lifts it.
         Stopped = "stopped",
+        /// The objection of an erased customer. Since `ClusterVersion::V7`.
+        Erased = "erased",
     }
 }
 
@@ -92,10 +95,10 @@ impl SuppressionCauses {
         self.0.iter().any(|(name, _)| name == cause.as_str())
     }
 
-    /// The time of the last STOP, if there is no other cause.
-    pub fn stopped_at(&self) -> Option<Timestamp> {
+    /// When this cause was last added, if there is no other.
+    pub fn added_at(&self, cause: SuppressionCause) -> Option<Timestamp> {
         let latest = self.0.iter().map(|(_, version)| Timestamp::from_ms(version / VERSIONS_PER_MS)).max();
-        latest.filter(|_| self.0.iter().all(|(name, _)| name == SuppressionCause::Stopped.as_str()))
+        latest.filter(|_| self.0.iter().all(|(name, _)| name == cause.as_str()))
     }
 
     /// The value of an entry with these causes and a new one.
@@ -108,8 +111,8 @@ impl SuppressionCauses {
 }
 
 impl Addresses {
-    /// Puts an address on the built-in list. Returns whether its entry changed, which is always true for a STOP because its time is
-    /// recorded.
+    /// Puts an address on the built-in list. Returns whether its entry changed, which is always true for an objection because its time is
+    /// recorded. A STOP and an erasure replace each other, or else neither could be lifted.
     pub async fn suppress(
         &self,
         router: &Router,
@@ -117,17 +120,19 @@ impl Addresses {
         cause: SuppressionCause,
     ) -> Result<bool, Problem> {
         let (keys, mut causes, version) = self.read_suppression(router, address).await?;
-        if causes.has(cause) && cause != SuppressionCause::Stopped {
+        if OBJECTIONS.contains(&cause) {
+            causes.0.retain(|(name, _)| OBJECTIONS.iter().all(|objection| name != objection.as_str()));
+        } else if causes.has(cause) {
             return Ok(false);
         }
-        causes.0.retain(|(name, _)| name != cause.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &keys).await?;
         Ok(true)
     }
 
     /// Reverts a STOP. Returns whether that took the address off the built-in list.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        self.lift_cause(router, address, SuppressionCause::Stopped, Timestamp::MAX).await
+        Ok(self.lift_cause(router, address, SuppressionCause::Stopped, Timestamp::MAX).await?
+            || self.lift_cause(router, address, SuppressionCause::Erased, Timestamp::MAX).await?)
     }
 
     /// Removes a cause unless it was added after `until`. Returns whether that took the address off the built-in list.

@@ -9,10 +9,14 @@ use node_api::blocklist::{
     ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLift,
     BlocklistLiftAnswer, BlocklistLoadAnswer, BlocklistsAnswer, LiftedCause, ListedAnswer, RejectedAddress,
 };
+use node_api::import_problems::CommitQuery;
 use node_api::time::Time;
 use node_runtime::store::kv::Document;
+use node_tables::fields::RowKind;
+use node_tables::list::ListCounts;
 use node_web::admission::audit_change;
 use node_web::error::Problem;
+use node_web::list_loads::Load;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
@@ -99,6 +103,28 @@ impl ResolvedBlocklist {
         self.declared.as_ref().and_then(|list| list.country.as_deref()).or(self.playbook.phone_country())
     }
 
+    fn load<'a>(&'a self, core: &'a Core, number: i64) -> Load<'a> {
+        Load { core, kind: RowKind::Addresses, list: self.id(), number }
+    }
+
+    /// The addresses of a load that is stopped are still added: they may be new opt-outs.
+    async fn judge(&self, core: &Core, load: i64, query: &CommitQuery) -> Result<(), Problem> {
+        let state = self.state(core).await?;
+        if state.loading != Some(load) {
+            return Ok(());
+        }
+
+        let verdict = self.load(core, load).judge(query, state.loaded_count).await;
+        if verdict.as_ref().is_err_and(|problem| !problem.is_transient()) {
+            let add = |state: &mut ListState| {
+                state.stopped_load.get_or_insert(load);
+                Ok(())
+            };
+            Addresses::from_core(core).lists.update(self.id(), &add).await?;
+        }
+        verdict
+    }
+
     async fn state(&self, core: &Core) -> Result<ListState, Problem> {
         Ok(Addresses::from_core(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
     }
@@ -174,6 +200,8 @@ pub async fn change(
                 *size = (load, added as u64 + if size.0 == load { size.1 } else { 0 });
             };
             load_size(&core, list.id()).update(add_to_size).await?;
+            let counts = ListCounts { accepted: added as u64, unknown: 0, rejected: rejected.len() as u64 };
+            list.load(&core, load).count(counts).await?;
         }
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
@@ -236,6 +264,7 @@ pub async fn begin_load(
 /// `POST /v1/blocklists/{id}/loads/{load}/commit`. Safe to repeat.
 pub async fn commit_load(
     core: web::Data<Core>,
+    query: web::Query<CommitQuery>,
     BlocklistPath(id): BlocklistPath,
     load: Result<LoadPath, Problem>,
 ) -> ApiResult<BlocklistAnswer> {
@@ -245,6 +274,8 @@ pub async fn commit_load(
     let load = load.ok_or_else(|| {
         Problem::bad_request("bad_id", "the load must be the number that was returned when it was started")
     })?;
+    list.judge(&core, load, &query).await?;
+
     let (counted_load, count) = load_size(&core, list.id()).get_or_default().await?;
     let commit = |state: &mut ListState| {
         if state.loading == Some(load) {
@@ -252,6 +283,7 @@ pub async fn commit_load(
                 active: load,
                 is_side_b: !state.is_side_b,
                 loading: None,
+                stopped_load: None,
                 updated_at_ms: Some(now.ms()),
                 loaded_count: (counted_load == load).then_some(count),
                 ..*state

@@ -5,10 +5,10 @@
 
 use super::call::{Call, IdLink, Sender, proof_needed};
 use crate::batches::run_commands;
+use crate::events::EventStatus;
 use crate::events::apply_each;
+use crate::events::recent::RecentEvents;
 use crate::metrics;
-use crate::recent_events::RecentEvents;
-use crate::sources::EventStatus;
 use actix_web::http::StatusCode;
 use actors::serving::identity::{link_previous_id, sign_in};
 use engine::inputs::event::Event;

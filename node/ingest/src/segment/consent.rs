@@ -1,7 +1,7 @@
 //! Converts `context.consent` into consent records. Their effect is evaluated in the customer's turn.
 
 use super::values::{normalise_name, parse_bool};
-use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, Dating, MARKETING};
 use playbook::base::identity::SEGMENT_SOURCE;
 use playbook::{Name, Timestamp, Vocabulary};
 use serde_json::Value as Json;
@@ -45,6 +45,7 @@ pub fn records(
             at,
             expires_at: None,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         })
     };
     choices.iter().filter_map(record).collect()

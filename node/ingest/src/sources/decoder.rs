@@ -1,13 +1,13 @@
 //! Turns a topic's records into rows: decodes JSON or Avro, and applies the source's `when` and its mapping.
 
+use super::SourceContext;
 use super::record::{SourceRecord, bad_event, decode_utf8, json_error};
 use super::schema_registry::{SchemaRegistry, split_prefix};
-use super::{SourceContext, SourceRow, refusal};
+use crate::imports::apply::subjects::{SourceRow, refusal};
 use node_api::event::CloudEvent;
 use node_api::limits::FieldError;
 use node_api::strict;
 use node_tables::column_plan::records::{Record, RecordPlan};
-use node_tables::row::Reject;
 use node_tables::source::record_plan;
 use playbook::sources::SourceRows;
 use playbook::{Destination, EventSource, Playbook, Timestamp, Value};
@@ -140,7 +140,6 @@ impl<'a> RecordDecoder<'a> {
         let mapped = match mapped {
             Ok(Some(mapped)) => mapped,
             Ok(None) => return Ok(None),
-            Err(reject) if reject.code == Reject::UNCLEAR => return Err(DecodeError::Blocked(reject.detail)),
             Err(reject) => return Err(refusal(&reject.code, reject.detail).into()),
         };
         if self.source.reading.rows != SourceRows::Events {

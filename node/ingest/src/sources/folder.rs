@@ -4,18 +4,25 @@
 //! content, so a restart, a rename or compression does not apply one again ([`history`]).
 
 mod file;
+mod admission;
 mod history;
 mod cells;
 
 use super::LEASE_LAPSED;
 use super::health::SourceHealth;
+use crate::imports::record::files::RETENTION_MS;
+use crate::imports::record::stopped::settle;
 use crate::metrics;
 use file::{Failure, FileOutcome};
+use node_api::import_history::import_name;
 use node_outbound::allowlist::{AllowlistError, NO_PATH};
 use node_runtime::blocking::spawn_blocking;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use node_web::error::Problem;
+use node_web::import_problems::stopped_files;
+use playbook::base::timestamp::DAY_MS;
 use playbook::sources::FolderSource;
 use playbook::{Name, Timestamp};
 use std::cell::RefCell;
@@ -47,6 +54,8 @@ struct FileStamp {
     modified: (i64, i64),
     length: u64,
     inode: u64,
+    /// When it came into the folder or was last changed. Unlike `modified`, no copy keeps it.
+    changed_s: i64,
 }
 
 impl FileStamp {
@@ -55,6 +64,7 @@ impl FileStamp {
             modified: (metadata.mtime(), metadata.mtime_nsec()),
             length: metadata.len(),
             inode: metadata.ino(),
+            changed_s: metadata.ctime(),
         }
     }
 }
@@ -97,10 +107,10 @@ async fn read_folder(core: &Core, job: &JobContext, source: &FolderSource) -> Jo
     let now_ms = (core.clock)().ms();
     let since_ms = last_file(core, source).update(|at_ms| *at_ms.get_or_insert(now_ms)).await?;
     metrics::set_last_file(&source.id, since_ms);
-    history::ensure_tracking_start(core, source).await?;
+    let tracked_since_ms = history::ensure_tracking_start(core, source).await?;
     let mut files = BTreeMap::new();
     loop {
-        let error = read_files(core, source, &mut files).await.err();
+        let error = read_files(core, source, tracked_since_ms, &mut files).await.err();
         health.0.set_error(
             &source.id,
             error.or_else(|| files.values().find_map(|tracked| tracked.refusal.clone())),
@@ -113,6 +123,7 @@ async fn read_folder(core: &Core, job: &JobContext, source: &FolderSource) -> Jo
 async fn read_files(
     core: &Core,
     source: &FolderSource,
+    tracked_since_ms: i64,
     files: &mut BTreeMap<OsString, TrackedFile>,
 ) -> Result<(), String> {
     if &*source.path == NO_PATH {
@@ -133,9 +144,13 @@ async fn read_files(
     let now = (core.clock)();
     files.retain(|name, tracked| listing.get(name) == Some(&tracked.stamp));
     for (name, stamp) in listing {
-        let due_at = Some(now.plus_ms(source.settle_ms));
+        // The record of a file that has been here for so long may have expired, and the file must not be applied again.
+        let age_ms = now.ms() - tracked_since_ms.max(stamp.changed_s.saturating_mul(1_000));
+        let due_at = (age_ms < RETENTION_MS - DAY_MS).then(|| now.plus_ms(source.settle_ms));
         files.entry(name).or_insert(TrackedFile { stamp, due_at, has_waited: false, refusal: None });
     }
+    follow_decisions(core, source, files).await.map_err(|problem| problem.to_string())?;
+
     let mut due: Vec<_> =
         files.iter_mut().filter(|(_, tracked)| tracked.due_at.is_some_and(|at| at <= now)).collect();
     due.sort_by_key(|(_, tracked)| tracked.stamp.modified);
@@ -170,11 +185,30 @@ async fn read_files(
             Err(Failure::Refused(reason)) => {
                 metrics::count_source_file(&source.id, "refused");
                 warn!(source = &*source.id, file = %path.display(), reason = reason, "a file is refused");
-                tracked.refusal =
-                    Some(format!("{} is refused: {reason}. Correct or remove it", path.display()));
+                tracked.refusal = Some(format!("{} is refused: {reason}", path.display()));
                 tracked.due_at = Some((core.clock)().plus_ms(REFUSED_RETRY_MS));
             }
             Err(Failure::Transient(reason)) => return Err(format!("{} waits: {reason}", path.display())),
+        }
+    }
+    Ok(())
+}
+
+/// Makes the stopped files due that an operator has decided about. One that was taken out of the folder counts as discarded.
+async fn follow_decisions(
+    core: &Core,
+    source: &FolderSource,
+    files: &mut BTreeMap<OsString, TrackedFile>,
+) -> Result<(), Problem> {
+    let stopped = stopped_files(core).peek_or_default().await?;
+    for stopped in stopped.iter().filter(|stopped| stopped.folder.as_deref() == Some(&source.id)) {
+        match files.iter_mut().find(|(name, _)| import_name(&name.to_string_lossy()) == stopped.name) {
+            None => settle(core, |other| other.id == stopped.id).await?,
+            Some((_, tracked)) if stopped.decision.is_some() && tracked.refusal.is_some() => {
+                tracked.refusal = None;
+                tracked.due_at = Some(Timestamp::MIN);
+            }
+            Some(_) => {}
         }
     }
     Ok(())

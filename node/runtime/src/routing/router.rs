@@ -432,7 +432,7 @@ mod tests {
     use crate::routing::test_node;
     use actors::serving::options::Clock;
     use engine::inputs::event::Event;
-    use playbook::base::consent::{ConsentRecord, ConsentState};
+    use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
     use playbook::base::decision_request::{DecisionRequest, Direction};
     use playbook::{Timestamp, Value};
     use storage::{Memory, Store};
@@ -462,6 +462,7 @@ journeys: [{id: prices, purpose: regulatory, entry: {on: roaming}, steps: [{id: 
                 at: now,
                 expires_at: None,
                 zone_shift_ms: 0,
+                dating: Dating::Stated,
             }])
         };
         let event = |kind: &str| {

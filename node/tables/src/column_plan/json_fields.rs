@@ -149,6 +149,9 @@ impl FieldPlan {
             }
             Err(_) if is_consent_time => value.clone(),
             Ok(CellValue::Unset) => Value::Null,
+            Ok(CellValue::Empty) if column.kind == FieldKind::Consent => {
+                return Err(CellError::new(Reject::FILTERED, String::new()));
+            }
             read => match read?.into_json(column.kind, self.mapping.zone.as_ref()) {
                 Some(converted) => converted,
                 None => return Ok(()),

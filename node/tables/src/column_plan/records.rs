@@ -112,7 +112,7 @@ impl RecordPlan {
         Ok(records)
     }
 
-    /// Converts a record. Returns `None` for a change that deletes a row.
+    /// Converts a record. Returns `None` for a change that deletes a row, and for a consent that states nothing.
     pub fn read(&self, record: Record) -> Result<Option<MappedRecord>, Box<Reject>> {
         if self.data.is_none() && self.is_deletion(&record.value) {
             return Ok(None);
@@ -120,6 +120,9 @@ impl RecordPlan {
 
         let reject = |error: CellError| Box::new(Reject::new(0, error.code, error.detail));
         let cells = self.cells(&record).map_err(reject)?;
+        if self.plan.states_nothing(&cells) {
+            return Ok(None);
+        }
         let Some(data) = &self.data else {
             return match self.plan.row(0, &cells, String::new()) {
                 Row::Ready(row) => Ok(Some(MappedRecord { json: row.json, data: None })),

@@ -3,6 +3,7 @@
 use super::consents::{ConsentColumn, spellings};
 use super::{ProposedMapping, QUANTITY, SKIP, UNIT_PRICE};
 use crate::cell_values::{BooleanSpellings, consent_state, is_null};
+use crate::consent_line::is_readable;
 use crate::export::Export;
 use crate::fields::RowKind;
 use crate::mapping::{Mapping, documents_as_json};
@@ -31,13 +32,31 @@ const SETTINGS: [&str; 13] = [
 impl ProposedMapping {
     /// Reads the mappings of a file. Columns that they do not list are skipped.
     pub fn parse_all(text: &str, export: &Export, kind: RowKind) -> Result<Vec<ProposedMapping>, String> {
-        let documents = Mapping::parse_all(text)?.into_iter().zip(documents_as_json(text));
-        documents
-            .map(|(mapping, json)| ProposedMapping::from_document(&mapping, &json, export, kind))
-            .collect()
+        let (mappings, missing) = ProposedMapping::parse_available(text, export, kind)?;
+        missing.first().map_or(Ok(mappings), |name| Err(format!("the file has no column {name}")))
     }
 
-    fn from_document(mapping: &Mapping, json: &Json, export: &Export, kind: RowKind) -> Result<Self, String> {
+    /// Like [`Self::parse_all`], without the mapped columns that the file lacks. Also returns their names.
+    pub fn parse_available(
+        text: &str,
+        export: &Export,
+        kind: RowKind,
+    ) -> Result<(Vec<ProposedMapping>, Vec<String>), String> {
+        let mut missing = Vec::new();
+        let documents = Mapping::parse_all(text)?.into_iter().zip(documents_as_json(text));
+        let mappings = documents.map(|(mapping, json)| {
+            ProposedMapping::from_document(&mapping, &json, export, kind, &mut missing)
+        });
+        Ok((mappings.collect::<Result<_, _>>()?, missing))
+    }
+
+    fn from_document(
+        mapping: &Mapping,
+        json: &Json,
+        export: &Export,
+        kind: RowKind,
+        missing: &mut Vec<String>,
+    ) -> Result<Self, String> {
         let names = Vec::from_iter(export.columns().iter().map(|name| mapping.name_of(name)));
         let position = |name: &String| {
             names
@@ -54,7 +73,10 @@ impl ProposedMapping {
                 .into_iter()
                 .for_each(|rule| rule.retain(|key, _| key != "tag" && key != "field"));
             rule[proposal.target_key()] = mapping.target(name).into();
-            proposal.rules[position(name)?] = rule;
+            match position(name) {
+                Ok(index) => proposal.rules[index] = rule,
+                Err(_) => missing.push(name.clone()),
+            }
         }
 
         proposal.conditions.extend(json["when"].as_str().map(str::to_owned));
@@ -159,6 +181,10 @@ impl ProposedMapping {
             }
             (RowKind::Products, _) => sale::judge(&self.header[index], cell).unwrap_or(true).to_string(),
             _ if self.conditions.concat().contains(&json!(cell).to_string()) => SKIP.to_owned(),
+            // A word that an earlier file lacked may be an opt-out.
+            (_, Some(column)) if self.rules[index]["values"].is_object() => {
+                column.states.get(cell).copied().unwrap_or_default().to_owned()
+            }
             (_, Some(column)) => column.states.get(cell).copied().unwrap_or(SKIP).to_owned(),
             (_, None) => named_state(cell).unwrap_or_default().to_owned(),
         };
@@ -172,6 +198,16 @@ impl ProposedMapping {
             (cell, meaning)
         };
         cells.filter(|cell| self.kind == RowKind::Consents || !is_null(cell)).map(with_meaning).collect()
+    }
+
+    /// Whether a column of consent states has a word that this mapping can't read.
+    pub fn has_new_words(&self, export: &Export, index: usize) -> bool {
+        let is_known = |cell: &String| match self.rules[index]["values"].as_object() {
+            _ if is_null(cell) || self.conditions.concat().contains(&json!(cell).to_string()) => true,
+            Some(values) => values.contains_key(cell),
+            None => is_readable(consent_state(cell, &BooleanSpellings::default())),
+        };
+        !spellings(export, index).unwrap_or_default().iter().all(is_known)
     }
 
     /// Lists these [meanings](Self::meanings). Cells that only earlier files had keep theirs.

@@ -69,6 +69,37 @@ const OF_A_CAMPAIGN: &[&str] = &[
 ];
 const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate", "accept_breaks"];
 
+const OF_A_SAMPLE: &[&str] = &[
+    "name",
+    "content",
+    "row_count",
+    "rows",
+    "unreadable",
+    "is_table",
+    "doubt",
+    "has_only_grants",
+    "source",
+    "meanings",
+    "events_per_customer_max",
+];
+
+fn import_check(operation: &'static str, kind: &str) -> Body {
+    let sample = json!({
+        "name": "night.csv", "content": "0123456789abcdef", "row_count": 2, "rows": ["{}"], "unreadable": ["age"], "is_table": true,
+        "doubt": "its ids count the rows", "has_only_grants": false, "source": "crm", "meanings": {"ja": "granted"},
+        "events_per_customer_max": 1
+    });
+    let path = format!("/v1/imports/{kind}/check?dry_run=true");
+    Body {
+        operation,
+        method: "POST",
+        path,
+        right: sample,
+        sent: vec![BodyFormat::Object],
+        optional: OF_A_SAMPLE.to_vec(),
+    }
+}
+
 /// How a body is sent.
 pub enum BodyFormat {
     Object,
@@ -708,6 +739,9 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "set": {"age": 1}, "cells": {"city": "Bonn"}, "unset": ["vip"]}]}),
             &["rows[0].as_of", "rows[0].set", "rows[0].cells", "rows[0].unset"],
         ),
+        import_check("checkTagsImport", "tags"),
+        import_check("checkConsentsImport", "consents"),
+        import_check("checkEventsImport", "events"),
         object("replayFeed", "POST", "/v1/feeds/pilot/replay".into(), json!({"after": position}), &["after"]),
         object(
             "createToken",

@@ -116,7 +116,7 @@ fn the_launch_check_warns_of_an_excluded_list_that_was_never_loaded() {
     // An empty load counts, but only once it is committed.
     let load = tenant.post("/v1/audiences/b/loads", &json!({}))["load"].take();
     assert_eq!(warnings(neither()), 1);
-    tenant.post(&format!("/v1/audiences/b/loads/{load}/commit"), &json!({}));
+    tenant.post(&format!("/v1/audiences/b/loads/{load}/commit?force=true"), &json!({}));
     assert_eq!(warnings(neither()), 0);
     tenant.stop();
 }

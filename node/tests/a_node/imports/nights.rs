@@ -26,7 +26,7 @@ channels: {sms: {kind: file, path: sms.ndjson, to: t.msisdn}, push: {kind: file,
 "#;
 const NIGHTS: usize = 600;
 /// Counters and times grow by a byte or two, and ids are remembered for up to three nights.
-const SLACK_BYTES: usize = 48;
+const SLACK_BYTES: usize = 64;
 const PHONE: &str = "+491701111111";
 
 /// One kind of input, for the customer who is named like it.

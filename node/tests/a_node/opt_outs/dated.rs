@@ -170,7 +170,7 @@ fn yes_in_a_column_of_opt_outs_grants_nothing() {
 
     let refusal = load("No adverts", "", 1);
     assert!(
-        refusal["code"] == "unclear_table"
+        refusal["code"] == "import_stopped"
             && refusal["detail"].to_string().contains("values: {yes: withdrawn"),
         "{refusal}"
     );

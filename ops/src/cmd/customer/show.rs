@@ -275,6 +275,7 @@ pub fn render_receipt(receipt: &ReceiptAnswer) -> String {
     let header = format!("erased at {}, receipt {}", receipt.at.show(), receipt.receipt_id);
     let remaining = receipt.remaining_files().map(|sentence| format!("\n{sentence}")).unwrap_or_default();
     format!(
-        "{header}\n  {contacts} contacts\n  {decisions} decisions\n  {plans} plans\n  {snapshots} snapshots{remaining}"
+        "{header}\n  {contacts} contacts\n  {decisions} decisions\n  {plans} plans\n  {snapshots} snapshots\n{}{remaining}",
+        receipt.outlook()
     )
 }

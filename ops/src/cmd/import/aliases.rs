@@ -18,7 +18,8 @@ An id that belongs to another customer is rejected.";
 /// `rapport import aliases`.
 #[derive(Debug, Args)]
 pub struct AliasesArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
     #[command(flatten)]
     pub transfer: TransferArgs,

@@ -1,6 +1,6 @@
 //! `rapport import audience`: a file of customers, streamed to a list audience.
 
-use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, upload};
+use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, StagedLoad, upload};
 use crate::client::Client;
 use crate::error::Failure;
 use crate::output::{OutputFormat, format_count, print, print_json, print_status};
@@ -23,7 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub struct AudienceArgs {
     /// The id of an audience with `list: true` in the playbook
     id: String,
-    /// A table with a column `customer`, or one id per line. Aliases count; an unknown id creates no customer
+    /// A table with a column `customer`, or one id per line. Aliases count; an unknown id creates no customer; - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     file: PathBuf,
     #[command(flatten)]
     list: ListArgs,
@@ -38,11 +39,9 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
         Ok(response.unknown_indexes.into_iter().map(|index| (index, SkipReason::Unknown)).collect())
     };
     let list = ListTarget {
-        name: &format!("audience {}", args.id),
         path: &path,
         kind: RowKind::Customers,
         request_entries_max: REQUEST_IDS_MAX,
-        previous_count: None,
         send: &send,
     };
     let (counts, load) = upload(&client, &args.file, &args.list, &list)?;
@@ -66,13 +65,13 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
 }
 
 /// Commits a load, and returns how many members its job removed. The job continues if the command is interrupted.
-fn commit(client: &Client, load_path: &str) -> Result<u64, Failure> {
-    let mut response = client.post_empty::<AudienceLoadAnswer>(&format!("{load_path}/commit"))?;
+fn commit(client: &Client, load: &StagedLoad) -> Result<u64, Failure> {
+    let mut response = client.post_empty::<AudienceLoadAnswer>(&load.commit_path)?;
     let job = response.job.clone().unwrap_or_default();
     print_status(&format!("job {job} replaces the members"));
     while response.state == Some(ScanState::Running) {
         std::thread::sleep(POLL_INTERVAL);
-        response = client.get(load_path)?;
+        response = client.get(&load.path)?;
     }
     match response.state {
         Some(ScanState::Complete) => Ok(response.removed),

@@ -19,7 +19,8 @@ const REQUEST_ADDRESSES_MAX: usize = ADDRESSES_MAX / 2;
 pub struct BlocklistArgs {
     /// The list's id in the playbook, or `suppression` for the built-in list of bounces and complaints
     id: String,
-    /// A table with a column `address`, or one address per line
+    /// A table with a column `address`, or one address per line; - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     file: PathBuf,
     #[command(flatten)]
     list: ListArgs,
@@ -34,17 +35,15 @@ pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
         Ok(response.rejected.into_iter().map(|row| (row.index, SkipReason::Rejected(row.detail))).collect())
     };
     let list = ListTarget {
-        name: "the list",
         path: &path,
         kind: RowKind::Addresses,
         request_entries_max: REQUEST_ADDRESSES_MAX,
-        previous_count: client.get::<BlocklistAnswer>(&path)?.loaded_count,
         send: &send,
     };
     let (ListCounts { accepted: applied, rejected, .. }, load) =
         upload(&client, &args.file, &args.list, &list)?;
     if let Some(load) = load {
-        client.post_empty::<BlocklistAnswer>(&format!("{load}/commit"))?;
+        client.post_empty::<BlocklistAnswer>(&load.commit_path)?;
     }
     let outcome = match (args.list.replace, args.list.remove) {
         (true, _) => "are the new content of",

@@ -1,35 +1,36 @@
 //! `rapport import consents`: imports consents, above all opt-outs, from another system.
 //!
 //! Ten million rows take half an hour, and campaigns keep running. So that nobody in the file gets a message that they opted out of, all
-//! messages that need consent are held until the last row is applied. The file's customer ids are uploaded first, to narrow the hold to
-//! them. An interrupted import leaves the hold in place; repeating the command takes it over and releases it.
+//! messages that need consent are held until the last row is applied. The node places the hold when it judges the file, and the
+//! file's customer ids are then uploaded to narrow it. An interrupted import leaves the hold in place; repeating the command takes it over and releases it.
 
+use super::check::{check, require_pass};
 use super::declared_types::built_in_schema;
-use super::import_record::{ImportRecord, ResendPolicy};
 use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use super::tags::numbered;
+use super::transfer::RowCounts;
 use crate::client::{CallError, Client};
 use crate::clock;
 use crate::cmd::flags::parse_time;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, format_count, print_status};
 use clap::Args;
-use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
+use node_api::hold::HeldCustomersBody;
+use node_api::time::Time;
 use node_api::url::encode;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::assumes_utc;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
-use node_tables::table::{NO_STATE, Table, UTC_NOTE};
-use serde::Deserialize;
+use node_tables::table::UTC_NOTE;
+use playbook::Timestamp;
 use serde::de::IgnoredAny;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::path::PathBuf;
-use std::thread::sleep;
-use std::time::Duration;
 
 pub const CONSENTS_HELP: &str = "\
 Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was read and counted, \
@@ -45,19 +46,15 @@ During the import, messages that need consent are held for everybody in the file
 still permitted. Service messages continue. An interrupted import leaves the hold in place: run it again, \
 and it ends in the same state.";
 
-/// Interval between checks for messages that were in flight when the hold was placed.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Enough polls to outlast a gateway's send timeout.
-const POLLS_MAX: u32 = 600;
+const ROUTE: ImportRoute = ImportRoute::import("/v1/imports/consents");
 /// Customer ids per request when narrowing the hold: about 300 KB.
 const HOLD_BATCH_SIZE: usize = 10_000;
-/// How long a hold may take to propagate to all nodes.
-const HOLD_PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
 /// `rapport import consents`.
 #[derive(Clone, Debug, Args)]
 pub struct ConsentsArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
     /// Name of the system that collected the consents [default: the mapping's source, or import]
     #[arg(long, value_name = "NAME")]
@@ -69,53 +66,106 @@ pub struct ConsentsArgs {
     pub transfer: TransferArgs,
 }
 
-/// Imports the file once for each mapping.
-pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
-    let mappings = args.transfer.table.read_mappings()?;
-    let has_several = mappings.len() > 1;
-    if has_several && !args.file.is_file() {
-        return Err(Failure::Usage(format!("{}: several mappings need a regular file", args.file.display())));
-    }
-
-    for (mapping, number) in mappings.into_iter().zip(1..) {
-        let mut args = args.clone();
-        if has_several {
-            args.transfer.rejects = args.transfer.rejects.map(|path| numbered(&path, number));
-        }
-        import(&args, &mapping)?;
-    }
-    Ok(())
+/// The file, as one of its mappings reads it.
+struct Part {
+    mapping: Mapping,
+    file: OpenedFile,
 }
 
-/// Imports the file while messages that need consent are held.
-fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
-    let server = &args.transfer.call.server;
-    let is_regular_file = args.file.is_file();
-    let record = is_regular_file
-        .then(|| ImportRecord::begin(&args.file, server, clock::now(), ResendPolicy::Continue))
-        .transpose()?;
-    let at = match (&args.at, &record) {
-        (Some(text), _) => parse_time("--at", text)?,
-        (None, Some(record)) => record.first_sent(),
-        (None, None) => clock::now(),
+/// Imports the file once for each mapping, after all have passed.
+pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
+    let mappings = args.transfer.table.read_mappings()?;
+    if mappings.len() > 1 && !args.file.is_file() {
+        return Err(Failure::Usage(format!("{}: several mappings need a regular file", args.file.display())));
+    }
+    let given_at = args.at.as_deref().map(|text| parse_time("--at", text)).transpose()?;
+    let open_part = |mut mapping: Mapping| {
+        mapping.source = args.source.clone().or(mapping.source);
+        let file = open(args, &mapping, given_at.unwrap_or_else(clock::now))?;
+        Ok(Part { mapping, file })
     };
-    let source =
-        args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
+    let mut parts = mappings.into_iter().map(open_part).collect::<Result<Vec<_>, Failure>>()?;
+
+    if args.transfer.dry_run {
+        return parts.iter_mut().try_for_each(|part| {
+            print_status(&part.file);
+            preview_rows(&mut part.file, OutputFormat::from_json_flag(args.transfer.call.json))
+        });
+    }
+
+    let content = parts[0].file.content_hash()?;
+    let (hold, first_imported_at) = admit(args, &mut parts, &content)?;
+    let query = format!("checked={content}&part_of={}", RandomState::new().hash_one(&content));
+    let has_several = parts.len() > 1;
+    let mut result = Ok(());
+
+    for (Part { mapping, mut file }, number) in parts.into_iter().zip(1..) {
+        if let Some(at) = first_imported_at.filter(|_| given_at.is_none() && args.file.is_file()) {
+            file = open(args, &mapping, at)?;
+        }
+        let mut transfer = args.transfer.clone();
+        if has_several {
+            transfer.rejects = transfer.rejects.map(|path| numbered(&path, number));
+        }
+        let counts =
+            send(&mut file, &query, &transfer).map_err(|failure| with_hold(failure, hold.as_deref()))?;
+        result = result.and(transfer.check_rejected(&counts));
+    }
+
+    if let Some(hold) = hold {
+        match args.transfer.call.client().delete::<IgnoredAny>(&format!("/v1/holds/{}", encode(&hold))) {
+            // The node has released it, because the file was stopped before.
+            Err(CallError::Refused(problem)) if problem.status == 404 => {}
+            released => drop(released?),
+        }
+        print_status(&"messages that need consent are being sent again, to customers who gave it");
+    }
+    result
+}
+
+/// `at` is the time of the opt-outs that have none.
+fn open(args: &ConsentsArgs, mapping: &Mapping, at: Timestamp) -> Result<OpenedFile, Failure> {
+    let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = TableSchema::opt_out(source, Some(at.to_string()));
     let schema = built_in_schema(&args.transfer, RowKind::Consents)?;
-    let mut file = OpenedFile::open(&args.file, mapping, TableSchema { defaults, ..schema })?;
-    if file.table().is_some_and(Table::lacks_consent_state) {
-        return Err(Failure::Usage(format!("{}: {NO_STATE}", args.file.display())));
+    OpenedFile::open(&args.file, mapping, TableSchema { defaults, ..schema })
+}
+
+/// Has the node judge every part, and narrows the hold that it places. Returns that hold, and the time of the file's first import.
+fn admit(
+    args: &ConsentsArgs,
+    parts: &mut [Part],
+    content: &str,
+) -> Result<(Option<String>, Option<Timestamp>), Failure> {
+    let mut hold = None;
+    let mut first_imported_at = None;
+    let mut verdict = Ok(());
+
+    for Part { mapping, file } in parts.iter_mut() {
+        let mut sample = file.sample(RowKind::Consents, mapping)?.unwrap_or_default();
+        content.clone_into(&mut sample.content);
+        let answer = check(&sample, ROUTE, &args.transfer, false)?;
+
+        verdict = verdict.and(require_pass(&answer, file));
+        hold = hold.or(answer.hold);
+        first_imported_at = first_imported_at.or(answer.first_imported_at.map(|Time(at)| at));
     }
-    print_status(&file);
-    if args.transfer.dry_run {
-        return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
+
+    if let Some(hold) = &hold {
+        let is_narrow = narrow_hold(&args.transfer.call.client(), parts, hold)?;
+        verdict?;
+        let scope = if is_narrow { "to anybody in the file" } else { "to anybody" };
+        print_status(&format_args!(
+            "accepted: no message that needs consent is sent {scope} until all rows are applied"
+        ));
+    } else {
+        verdict?;
     }
-    let client = args.transfer.call.client();
-    let hold =
-        if has_opt_outs(&mut file)? { Some(place_hold(&client, &mut file, record.as_ref())?) } else { None };
-    record.iter().for_each(|record| record.save(&args.file));
-    let route = ImportRoute::import("/v1/imports/consents");
+    Ok((hold, first_imported_at))
+}
+
+fn send(file: &mut OpenedFile, query: &str, args: &TransferArgs) -> Result<RowCounts, Failure> {
+    print_status(file);
     // For a table, the summary of its format already notes that times are read as UTC.
     let mut may_note_utc = file.table().is_none();
     let note_utc = |row: &io::Result<Row>| {
@@ -124,113 +174,51 @@ fn import(args: &ConsentsArgs, mapping: &Mapping) -> Result<(), Failure> {
             print_status(&UTC_NOTE);
         }
     };
-    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| rows.inspect(note_utc));
-    let Some(hold) = hold else { return result.and_then(|()| args.transfer.check_rejected(&counts)) };
-    result.map_err(|failure| {
-        Failure::Failed(format!(
-            "{failure}. Until then messages that need consent are held; `rapport message resume {hold}` \
-             releases them immediately"
-        ))
-    })?;
-    client.delete::<IgnoredAny>(&format!("/v1/holds/{}", encode(&hold)))?;
-    print_status(&"messages that need consent are being sent again, to customers who gave it");
+    let (counts, result) = send_and_count(file, ROUTE, query, args, |rows| rows.inspect(note_utc));
+
     if counts.rejected > 0 {
         let count = format_count(counts.rejected);
         print_status(&format_args!(
             "{count} rows were rejected and are not in effect: fix them and import them too"
         ));
     }
-    args.transfer.check_rejected(&counts)
+    result.map(|()| counts)
 }
 
-/// Whether the file contains any state other than `granted`. Stops at the first such row.
-fn has_opt_outs(file: &mut OpenedFile) -> Result<bool, Failure> {
-    #[derive(Deserialize)]
-    struct ConsentRow {
-        state: Option<String>,
-    }
-    if !file.is_rereadable() {
-        return Ok(true);
-    }
-    let (rows, bar) = file.rows()?;
-    let mut opt_outs = rows.filter_map(|row| match row {
-        Ok(Row::Ready(row)) => {
-            let consent = serde_json::from_slice::<ConsentRow>(&row.json).ok();
-            (consent.and_then(|consent| consent.state).as_deref() != Some("granted")).then_some(Ok(()))
-        }
-        Ok(Row::Rejected(_)) => None,
-        Err(error) => Some(Err(error)),
-    });
-    let first = opt_outs.next().transpose().map_err(|error| file_failure("read", file.path(), &error))?;
-    bar.finish_and_clear();
-    Ok(first.is_some())
-}
-
-/// Holds all messages that need consent, and waits for those in flight. The hold's id derives from the file, so a retry reuses it.
-fn place_hold(
-    client: &Client,
-    file: &mut OpenedFile,
-    record: Option<&ImportRecord>,
-) -> Result<String, Failure> {
-    let id = record.map_or_else(|| "import".to_owned(), |record| format!("import-{}", record.short_hash()));
-    let reason = format!("consents of {} are being imported", file.path().display());
-    let body = HoldBody {
-        scope: HoldScopeWord::Marketing,
-        id: Some(id.into()),
-        reason: reason.into(),
-        by: Some("rapport import consents".into()),
-        orders: false,
-        stop: false,
-    };
-    let mut response = client.post::<HeldAnswer>("/v1/holds", &body)?;
-    for _ in 0..POLLS_MAX {
-        match response.in_flight {
-            Some(0) => break,
-            Some(_) => sleep(POLL_INTERVAL),
-            None => {
-                sleep(HOLD_PROPAGATION_DELAY);
-                break;
-            }
-        }
-        response = client.post("/v1/holds", &body)?;
-    }
-    let hold = response.hold.hold.clone();
-    let scope = if file.is_rereadable() && narrow_hold(client, file, &hold)? {
-        "to anybody in the file"
-    } else {
-        "to anybody"
-    };
-    print_status(&format_args!(
-        "accepted: no message that needs consent is sent {scope} until all rows are applied"
-    ));
-    Ok(hold)
+fn with_hold(failure: Failure, hold: Option<&str>) -> Failure {
+    let Some(hold) = hold else { return failure };
+    Failure::Failed(format!(
+        "{failure}. Until then messages that need consent are held; `rapport message resume {hold}` releases them immediately"
+    ))
 }
 
 /// Uploads the file's customers to narrow the hold to them. If the node rejects the list, the hold covers everybody.
-fn narrow_hold(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
+fn narrow_hold(client: &Client, parts: &mut [Part], hold: &str) -> Result<bool, Failure> {
     let path = format!("/v1/holds/{}/customers", encode(hold));
-    let (mut rows, bar) = file.rows()?;
+    let part_count = parts.len();
     let mut after = 0;
-    let mut is_last = false;
-    while !is_last {
-        let mut customers = Vec::with_capacity(HOLD_BATCH_SIZE);
-        while customers.len() < HOLD_BATCH_SIZE && !is_last {
-            match rows.next().transpose().map_err(|error| file_failure("read", file.path(), &error))? {
-                Some(Row::Ready(row)) => customers.push(row.customer.as_str().to_owned()),
-                Some(Row::Rejected(_)) => {}
-                None => is_last = true,
+
+    for (Part { file, .. }, number) in parts.iter_mut().zip(1..) {
+        let (mut rows, bar) = file.rows()?;
+        let mut is_read = false;
+        while !is_read {
+            let mut customers = Vec::with_capacity(HOLD_BATCH_SIZE);
+            while customers.len() < HOLD_BATCH_SIZE && !is_read {
+                match rows.next().transpose().map_err(|error| file_failure("read", file.path(), &error))? {
+                    Some(Row::Ready(row)) => customers.push(row.customer.as_str().to_owned()),
+                    Some(Row::Rejected(_)) => {}
+                    None => is_read = true,
+                }
+            }
+
+            let body = HeldCustomersBody { after, customers, last: is_read && number == part_count };
+            match client.post::<IgnoredAny>(&path, &body) {
+                Ok(_) => after += body.customers.len() as u64,
+                Err(CallError::Refused(_)) => return Ok(false),
+                Err(error) => return Err(error.into()),
             }
         }
-        let body = HeldCustomersBody { after, customers, last: is_last };
-        match client.post::<IgnoredAny>(&path, &body) {
-            Ok(_) => after += body.customers.len() as u64,
-            Err(CallError::Refused(_)) => {
-                bar.finish_and_clear();
-                return Ok(false);
-            }
-            Err(error) => return Err(error.into()),
-        }
+        bar.finish_and_clear();
     }
-    bar.finish_and_clear();
     Ok(true)
 }

@@ -19,7 +19,8 @@ Columns are customer, source, id, campaign, channel, purpose, at and line. A map
 /// `rapport import contacts`.
 #[derive(Debug, Args)]
 pub struct ContactsArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
     #[command(flatten)]
     pub transfer: TransferArgs,

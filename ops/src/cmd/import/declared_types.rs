@@ -3,9 +3,10 @@
 use super::send::TransferArgs;
 use crate::client::{CallError, Client, TypedResponse};
 use node_api::playbook::PlaybookSummary;
-use node_tables::column_plan::TableSchema;
+use node_tables::column_plan::{TableSchema, known_zone};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
 use playbook::TagKind;
+use playbook::base::day::TimeZone;
 use playbook::base::zones::find_zone;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ struct Document {
 
 #[derive(Debug, Default, Deserialize)]
 struct Tenant {
+    zone: Option<String>,
     import_zone: Option<String>,
     currency: Option<String>,
 }
@@ -64,8 +66,9 @@ fn to_schema(playbook: PlaybookSummary<Document>, kind: RowKind) -> TableSchema 
         }
         _ => FieldList::default(),
     };
-    let Tenant { import_zone, currency } = document.tenant.unwrap_or_default();
-    let zone = import_zone.and_then(|zone| find_zone(&zone));
+    let Tenant { zone, import_zone, currency } = document.tenant.unwrap_or_default();
+    let [zone, import_zone] = [zone, import_zone].map(|name| find_zone(&name?));
+    let zone = known_zone(import_zone.as_ref(), &zone.unwrap_or(TimeZone::UTC));
     TableSchema { kind, declared_fields, defaults: Vec::new(), zone, currency }
 }
 

@@ -1,14 +1,15 @@
 //! `rapport import events`: imports CloudEvents from NDJSON or a table.
 
-use super::import_record::{BusiestCustomer, ImportRecord, ResendPolicy};
+use super::check::{self, check, require_pass};
+use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
-use crate::clock;
 use crate::error::Failure;
 use crate::output::{OutputFormat, print_status};
 use clap::Args;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
+use node_tables::row::Row;
 use std::path::PathBuf;
 
 pub const EVENTS_HELP: &str = "\
@@ -18,17 +19,18 @@ rejected ones included; 1 when the transfer failed or every row was rejected; 2 
 A table has the columns subject (the customer), id, type, source and time; every other one is a field of \
 the event's data.
 
-Repeating an import is harmless: a node deduplicates events for 48 hours, and FILE.imported, written beside \
-the file, prevents sending the file again after that window.";
+Repeating an import is harmless: a node deduplicates events for 48 hours, and after that stops a file that it has \
+imported before. With --force, its events count twice.";
+
+/// They take 4 MB.
+const COUNTERS: usize = 1 << 20;
 
 /// `rapport import events`.
 #[derive(Debug, Args)]
 pub struct EventsArgs {
-    /// JSON lines (.ndjson) or a table (.csv, .tsv, .txt, .xlsx, .parquet), optionally compressed (.gz)
+    /// JSON lines (.ndjson) or a table (.csv, .tsv, .txt, .xlsx, .parquet), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
-    /// Send the file even after the deduplication window has passed; its events then count twice
-    #[arg(long)]
-    pub again: bool,
     #[command(flatten)]
     pub transfer: TransferArgs,
 }
@@ -44,22 +46,33 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     if args.transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
     }
-    let resend = if args.again { ResendPolicy::Send } else { ResendPolicy::Refuse };
-    // Piped input can't be resent, so it gets no import record.
-    let is_regular_file = args.file.is_file();
-    let record = is_regular_file
-        .then(|| ImportRecord::begin(&args.file, &args.transfer.call.server, clock::now(), resend))
-        .transpose()?;
-    // Save before the first row, in case the import is interrupted.
-    record.iter().for_each(|record| record.save(&args.file));
-    let mut busiest = BusiestCustomer::new();
+
     let route = ImportRoute::EVENTS;
-    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| {
-        rows.inspect(|row| row.iter().for_each(|row| busiest.count(row)))
-    });
-    if let Some(record) = record {
-        // Unacknowledged rows may have been applied.
-        record.finish(&args.file, &busiest, counts.changed + counts.unchanged + counts.unacknowledged());
+    let mut sample = file.sample(RowKind::Events, &mapping)?;
+    if let Some(sample) = &mut sample {
+        let mut answer = check(sample, route, &args.transfer, false)?;
+        // Counting reads the whole file, and matters only for a repeat.
+        if answer.first_imported_at.is_some() && answer.stopped.is_none() && !args.transfer.force {
+            sample.events_per_customer_max = events_per_customer_max(&mut file)?;
+            answer = check(sample, route, &args.transfer, false)?;
+        }
+        require_pass(&answer, &file)?;
     }
+
+    let query = check::query(sample.as_ref(), &args.transfer);
+    let (counts, result) = send_and_count(&mut file, route, &query, &args.transfer, |rows| rows);
     result.and_then(|()| args.transfer.check_rejected(&counts))
+}
+
+/// An estimate in constant memory. Hash collisions can only raise it.
+fn events_per_customer_max(file: &mut OpenedFile) -> Result<u64, Failure> {
+    let mut counts = vec![0_u32; COUNTERS];
+    let (rows, bar) = file.rows()?;
+    for row in rows.map_while(Result::ok) {
+        if let Row::Ready(row) = row {
+            counts[row.customer.hash64() as usize % COUNTERS] += 1;
+        }
+    }
+    bar.finish_and_clear();
+    Ok(counts.into_iter().max().unwrap_or_default().into())
 }

@@ -5,11 +5,32 @@ use crate::client::Client;
 use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::Table;
+use crate::output::{Show, Table, print_status};
 use node_api::import_history::{ImportCounts, ImportSummary, ImportsAnswer, import_name};
 use node_api::time::Time;
+use node_api::url::encode;
 use serde::de::IgnoredAny;
 use std::path::Path;
+
+#[derive(Debug, clap::Args)]
+pub struct StoppedArgs {
+    /// Its id in `rapport import list`
+    id: String,
+    #[command(flatten)]
+    call: CallArgs,
+}
+
+pub fn release(StoppedArgs { id, call }: &StoppedArgs) -> Result<(), Failure> {
+    call.client().post_empty::<IgnoredAny>(&format!("/v1/imports/stopped/{}/release", encode(id)))?;
+    print_status(&"released: the node that reads its folder applies it now");
+    Ok(())
+}
+
+pub fn discard(StoppedArgs { id, call }: &StoppedArgs) -> Result<(), Failure> {
+    call.client().delete::<IgnoredAny>(&format!("/v1/imports/stopped/{}", encode(id)))?;
+    print_status(&"discarded");
+    Ok(())
+}
 
 pub fn list(call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
@@ -46,7 +67,15 @@ pub fn list(call: &CallArgs) -> Result<(), Failure> {
             withdrawn,
         ]);
     }
-    response.print(format, if table.is_empty() { &"no imports yet" } else { &table });
+
+    let mut text = if table.is_empty() { "no imports yet".to_owned() } else { table.to_string() };
+    for file in &response.stopped {
+        text += &format!("\n{}: {} ({}): {}", file.id, file.name.show(), file.kind, file.refusal().show());
+    }
+    for word in response.unreadable_words.iter().filter(|word| !word.is_dismissed) {
+        text += &format!("\n{}: source {}: {}", word.id, word.source.show(), word.advice().show());
+    }
+    response.print(format, &text);
     Ok(())
 }
 
@@ -54,13 +83,17 @@ pub fn list(call: &CallArgs) -> Result<(), Failure> {
 pub fn report_start(client: &Client, route: ImportRoute, file: &Path) -> ImportSummary {
     let summary = ImportSummary {
         kind: route.path.rsplit('/').next().unwrap_or_default().to_owned(),
-        name: import_name(&file.file_name().unwrap_or_default().to_string_lossy()),
+        name: name_of(file),
         started_at: Time(clock::now()),
         finished: false,
         counts: ImportCounts::default(),
     };
     report(client, &summary);
     summary
+}
+
+pub fn name_of(file: &Path) -> String {
+    import_name(&file.file_name().unwrap_or_default().to_string_lossy())
 }
 
 /// Errors are ignored: the import does not depend on the list.

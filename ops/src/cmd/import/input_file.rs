@@ -3,6 +3,7 @@
 use super::opened_file::table_failure;
 use super::transfer::core_count;
 use crate::error::{Failure, file_failure};
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
@@ -12,7 +13,7 @@ use node_tables::products;
 use parking_lot::Mutex;
 use std::fs::File;
 use std::io::{self, Cursor, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tempfile::tempfile;
 
@@ -25,6 +26,11 @@ const HEAD_BYTES_MAX: usize = 64 << 10;
 pub enum PipedLines {
     ReadOnce,
     Copy,
+}
+
+/// The path of an input, where `-` is standard input.
+pub fn input_path() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().map(|path| if path == Path::new("-") { "/dev/stdin".into() } else { path })
 }
 
 /// Opens a file or a pipe, and returns its length unless it can be read only once. A piped table is copied to a temporary file,

@@ -39,13 +39,9 @@ pub struct ListArgs {
 
 /// The list that a file goes to.
 pub struct ListTarget<'a> {
-    /// The list's name in error messages.
-    pub name: &'a str,
     pub path: &'a str,
     pub kind: RowKind,
     pub request_entries_max: usize,
-    /// The number of entries in the previous replacement, if known.
-    pub previous_count: Option<u64>,
     /// Sends one request, and returns the entries that were not applied, by their index in it.
     pub send: &'a dyn Fn(Batch) -> Result<SkippedEntries, Failure>,
 }
@@ -65,23 +61,30 @@ pub enum SkipReason {
     Rejected(String),
 }
 
+/// A replacement that the node judges when it is committed.
+pub struct StagedLoad {
+    pub path: String,
+    pub commit_path: String,
+}
+
 #[derive(Deserialize)]
 struct StartedLoad {
     load: i64,
 }
 
-/// Sends all rows. For a replacement that may be committed, also returns the path of its load.
+/// Sends all rows. For a replacement, also returns its load.
 pub fn upload(
     client: &Client,
     file: &Path,
     args: &ListArgs,
     list: &ListTarget<'_>,
-) -> Result<(ListCounts, Option<String>), Failure> {
+) -> Result<(ListCounts, Option<StagedLoad>), Failure> {
     let (rows, bar) = open_list(file, &args.table.read_mapping()?, list.kind)?.rows()?;
     let load = args.replace.then(|| client.post_empty::<StartedLoad>(&format!("{}/loads", list.path)));
     let load = load.transpose()?.map(|response| response.load);
     let mut rows = rows.fuse();
     let mut counts = ListCounts::default();
+    let mut unreadable = 0;
     loop {
         let mut lines = Vec::new();
         let mut entries = Vec::new();
@@ -94,6 +97,7 @@ pub fn upload(
                     entries.push(row.customer.as_str().to_owned());
                 }
                 Some(Row::Rejected(row)) => {
+                    unreadable += 1;
                     report_skipped(&mut counts, file, row.line, &SkipReason::Rejected(row.detail));
                 }
                 None => break,
@@ -110,14 +114,14 @@ pub fn upload(
         }
     }
     bar.finish_and_clear();
-    let can_force = counts.accepted > 0;
-    if args.replace && !(args.force && can_force) {
-        counts.check_replacement(list.kind, list.previous_count).map_err(|reason| {
-            let fix = if can_force { "correct the file, or add --force" } else { "check the file" };
-            Failure::Failed(format!("{}: {reason}, so {} is unchanged; {fix}", file.display(), list.name))
-        })?;
-    }
-    Ok((counts, load.map(|load| format!("{}/loads/{load}", list.path))))
+    let staged = load.map(|load| {
+        let path = format!("{}/loads/{load}", list.path);
+        StagedLoad {
+            commit_path: format!("{path}/commit?force={}&unreadable={unreadable}", args.force),
+            path,
+        }
+    });
+    Ok((counts, staged))
 }
 
 fn report_skipped(counts: &mut ListCounts, file: &Path, line: u64, skip_reason: &SkipReason) {

@@ -1,10 +1,13 @@
 //! An import file whose format has been detected.
 
+use super::history::name_of;
 use super::input_file::{PipedLines, open_input};
 use super::rejects::RejectsFormat;
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
+use node_api::import_checks::ImportSample;
+use node_ingest::imports::read::sample;
 use node_tables::TableError;
 use node_tables::column_plan::{ColumnPlan, TableSchema};
 use node_tables::export::Export;
@@ -14,7 +17,6 @@ use node_tables::mapping::Mapping;
 use node_tables::proposal::ProposedMapping;
 use node_tables::row::Row;
 use node_tables::row_file::{Items, RowFile};
-use node_tables::sample::sample;
 use node_tables::table::Table;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -44,7 +46,9 @@ impl OpenedFile {
         fetch: &dyn Fn(&TableSchema) -> Result<TableSchema, Failure>,
     ) -> Result<OpenedFile, Failure> {
         let failure = |error: TableError| table_failure(path, error);
-        let (mut input, size_bytes) = open_input(path, mapping, PipedLines::ReadOnce)?;
+        // Consents are judged and held as a whole.
+        let piped = if schema.kind == RowKind::Consents { PipedLines::Copy } else { PipedLines::ReadOnce };
+        let (mut input, size_bytes) = open_input(path, mapping, piped)?;
         if input.format == FileFormat::Delimited && has_json_extension(path) {
             if input.texts[0].first_line().is_ok_and(|line| line.starts_with('[')) {
                 let message = "it is one JSON array; write one object per line, without commas between them";
@@ -86,13 +90,20 @@ impl OpenedFile {
         Ok((self.file.rows(Box::new(bar.wrap_read(bytes))), bar))
     }
 
-    /// A random sample of the rows.
-    pub fn sample_rows(&mut self, count: usize) -> Result<Vec<Row>, Failure> {
-        let rows = (self.file.text.open)().and_then(|bytes| match self.table() {
-            Some(table) => table.sample_rows(bytes, count),
-            None => sample(self.file.rows(bytes), count),
-        });
-        rows.map_err(|error| file_failure("read", &self.path, &error))
+    /// The totals and the sample by which the node judges the file; `None` for a pipe that can be read only once.
+    pub fn sample(&self, kind: RowKind, mapping: &Mapping) -> Result<Option<ImportSample>, Failure> {
+        if !self.is_rereadable() {
+            return Ok(None);
+        }
+        let taken = sample::of_file(&self.file, kind, mapping)
+            .map_err(|error| file_failure("read", &self.path, &error))?;
+        Ok(Some(ImportSample { name: name_of(&self.path), ..taken }))
+    }
+
+    /// Identifies the file by its bytes.
+    pub fn content_hash(&self) -> Result<String, Failure> {
+        let hash = (self.file.text.open)().and_then(|mut bytes| sample::hash_of(&mut bytes));
+        hash.map_err(|error| file_failure("read", &self.path, &error))
     }
 
     /// `None` for JSON lines.

@@ -22,7 +22,8 @@ Purchases enter no journey and place no order. `rapport learning history` learns
 /// `rapport import purchases`.
 #[derive(Debug, Args)]
 pub struct PurchasesArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
     /// Take these rows back, by product and start; with --dry-run, only count them
     #[arg(long, conflicts_with = "replace")]
@@ -30,9 +31,6 @@ pub struct PurchasesArgs {
     /// Replace all imported purchases of the file's customers, or none if a row is invalid; with --dry-run, only count them
     #[arg(long)]
     pub replace: bool,
-    /// Apply --remove or --replace although the file looks wrong for it
-    #[arg(long)]
-    pub force: bool,
     #[command(flatten)]
     pub transfer: TransferArgs,
 }
@@ -56,7 +54,7 @@ pub fn run(args: &PurchasesArgs) -> Result<(), Failure> {
     } else {
         let count = |row: &std::io::Result<_>| row.iter().for_each(|row| matches.count(row));
         let (counts, result) =
-            send_and_count(&mut file, ImportRoute::import("/v1/imports/purchases"), transfer, |rows| {
+            send_and_count(&mut file, ImportRoute::import("/v1/imports/purchases"), "", transfer, |rows| {
                 rows.inspect(count)
             });
         result.and_then(|()| transfer.check_rejected(&counts))?;

@@ -17,7 +17,8 @@ it needs offer and at, counts in the `suppress` rules, and places no order. Repe
 /// `rapport import responses`.
 #[derive(Debug, Args)]
 pub struct ResponsesArgs {
-    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(value_parser = super::input_file::input_path())]
     pub file: PathBuf,
     #[command(flatten)]
     pub transfer: TransferArgs,

@@ -67,6 +67,9 @@ pub struct TransferArgs {
     /// Only show the first rows as they would be stored
     #[arg(long)]
     pub dry_run: bool,
+    /// Import the file although a guard would stop it
+    #[arg(long)]
+    pub force: bool,
     /// File for rejected rows as they came, with line, code and detail: a table when it ends in .csv, else
     /// JSON lines
     #[arg(long, value_name = "FILE")]
@@ -128,7 +131,7 @@ impl ImportRoute {
     pub const EVENTS: Self = ImportRoute { path: "/v1/imports/events", outcomes: ["accepted", "duplicate"] };
 
     /// An endpoint that reports rows as applied or unchanged.
-    pub fn import(path: &'static str) -> Self {
+    pub const fn import(path: &'static str) -> Self {
         ImportRoute { path, outcomes: ["applied", "unchanged"] }
     }
 }
@@ -145,7 +148,7 @@ pub fn send(mut file: OpenedFile, route: ImportRoute, args: &TransferArgs) -> Re
     if args.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.call.json));
     }
-    let (counts, result) = send_and_count(&mut file, route, args, |rows| rows);
+    let (counts, result) = send_and_count(&mut file, route, "", args, |rows| rows);
     result.and_then(|()| args.check_rejected(&counts))
 }
 
@@ -153,10 +156,12 @@ pub fn send(mut file: OpenedFile, route: ImportRoute, args: &TransferArgs) -> Re
 pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     file: &mut OpenedFile,
     route: ImportRoute,
+    query: &str,
     args: &TransferArgs,
     watch: impl FnOnce(Rows) -> R,
 ) -> (RowCounts, Result<(), Failure>) {
     let ImportRoute { path, outcomes } = route;
+    let url = format!("{path}?{query}");
     let header = file.write_by_position().map(|header| header + "\n");
     let opened = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_format());
     let ((rows, bar), mut rejects) = match opened.and_then(|rejects| Ok((file.rows()?, rejects))) {
@@ -180,7 +185,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         };
 
         if path == ImportRoute::EVENTS.path {
-            let response = client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
+            let response = client.post_lines::<EventsAnswer>(&url, lines)?.into_inner();
             totals.lock().merge(ImportCounts::from(&response));
             let EventsAnswer { accepted, duplicate, rejected, .. } = response;
             let rejected = rejected
@@ -193,7 +198,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             });
         }
 
-        let response = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
+        let response = client.post_lines::<ImportAnswer>(&url, lines)?.into_inner();
         unmatched.fetch_add(response.unmatched, Ordering::Relaxed);
         totals.lock().merge(ImportCounts::from(&response));
         normalized.lock().add(&response);
@@ -253,7 +258,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             format_count(counts.rows),
             format_count(counts.unacknowledged()),
             match path {
-                "/v1/imports/events" => " within 48 hours, with --again if it is refused",
+                "/v1/imports/events" => " within 48 hours, with --force if it is refused",
                 _ => "",
             },
         ))

@@ -1,6 +1,6 @@
 //! `rapport import tags`: imports tag values from a table or NDJSON.
 
-use super::drift;
+use super::check::{self, check, require_pass};
 use super::input_file::open_failure;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
@@ -54,8 +54,8 @@ Lines of JSON look like {\"customer\": \"c-1\", \"source\": \"crm\", \"as_of\": 
 /// `rapport import tags`.
 #[derive(Debug, Args)]
 pub struct TagsArgs {
-    /// Tables (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
-    #[arg(required = true, value_name = "FILE")]
+    /// Tables (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz); - is standard input
+    #[arg(required = true, value_name = "FILE", value_parser = super::input_file::input_path())]
     pub files: Vec<PathBuf>,
     /// Name of the system that the values come from [default: the mapping's source, or import]
     #[arg(long, value_name = "NAME")]
@@ -63,7 +63,7 @@ pub struct TagsArgs {
     /// When the values were true (RFC 3339), for rows without a time [default: the file's modification time]
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
-    /// Compare a sample with the stored values, and write nothing if most ids are unknown, or a column has shifted, emptied or is mostly rejected
+    /// Also stop the file for changes that may be real, such as many new ids or a counter that was reset
     #[arg(long)]
     pub stop_on_drift: bool,
     #[command(flatten)]
@@ -112,8 +112,19 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
         TableSchema { defaults, ..TableSchema::plain(RowKind::Tags) },
     )?;
     print_status(&file);
-    if args.stop_on_drift {
-        drift::check(&mut file, &transfer.call.client())?;
+    let route = ImportRoute::import("/v1/imports/tags");
+    let sample = file.sample(RowKind::Tags, &mapping)?;
+    match &sample {
+        None if args.stop_on_drift => {
+            return Err(Failure::Usage(
+                "--stop-on-drift reads its input twice; save it to a file first".to_owned(),
+            ));
+        }
+        // A dry run of lines of JSON needs no node.
+        Some(sample) if !transfer.dry_run || sample.is_table || args.stop_on_drift => {
+            require_pass(&check(sample, route, transfer, args.stop_on_drift)?, &file)?;
+        }
+        _ => {}
     }
     if transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(transfer.call.json))
@@ -127,8 +138,8 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
             *refused.entry(tag.to_owned()).or_default() += 1;
         }
     };
-    let route = ImportRoute::import("/v1/imports/tags");
-    let (counts, result) = send_and_count(&mut file, route, transfer, |rows| {
+    let query = check::query(sample.as_ref(), transfer);
+    let (counts, result) = send_and_count(&mut file, route, &query, transfer, |rows| {
         rows.inspect(|row| row.iter().for_each(&mut count))
     });
     if !refused.is_empty() {

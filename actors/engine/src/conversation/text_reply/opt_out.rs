@@ -9,7 +9,7 @@ use crate::inputs::{TextReply, Turn};
 use crate::profile::unsubscribes::in_reply_to;
 use crate::state::profile::consent::REPLY_SOURCE;
 use crate::state::{Contact, Customer};
-use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
+use playbook::base::consent::{ConsentRecord, ConsentState, Dating, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Timestamp};
@@ -81,6 +81,7 @@ impl ConversationMut<'_> {
             at,
             expires_at: previous.expires_at,
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         };
         let mut grants: Vec<ConsentRecord> = Vec::new();
         for channel in [&text.channel].into_iter().chain(other_channels) {

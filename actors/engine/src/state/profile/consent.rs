@@ -7,10 +7,11 @@
 
 pub(crate) mod series;
 mod capacity;
+mod unreadable;
 
 use crate::state::Revision;
 use playbook::base::case_folding::is_same_name;
-use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, Dating};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::sort::SharedSort;
 use playbook::lawful::{DefaultBases, needs_consent};
@@ -100,10 +101,13 @@ impl Consents {
         now: Timestamp,
     ) -> bool {
         let ConsentRules { bases, siblings } = rules.into();
-        !needs_consent(purpose)
-            || self.is_granted(purpose, channel, siblings, now)
+        if !needs_consent(purpose) {
+            return true;
+        }
+        let is_permitted = self.is_granted(purpose, channel, siblings, now)
             || bases.get(purpose).is_some()
-                && !self.records_for(purpose, channel, siblings).any(|record| forbids(record, now))
+                && !self.records_for(purpose, channel, siblings).any(|record| forbids(record, now));
+        is_permitted && !self.is_in_doubt(purpose)
     }
 
     /// Whether tags may be used to decide.
@@ -217,6 +221,11 @@ impl Consents {
         })
     }
 
+    /// Like [`Self::prevailing_opt_out`], but a denial from the grant's own source counts too.
+    pub fn any_opt_out_against(&self, grant: &ConsentRecord, playbook: &Playbook) -> Option<&ConsentRecord> {
+        self.prevailing_opt_out(&ConsentRecord { source: Some(String::new()), ..grant.clone() }, playbook)
+    }
+
     /// The grants, one per purpose, that STOP revoked on this channel and that have not been superseded since. Where a default
     /// basis applied, the STOP record takes the grant's place.
     pub fn revoked_by_stop(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Vec<&ConsentRecord> {
@@ -281,6 +290,46 @@ impl Consents {
             .max()
     }
 
+    /// The time of the latest imported grant without a time of its own that this opt-out would miss. It does not count if a dated
+    /// grant has superseded the opt-out on its channel anyway.
+    pub fn latest_imported_grant(&self, opt_out: &ConsentRecord, playbook: &Playbook) -> Option<Timestamp> {
+        let later_grants = || {
+            self.records.iter().filter(|record| {
+                record.state == ConsentState::Granted
+                    && record.at > opt_out.at
+                    && interact(record, opt_out, playbook)
+            })
+        };
+        let is_confirmed = |grant: &ConsentRecord| {
+            later_grants()
+                .any(|other| other.dating != Dating::Import && covers(&other.channel, &grant.channel))
+        };
+        later_grants().filter(|grant| !is_confirmed(grant)).map(|grant| grant.at).max()
+    }
+
+    /// Whether an opt-out from some kind of message is in effect on this channel.
+    pub fn refuses_channel(&self, channel: &str, playbook: &Playbook) -> bool {
+        self.records.iter().filter(|record| is_about_messages(record)).any(|record| {
+            let prevailing = self
+                .records_for(&record.purpose, channel, Some(playbook))
+                .filter(|other| other.state != ConsentState::Unknown);
+            record.unreadable_word().is_some()
+                || prevailing
+                    .max_by_key(|other| precedence(other))
+                    .is_some_and(|other| other.state.is_opt_out())
+        })
+    }
+
+    /// Whether messages on this channel were granted after a time, by the grant's own date.
+    pub fn has_dated_grant_after(&self, channel: &str, at: Timestamp) -> bool {
+        self.records
+            .iter()
+            .filter(|record| is_about_messages(record) && covers(&record.channel, channel))
+            .any(|record| {
+                record.state == ConsentState::Granted && record.dating.is_stated() && record.ordered_at() > at
+            })
+    }
+
     /// The missing records implied by opt-outs on channels that the playbook does not declare.
     pub fn missing_implied_opt_outs(&self, vocabulary: &Vocabulary) -> Vec<ConsentRecord> {
         let declared = self.records.iter().filter(|record| !vocabulary.purposes.is_unknown(&record.purpose));
@@ -338,6 +387,10 @@ impl Consents {
             is_same_name(&record.purpose, purpose) && applies(record, channel, siblings)
         })
     }
+}
+
+fn is_about_messages(record: &ConsentRecord) -> bool {
+    !is_same_name(&record.purpose, PROFILING) && !is_same_name(&record.purpose, LOCATION)
 }
 
 /// A denial applies immediately, even if the sender's clock runs ahead.
@@ -413,6 +466,7 @@ mod tests {
             at: Timestamp::from_ms(at),
             expires_at: expires_at.map(Timestamp::from_ms),
             zone_shift_ms: 0,
+            dating: Dating::Stated,
         }
     }
 

@@ -6,6 +6,7 @@ use super::{PATH, needs_setup};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, with_code_spans};
+use crate::import::delivery::Delivery;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
@@ -209,13 +210,11 @@ async fn apply(
         ("Consents", RowKind::Consents, customers),
         ("Purchases", RowKind::Purchases, purchases),
     ];
+    let delivery = Delivery::new(context, &Form::default());
     let mut results = Vec::new();
     for (label, kind, upload) in imports {
         for mapping in setup.mappings.of_kind(kind) {
-            results.push(import::result(
-                label,
-                &import::send(context, upload, kind, &mapping.to_string()).await?,
-            ));
+            results.push(import::result(label, &delivery.send(upload, kind, &mapping.to_string()).await?));
         }
     }
     let learning = context.api.send(Method::POST, "/v1/learning/history", &json!({})).await;

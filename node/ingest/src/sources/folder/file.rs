@@ -5,28 +5,30 @@
 //! adds only its new rows. For a row without a time, the hash includes the file's salt.
 
 use super::FileStamp;
+use super::admission::{self, Admitted};
 use super::history::{IncomingFile, Progress, stem};
+use crate::events::EventStatus;
 use crate::events::read_line;
-use crate::import_body::BufferedBody;
-use crate::import_rows::{BATCH_BYTES, ImportRows, RowBatch, RowResult};
-use crate::imports::source_lines::QUEUES_MAX;
+use crate::imports::apply::source_lines::QUEUES_MAX;
+use crate::imports::apply::subjects::{self, RowContext, SourceRow};
+use crate::imports::read::body::BufferedBody;
+use crate::imports::read::rows::{BATCH_BYTES, ImportRows, RowBatch, RowResult};
 use crate::lines::Line;
 use crate::metrics;
-use crate::sources::{EventStatus, SourceRow, subjects};
 use bytes::Bytes;
 use node_runtime::blocking::spawn_blocking;
 use node_tables::column_plan::TableSchema;
+use node_tables::consent_line::may_be_opt_out;
 use node_tables::input::{Input, Resources, Text};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
 use node_tables::row_file::RowFile;
 use node_tables::source::{NO_ID, folder_mapping};
-use node_tables::text_format::truncate_for_display;
 use node_web::Core;
 use playbook::Timestamp;
 use playbook::sources::{FolderSource, SourceRows};
 use ring::digest::{Context, SHA256};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -37,6 +39,7 @@ use storage::StoreError;
 use tokio::sync::OnceCell;
 use tracing::{info, warn};
 use wildmatch::WildMatch;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The subfolder for rejected rows.
 pub const REJECTS: &str = "rejects";
@@ -102,7 +105,10 @@ pub async fn apply(
     }
 
     let whole_lines = if file.counts_whole_lines() { progress.whole_lines.unwrap_or(u64::MAX) } else { 0 };
-    let mut rows = file.reader.open_rows(whole_lines).await?;
+    let Some(admitted) = Box::pin(admission::admit(&file, &id, &progress, whole_lines)).await? else {
+        return Ok(FileOutcome::Duplicate);
+    };
+    let Admitted { mut rows, arrival, hold } = admitted;
     progress = file.register(&id, &progress).await?;
     let rejects =
         folder.join(REJECTS).join(format!("{}.{}.ndjson", progress.name.replace('/', "_"), &id[..8]));
@@ -111,7 +117,7 @@ pub async fn apply(
     let mut last_line = 0;
     chain.update(progress.name.as_bytes());
 
-    let header = rows.header.take().map(Arc::from);
+    let context = row_context(source, &mut rows, &id);
     let round_bytes = if kind == SourceRows::Events { BATCH_BYTES } else { QUEUES_MAX * BATCH_BYTES };
     let mut next = rows.next_batch(round_bytes);
     while !progress.is_done {
@@ -135,7 +141,7 @@ pub async fn apply(
             continue;
         }
 
-        let (rejected, created) = apply_rows(core, source, header.as_ref(), parsed).await?;
+        let (rejected, created) = apply_rows(core, &context, parsed).await?;
         progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
@@ -150,6 +156,10 @@ pub async fn apply(
         if is_last && file.counts_whole_lines() {
             progress.whole_lines.get_or_insert(last_line);
         }
+        // Before the last checkpoint, after which a crash would leave marketing paused.
+        if is_last {
+            arrival.finish(core, hold.as_deref(), rows_read).await.map_err(transient)?;
+        }
         progress = file.advance(&id, &Progress { rows: rows_read, is_done: is_last, ..progress }).await?;
     }
 
@@ -158,12 +168,43 @@ pub async fn apply(
     Ok(FileOutcome::Applied)
 }
 
+/// Applies only the opt-outs of a file that is stopped. They need no checkpoint, since a repeat changes nothing.
+pub async fn apply_opt_outs(file: &IncomingFile<'_>, id: &str, mut rows: ImportRows) -> Result<(), Failure> {
+    let context = row_context(file.source, &mut rows, id);
+    let is_opt_out = |row: &RowResult| {
+        let fields = row.as_ref().ok().and_then(|row| serde_json::from_slice::<Json>(&row.json).ok());
+        fields.is_some_and(|fields| fields["state"].as_str().is_some_and(may_be_opt_out))
+    };
+
+    loop {
+        let mut batch;
+        (batch, rows) = rows.next_batch(BATCH_BYTES).await.map_err(refused)?;
+        batch.rows.retain(is_opt_out);
+        let bytes_max = file.core.options.line_bytes_max;
+        let parsed = parse_rows(context.kind, batch.rows, 0, bytes_max, "", &mut Context::new(&SHA256));
+        apply_rows(file.core, &context, parsed).await?;
+        if batch.is_last {
+            return Ok(());
+        }
+    }
+}
+
+fn row_context<'a>(source: &'a FolderSource, rows: &mut ImportRows, id: &str) -> RowContext<'a> {
+    RowContext {
+        source: &source.id,
+        kind: source.reading.rows,
+        policy: source.unknown_subjects,
+        header: rows.header.take().map(Arc::from),
+        file: xxh3_64(id.as_bytes()),
+    }
+}
+
 /// Reads a file from its start, as often as needed.
 pub struct FileReader<'a> {
     core: &'a Core,
     source: &'a FolderSource,
-    mapping: Mapping,
-    schema: TableSchema,
+    pub mapping: Mapping,
+    pub schema: TableSchema,
     pub body: Arc<BufferedBody>,
 }
 
@@ -185,14 +226,15 @@ impl FileReader<'_> {
             .map_err(refused)
     }
 
-    async fn open_rows(&self, whole_lines: u64) -> Result<ImportRows, Failure> {
+    /// Also returns how the file contradicts its trailer.
+    pub async fn open_rows(&self, whole_lines: u64) -> Result<(ImportRows, Option<String>), Failure> {
         let file = self.open_file().await?;
         let source = self.source.clone();
         spawn_blocking(move || open_checked_rows(file, &source, whole_lines)).await.map_err(transient)?
     }
 
     pub async fn has_undated_rows(&self) -> Result<bool, Failure> {
-        let (batch, _) = self.open_rows(0).await?.next_batch(BATCH_BYTES).await.map_err(refused)?;
+        let (batch, _) = self.open_rows(0).await?.0.next_batch(BATCH_BYTES).await.map_err(refused)?;
         let first = batch.rows.into_iter().flatten().find_map(|line| read_line(line.into()).ok());
         Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
     }
@@ -225,32 +267,33 @@ fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(Buffered
     if is_unchanged(&file) { Ok((body, created_ms)) } else { Err(Failure::Changed) }
 }
 
-/// Opens the rows between the skipped lines and the trailer, after checking the trailer's row count. Blocks.
+/// Opens the rows between the skipped lines and the trailer, and checks the trailer's row count. Blocks.
 fn open_checked_rows(
     mut file: RowFile,
     source: &FolderSource,
     whole_lines: u64,
-) -> Result<ImportRows, Failure> {
+) -> Result<(ImportRows, Option<String>), Failure> {
     file.set_whole_lines(whole_lines).map_err(refused)?;
     if !file.ignored_keys.is_empty() || !file.text.warnings.is_empty() {
         warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
     }
 
     let text = file.text.clone();
-    let mut rows =
-        |end: u64| Ok(ImportRows::open(&mut file).map_err(refused)?.within(source.skip_lines + 1..end));
-    let Some((prefix, suffix)) = &source.trailer else { return rows(u64::MAX) };
-    let (number, line) = last_line(&text).map_err(refused)?;
-    let Some(expected) = parse_trailer_count(&line, prefix, suffix) else {
-        let line = truncate_for_display(&line);
-        return Err(refused(format!(
-            "its last line, `{line}`, is not a trailer like `{prefix}{{count}}{suffix}`"
-        )));
+    let mut rows = |end: u64| {
+        ImportRows::open(&mut file).map_err(refused).map(|rows| rows.within(source.skip_lines + 1..end))
     };
-    match rows(number)?.count().map_err(refused)? {
-        actual if actual == expected => rows(number),
-        actual => Err(refused(format!("its trailer counts {expected} rows, and it has {actual}"))),
-    }
+    let Some((prefix, suffix)) = &source.trailer else { return Ok((rows(u64::MAX)?, None)) };
+
+    // Without a trailer, the last line is left out too: it may be cut off.
+    let (number, line) = last_line(&text).map_err(refused)?;
+    let actual = rows(number)?.count().map_err(refused)?;
+    let truncation = match parse_trailer_count(&line, prefix, suffix) {
+        None => Some(format!("its last line is not a trailer like `{prefix}{{count}}{suffix}`")),
+        Some(expected) => {
+            (actual != expected).then(|| format!("its trailer counts {expected} rows, and it has {actual}"))
+        }
+    };
+    Ok((rows(number)?, truncation))
 }
 
 /// The last line that is not blank, and its number.
@@ -342,8 +385,7 @@ fn parse_rows(
 /// Applies rows durably. Returns the permanently rejected rows and the number of customers created.
 async fn apply_rows(
     core: &Core,
-    source: &FolderSource,
-    header: Option<&Arc<str>>,
+    context: &RowContext<'_>,
     rows: Vec<ParsedRow>,
 ) -> Result<(Vec<Reject>, u64), Failure> {
     let mut waiting = Vec::new();
@@ -359,15 +401,7 @@ async fn apply_rows(
     }
     for attempt in 1..=ATTEMPTS_MAX {
         let rows = waiting.iter().map(|(_, row)| row.clone()).collect();
-        let (statuses, newly_created) = subjects::apply(
-            core,
-            &source.id,
-            source.reading.rows,
-            source.unknown_subjects,
-            header.cloned(),
-            rows,
-        )
-        .await;
+        let (statuses, newly_created) = subjects::apply(core, context, rows).await;
         created += newly_created;
         let mut accepted = 0;
         let mut duplicate = 0;
@@ -383,16 +417,16 @@ async fn apply_rows(
                 }
             }
         }
-        metrics::count_source_records(&source.id, "accepted", accepted);
-        metrics::count_source_records(&source.id, "duplicate", duplicate);
+        metrics::count_source_records(context.source, "accepted", accepted);
+        metrics::count_source_records(context.source, "duplicate", duplicate);
         match retry_reason {
             None => break,
             Some(reason) if attempt == ATTEMPTS_MAX => return Err(Failure::Transient(reason)),
             Some(_) => tokio::time::sleep(RETRY_PAUSE).await,
         }
     }
-    metrics::count_source_records(&source.id, "refused", rejected.len() as u64);
-    metrics::count_source_records(&source.id, "filtered", filtered);
+    metrics::count_source_records(context.source, "refused", rejected.len() as u64);
+    metrics::count_source_records(context.source, "filtered", filtered);
     rejected.sort_by_key(|reject| reject.line);
     Ok((rejected, created))
 }
@@ -418,7 +452,7 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
 }
 
 pub fn refused(reason: impl std::fmt::Display) -> Failure {
-    Failure::Refused(reason.to_string())
+    Failure::Refused(format!("{reason}. Correct or remove it"))
 }
 
 pub fn transient(reason: impl std::fmt::Display) -> Failure {

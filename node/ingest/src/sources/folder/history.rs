@@ -7,7 +7,8 @@
 
 use super::cells::{CellHashes, LinesHash, hash_cells};
 use super::file::{Failure, FileReader, refused, transient};
-use crate::import_body::hash_of;
+use crate::imports::read::sample::hash_of;
+use crate::imports::record::files::RETENTION_MS;
 use node_runtime::blocking::spawn_blocking;
 use node_runtime::store::kv::Document;
 use node_tables::TableError;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use std::io::{self, BufReader, Read};
 use std::sync::Arc;
 use storage::StoreError;
+use storage::key_value::Ttl;
 use tokio::sync::OnceCell;
 
 /// Files written at least this far apart may belong to different days.
@@ -255,17 +257,23 @@ impl IncomingFile<'_> {
         spawn_blocking(read).await.map_err(transient)?.map_err(refused)
     }
 
+    fn ttl(&self) -> Ttl {
+        Ttl { now_ms: (self.core.clock)().ms(), duration_ms: RETENTION_MS }
+    }
+
     fn record(&self, id: &str) -> Document<'_, Progress> {
-        Document::new(&*self.core.store, &format!("folder file {} {id}", self.source.id))
+        Document::new(&*self.core.store, &format!("folder file {} {id}", self.source.id)).with_ttl(self.ttl())
     }
 
     /// The id of the first file with a hash of cells or bytes. Since `ClusterVersion::V6`.
     fn first_with(&self, hash: &str) -> Document<'_, Option<String>> {
         Document::new(&*self.core.store, &format!("folder content {} {hash}", self.source.id))
+            .with_ttl(self.ttl())
     }
 
     fn latest(&self) -> Document<'_, LatestFile> {
         Document::new(&*self.core.store, &format!("folder name {} {}", self.source.id, stem(&self.name)))
+            .with_ttl(self.ttl())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Against the brokers that librdkafka brings along for tests; `tests/it/kafka/sources.rs` has a real one.
 
 use super::*;
-use crate::sources::SourceRow;
+use crate::imports::apply::subjects::SourceRow;
 use crate::sources::health::SourceHealth;
 use node_runtime::clock;
 use playbook::sources::BrokerAccess;

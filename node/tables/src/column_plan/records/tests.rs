@@ -147,11 +147,8 @@ fn debeziums_consents_have_their_true_times_and_null_grants_nothing() {
     };
 
     // The opt-out is in the hour that repeats.
-    let expected = json!([
-        ["granted", "2026-07-01T08:00:00Z"],
-        [null, "2026-07-01T08:00:00Z"],
-        ["withdrawn", "2026-10-25T01:15:00Z"]
-    ]);
+    let expected =
+        json!([["granted", "2026-07-01T08:00:00Z"], [null, null], ["withdrawn", "2026-10-25T01:15:00Z"]]);
     assert_eq!(consents(DEBEZIUM_MANUAL, true), expected);
     assert_eq!(
         consents(DEBEZIUM_DEFAULTS, false)[1],
@@ -198,7 +195,7 @@ fn a_source_of_consents_says_what_yes_and_its_times_mean() {
     };
     assert_eq!(severities("optOut: {field: state}", false), [Error]);
     assert_eq!(severities("optOut: {field: state}", true), [Warning]);
-    assert_eq!(severities("optIn: {field: state}, when: {field: at}", false), [Warning, Warning]);
+    assert_eq!(severities("optIn: {field: state}, when: {field: at}", false), [Warning, Error]);
     assert_eq!(
         severities(
             "optOut: {field: state, values: {true: withdrawn}}, when: {field: at, local: false}",
@@ -208,6 +205,6 @@ fn a_source_of_consents_says_what_yes_and_its_times_mean() {
     );
 
     let stored = |cell: Json| read(&keys("optOut: {field: state}"), "ann", json!({"optOut": cell}));
-    assert!(stored(json!(true)).as_str().is_some_and(|reason| reason.starts_with(Reject::UNCLEAR)));
+    assert_eq!(stored(json!(true))["state"], "unreadable: true");
     assert_eq!(stored(json!("opted-out"))["state"], "withdrawn");
 }

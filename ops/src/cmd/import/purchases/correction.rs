@@ -8,19 +8,19 @@ use crate::cmd::import::rejects::Rejects;
 use crate::cmd::import::transfer::RowCounts;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, format_count, print, print_json, print_status};
-use node_api::purchase::{CORRECTION_LINES_MAX, CorrectionAnswer, PurchaseState};
+use node_api::purchase::{CORRECTION_LINES_MAX, CorrectionAnswer};
 use node_tables::row::{Reject, Row};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Seek};
 
 /// The rows wait in this many temporary files, by customer, and one of these is in memory at a time.
 const PARTITION_COUNT: usize = 128;
-/// A replacement probably has an incomplete file if it loses more rows than this, and more than one in [`LOSS_ONE_IN`].
-const LOSS_MAX: u64 = 20;
-const LOSS_ONE_IN: u64 = 5;
 const DRY_RUN: &str = "?dry_run=true";
+const CHECK: &str = "?dry_run=true&check=true";
+/// For rows whose dry run has passed as a whole.
+const FORCE: &str = "?force=true";
 
 #[derive(Serialize, Deserialize)]
 struct SpooledRow {
@@ -28,27 +28,12 @@ struct SpooledRow {
     line: u64,
     json: String,
     raw: Option<String>,
-    is_undone: bool,
-}
-
-#[derive(Deserialize)]
-struct StatedRow {
-    state: Option<PurchaseState>,
 }
 
 struct Upload {
     client: Client,
     path: &'static str,
     partitions: Vec<File>,
-}
-
-/// The outcome of an upload, and what its rows were.
-#[derive(Default)]
-struct Totals {
-    answer: CorrectionAnswer,
-    /// Equal rows count once.
-    done_count: u64,
-    has_undone: bool,
 }
 
 /// Takes a rejected row.
@@ -63,10 +48,11 @@ pub fn run(file: &mut OpenedFile, args: &PurchasesArgs, matches: &mut OfferMatch
 
     let path = if args.replace { "/v1/imports/purchases/replace" } else { "/v1/imports/purchases/remove" };
     let upload = Upload { client: client.for_playbooks(), path, partitions };
-    let preview = upload.send_all(DRY_RUN, &mut |reject| rejects.record(reject))?;
+    let query = if transfer.dry_run || transfer.force { DRY_RUN } else { CHECK };
+    let preview = upload.send_all(query, &mut |reject| rejects.record(reject))?;
     rejects.finish()?;
 
-    counts.rejected += preview.answer.rejected_count;
+    counts.rejected += preview.rejected_count;
     if args.replace && counts.rejected > 0 {
         return Err(Failure::Failed(format!(
             "nothing was replaced, since {} of {} rows are invalid; correct or delete them",
@@ -75,13 +61,14 @@ pub fn run(file: &mut OpenedFile, args: &PurchasesArgs, matches: &mut OfferMatch
         )));
     }
 
-    let objection = match (args.force, args.replace) {
-        (true, _) => None,
-        (false, true) => object_to_replacement(&preview),
-        (false, false) => object_to_removal(file, &upload, &preview)?,
+    let objection = match &preview.objection {
+        _ if transfer.force => None,
+        Some(reason) => Some(format!("{reason}. Correct the file, or add --force")),
+        None if args.remove => object_to_filter(file, &upload, &preview)?,
+        None => None,
     };
     if transfer.dry_run {
-        print_totals(&counts, &preview.answer, format);
+        print_totals(&counts, &preview, format);
         objection.iter().for_each(|objection| print_status(&format_args!("warning: {objection}")));
         print_status(&"nothing was changed: omit --dry-run to apply this");
         return transfer.check_rejected(&counts);
@@ -90,43 +77,26 @@ pub fn run(file: &mut OpenedFile, args: &PurchasesArgs, matches: &mut OfferMatch
         return Err(Failure::Failed(format!("nothing was changed, because {objection}")));
     }
 
-    let totals = upload.send_all("", &mut |_| Ok(())).map_err(|failure| {
+    let totals = upload.send_all(FORCE, &mut |_| Ok(())).map_err(|failure| {
         Failure::Failed(format!(
             "{failure}\neach customer is either corrected or unchanged; run the command again"
         ))
     })?;
-    print_totals(&counts, &totals.answer, format);
-    if totals.answer.customers > 0 {
+    print_totals(&counts, &totals, format);
+    if totals.customers > 0 {
         print_status(&"to correct what was learned from these purchases, run `rapport learning history`");
     }
     transfer.check_rejected(&counts)
 }
 
-fn object_to_replacement(preview: &Totals) -> Option<String> {
-    let loss = preview.answer.removed.saturating_sub(preview.answer.added);
-    let stored = preview.done_count + loss;
-    (loss > LOSS_MAX && loss * LOSS_ONE_IN > stored).then(|| {
-        format!(
-            "these customers would lose {} of their {} rows, which is over a fifth. Check that the file is complete, or add --force",
-            format_count(loss),
-            format_count(stored)
-        )
-    })
-}
-
-/// An export with a new refund is no list of wrong rows: removing it would delete the paid ones.
-fn object_to_removal(
+/// A `when` that picks the refunds of an export would leave their paid rows stored. The node never sees the rows that it skips.
+fn object_to_filter(
     file: &mut OpenedFile,
     upload: &Upload,
-    preview: &Totals,
+    preview: &CorrectionAnswer,
 ) -> Result<Option<String>, Failure> {
     let advice = "To take refunds back, import the file without --remove, with its status as `{field: state}`. \
         To remove its other rows, add --force";
-    if preview.has_undone && preview.done_count > 0 {
-        return Ok(Some(format!(
-            "the file has undone rows, and its done ones would be removed too. {advice}"
-        )));
-    }
     if !file.drop_filter() {
         return Ok(None);
     }
@@ -139,8 +109,8 @@ fn object_to_removal(
 
     let (partitions, _) = spool(file, &mut |_| Ok(()), &mut |_| {})?;
     let unfiltered = Upload { client: upload.client.clone(), path: upload.path, partitions };
-    let removed = unfiltered.send_all(DRY_RUN, &mut |_| Ok(()))?.answer.removed;
-    let kept = removed.saturating_sub(preview.answer.removed);
+    let removed = unfiltered.send_all(DRY_RUN, &mut |_| Ok(()))?.removed;
+    let kept = removed.saturating_sub(preview.removed);
     Ok((kept > 0).then(|| format!("stored rows that `when` skips would stay: {kept}. {advice}")))
 }
 
@@ -162,13 +132,11 @@ fn spool(
             Row::Ready(row) => {
                 let writer = &mut writers[row.customer.hash64() as usize % PARTITION_COUNT];
                 let json = String::from_utf8_lossy(&row.json).into_owned();
-                let stated = serde_json::from_str::<StatedRow>(&json).ok().and_then(|row| row.state);
                 let row = SpooledRow {
                     customer: row.customer.as_str().to_owned(),
                     line: row.line,
                     json,
                     raw: row.raw,
-                    is_undone: stated == Some(PurchaseState::Undone),
                 };
                 serde_json::to_writer(writer, &row).map_err(spool_failure)?;
             }
@@ -185,22 +153,18 @@ fn spool(
 }
 
 impl Upload {
-    fn send_all(&self, query: &str, on_reject: RejectSink<'_>) -> Result<Totals, Failure> {
-        let mut totals = Totals::default();
+    fn send_all(&self, query: &str, on_reject: RejectSink<'_>) -> Result<CorrectionAnswer, Failure> {
+        let mut totals = CorrectionAnswer::default();
         let mut request = Vec::new();
         for partition in &self.partitions {
             for rows in read_by_customer(partition).map_err(spool_failure)?.into_values() {
-                let done = rows.iter().filter(|row| !row.is_undone).map(|row| &row.json);
-                totals.done_count += done.collect::<HashSet<_>>().len() as u64;
-                totals.has_undone |= rows.iter().any(|row| row.is_undone);
-
                 if request.len() + rows.len() > CORRECTION_LINES_MAX {
-                    self.send(&std::mem::take(&mut request), query, &mut totals.answer, on_reject)?;
+                    self.send(&std::mem::take(&mut request), query, &mut totals, on_reject)?;
                 }
                 request.extend(rows);
             }
         }
-        self.send(&request, query, &mut totals.answer, on_reject)?;
+        self.send(&request, query, &mut totals, on_reject)?;
         Ok(totals)
     }
 
@@ -222,6 +186,7 @@ impl Upload {
         totals.added += response.added;
         totals.unknown_source += response.unknown_source;
         totals.rejected_count += response.rejected_count;
+        totals.objection = totals.objection.take().or(response.objection);
 
         for rejected in response.rejected {
             let Some(row) = rows.get(rejected.index as usize) else { continue };

@@ -192,6 +192,7 @@ fn choice(record: &ConsentRecord) -> Choice<'_> {
         expires_at,
         at: _,
         zone_shift_ms: _,
+        dating: _,
     } = record;
     Choice {
         purpose,
