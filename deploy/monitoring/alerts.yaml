@@ -418,7 +418,7 @@ groups:
           runbook_url: docs/how-to/pause-sending.md#a-pause-lasts-too-long
 
       - alert: RapportSendingPartlyPaused
-        expr: max by (namespace, scope) (node_hold_age_seconds{job="rapport",scope!~"all|marketing|channel"}) > 8 * 3600
+        expr: max by (namespace, scope) (node_hold_age_seconds{job="rapport",scope!~"all|marketing|channel|run"}) > 8 * 3600
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -6,7 +6,7 @@ use crate::priors::LearnedTiers;
 use crate::tiers::{Scorer, TierFault};
 use crate::{InteractionTable, OfferModel, OutcomeCountsTable, PriorTable, scoring_time};
 use parking_lot::{RwLock, RwLockWriteGuard};
-use playbook::base::hold::{Hold, Holds};
+use playbook::base::hold::{Hold, HoldCause, Holds};
 use playbook::base::limits::CONTACTS_MAX;
 use playbook::base::send_slots::SendSlots;
 use playbook::base::timestamp::Timestamp;
@@ -74,7 +74,8 @@ impl PlaybookState {
 
     /// The hold that stops an experiment.
     pub fn experiment_stop(&self, id: &str) -> Option<&Hold> {
-        let hold = self.holds.iter().find(|hold| hold.stops_experiment && *hold.subject == *id);
+        let hold =
+            self.holds.iter().find(|hold| hold.cause() == HoldCause::Experiment && *hold.subject == *id);
         hold.filter(|hold| !self.phases.is_outdated_stop(hold))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Phases depend only on the sequence of activations, so all nodes number them identically. Storage is handled elsewhere.
 
-use crate::base::hold::Hold;
+use crate::base::hold::{Hold, HoldCause};
 use crate::base::msgpack;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
@@ -126,7 +126,9 @@ impl Phases {
 
     /// Whether a stop rule has set this hold for another definition of the experiment.
     pub fn is_outdated_stop(&self, hold: &Hold) -> bool {
-        hold.stops_experiment && hold.by.starts_with(STOP_RULE) && hold.by != self.stop_author(&hold.subject)
+        hold.cause() == HoldCause::Experiment
+            && hold.by.starts_with(STOP_RULE)
+            && hold.by != self.stop_author(&hold.subject)
     }
 
     /// Applies an activation of the playbook stored as `id`. Repeating it changes nothing.

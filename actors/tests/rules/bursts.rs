@@ -254,17 +254,7 @@ async fn a_paused_run_is_checked_and_resumed_at_its_rate() {
     let night = Night::new(|_, _| {});
     night.defer("ann", "sms", Some(1)).await;
     night.copy("ann", DEFERRED - 1).await;
-    let hold = Hold {
-        scope: HoldScope::Run,
-        subject: "sale".into(),
-        reason: "wrong price".into(),
-        by: "ops".into(),
-        at: morning().plus_ms(-HOUR_MS),
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let hold = Hold::new(HoldScope::Run, "sale", "ops", "wrong price", morning().plus_ms(-HOUR_MS));
     night.bench.playbook.set_holds(Arc::new(Holds::new(vec![hold])));
     night.fire_timers(morning(), sleep(Duration::from_secs(2))).await;
     // Jitter alone would put all checks within 75 seconds.

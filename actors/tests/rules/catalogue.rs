@@ -8,7 +8,7 @@ use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
 use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
-use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldCause, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
@@ -504,17 +504,13 @@ fn holds(rng: &mut SeededRng, playbook: &Playbook) -> Holds {
         _ => (HoldScope::Offer, Name::clone(offer)),
     };
     let of_marketing = scope == HoldScope::All && rng.happens_percent(50);
-    Holds::new(vec![Hold {
-        scope,
-        subject,
-        reason: "because".into(),
-        by: "ops".into(),
-        at: Timestamp::from_ms(0),
-        marketing_only: of_marketing,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    }])
+    Holds::new(vec![
+        Hold::new(scope, &subject, "ops", "because", Timestamp::from_ms(0)).with_cause(if of_marketing {
+            HoldCause::ConsentImport
+        } else {
+            HoldCause::Operator
+        }),
+    ])
 }
 
 fn tags(rng: &mut SeededRng) -> Vec<(String, Value)> {

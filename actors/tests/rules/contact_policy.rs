@@ -16,7 +16,7 @@ use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
-use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldCause, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::contact_rules::OnQuiet;
@@ -93,17 +93,7 @@ fn reject_best_offer(ann: &mut Subject) {
 }
 
 fn hold(scope: HoldScope, subject: &str) -> Hold {
-    Hold {
-        scope,
-        subject: subject.into(),
-        reason: "wrong price".into(),
-        by: "ops".into(),
-        at: at("2026-11-01T00:00:00Z"),
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    }
+    Hold::new(scope, subject, "ops", "wrong price", at("2026-11-01T00:00:00Z"))
 }
 
 /// Sends a message of the journey `gift`. An error is the code of the objection.
@@ -332,7 +322,7 @@ fn a_presented_offer_is_shown_but_not_sent_again_after_a_rollback() {
 fn stopping_an_experiment_does_not_hold_the_offer_of_a_journey_with_its_id() {
     let mut ann = ann_under("");
     ann.event("joined", &[]);
-    let stop = Hold { stops_experiment: true, ..hold(HoldScope::Journey, "gift") };
+    let stop = hold(HoldScope::Journey, "gift").with_cause(HoldCause::Experiment);
     ann.active.holds = Arc::new(Holds::new(vec![stop]));
 
     assert!(first_contact(&ann.decide_with(request_for("data", Delivery::Caller))).is_some());

@@ -131,17 +131,7 @@ impl Case {
     }
 
     fn pause_for(&mut self, ms: i64) {
-        let pause = Hold {
-            scope: HoldScope::All,
-            subject: "".into(),
-            reason: "test".into(),
-            by: "ops".into(),
-            at: self.ann.now,
-            marketing_only: false,
-            stops_experiment: false,
-            is_recovery: false,
-            stops_orders: false,
-        };
+        let pause = Hold::new(HoldScope::All, "", "ops", "test", self.ann.now);
         self.ann.active.holds = Arc::new(Holds::new(vec![pause]));
         self.run_for(ms);
         self.ann.active.holds = Arc::default();

@@ -24,17 +24,7 @@ fn ann() -> Subject {
 
 fn hold(subject: &mut Subject, holds: &[(HoldScope, &str)]) {
     let at = subject.now;
-    let hold = |(scope, subject): &(HoldScope, &str)| Hold {
-        scope: *scope,
-        subject: (*subject).into(),
-        reason: "wrong price".into(),
-        by: "ops".into(),
-        at,
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let hold = |(scope, subject): &(HoldScope, &str)| Hold::new(*scope, subject, "ops", "wrong price", at);
     subject.active.holds = Arc::new(Holds::new(holds.iter().map(hold).collect()));
 }
 

@@ -177,20 +177,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
         ..crate::fixture::request("sms", Direction::Outbound)
     };
     let sent = ann.apply(&Command::Decide(Box::new(decision_request))).effects.dispatches.remove(0);
-    let subject = "sms".into();
-    let reason = "wrong price".into();
-    let by = "ops".into();
-    let hold = Hold {
-        scope: HoldScope::Channel,
-        subject,
-        reason,
-        by,
-        at: ann.now,
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let hold = Hold::new(HoldScope::Channel, "sms", "ops", "wrong price", ann.now);
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let result =
         engine::sending::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };

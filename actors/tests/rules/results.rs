@@ -11,7 +11,7 @@ use engine::state::policy::contact_history::Charge;
 use engine::turn::Command;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
-use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldCause, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -250,22 +250,9 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
     let playbook = playbook(&format!("holdouts: []\n{EXPERIMENT}"));
     let mut ann = subject("ann", &playbook);
     assert!(ann.decide("app", Direction::Inbound).experiment.is_some());
-    let reason = "harmful".into();
-    let by = "its rule".into();
     let scope = HoldScope::Journey;
-    let subject = "push".into();
     let at = ann.now;
-    let stop = Hold {
-        scope,
-        subject,
-        reason,
-        by,
-        at,
-        marketing_only: false,
-        stops_experiment: true,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let stop = Hold::new(scope, "push", "its rule", "harmful", at).with_cause(HoldCause::Experiment);
     ann.active.holds = Arc::new(Holds::new(vec![stop]));
     let after = ann.decide("sms", Direction::Outbound);
     assert!(after.experiment.is_none() && !after.items.is_empty(), "everybody is decided for as without it");

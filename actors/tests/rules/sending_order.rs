@@ -153,20 +153,7 @@ fn held_message_does_not_block_others() {
     let mut ann = ann();
     let first = send_text(&mut ann, "first", "service").effects.dispatches.remove(0);
     report(&mut ann, &first, not_sent());
-    let subject = "notice".into();
-    let reason = "wrong text".into();
-    let by = "ops".into();
-    let hold = Hold {
-        scope: HoldScope::Journey,
-        subject,
-        reason,
-        by,
-        at: ann.now,
-        marketing_only: false,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let hold = Hold::new(HoldScope::Journey, "notice", "ops", "wrong text", ann.now);
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let other = MessageToSend { subject: "welcome".into(), ..message("other", "service", "sms") };
     assert_eq!(ann.send(&other).expect("sent").effects.dispatches.len(), 1);

@@ -6,7 +6,7 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use engine::state::policy::overrides::OVERRIDE_TEXT_BYTES_MAX;
-use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldCause, HoldScope, Holds};
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl HoldBody {
             HoldScopeWord::Campaign => HoldScope::Campaign,
             HoldScopeWord::Offer => HoldScope::Offer,
             HoldScopeWord::Run => HoldScope::Run,
-            // Distinguished by the hold's experiment flag.
+            // The hold's cause tells them apart.
             HoldScopeWord::Journey | HoldScopeWord::Experiment => HoldScope::Journey,
         };
         let subject = match (scope, self.id) {
@@ -115,17 +115,14 @@ impl HoldBody {
         limits::check_name("reason", &self.reason, OVERRIDE_TEXT_BYTES_MAX)?;
         limits::check_optional_name("by", self.by.as_deref(), OVERRIDE_TEXT_BYTES_MAX)?;
         let by = self.by.unwrap_or_else(|| DEFAULT_AUTHOR.into());
-        Ok(Hold {
-            scope,
-            subject,
-            reason: self.reason,
-            by,
-            at: now,
-            marketing_only: is_marketing,
-            stops_experiment: is_experiment,
-            is_recovery: false,
-            stops_orders: self.orders || self.stop,
-        })
+        let cause = match self.scope {
+            HoldScopeWord::Marketing => HoldCause::ConsentImport,
+            HoldScopeWord::Experiment => HoldCause::Experiment,
+            _ => HoldCause::Operator,
+        };
+        Ok(Hold::new(scope, &subject, &by, &self.reason, now)
+            .with_cause(cause)
+            .with_orders(self.orders || self.stop))
     }
 }
 

@@ -2,12 +2,12 @@
 
 use crate::approval::Clearance;
 use crate::budget::MoneyBudget;
-use crate::listing;
 use crate::registry::{INDEX_LEN_MAX, RunError};
 use crate::rounding::{round_response, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunSettings, RunSpec, RunState, RunStep};
 use crate::schedule::Interval;
+use crate::{listing, pause};
 use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
 use compiler::text::suggestion_suffix;
@@ -27,6 +27,7 @@ use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::{HoldRegistry, run_key};
 use node_runtime::jobs;
 use node_runtime::store::partial;
+use node_web::access::caller::Caller;
 use node_web::admission::{audit_dry_run, audit_summary};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -172,6 +173,7 @@ pub async fn rejects(
 pub async fn change(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     RunPath(name): RunPath,
     VerbPath(verb): VerbPath,
 ) -> ApiResult<CampaignAnswer> {
@@ -185,24 +187,25 @@ pub async fn change(
     let holds = core.state::<HoldRegistry>().refresh(&core.node).await?;
     let edit = |run: &mut CampaignRun| {
         match verb {
-            "end" => run.stop(now),
+            "end" => run.end_by_user(&holds, now),
             "cancel" => run.cancel(now),
-            "archive" if run.state != RunState::Ended => {
+            "archive" if run.state != RunState::Ended || run.is_paused(&holds) => {
                 return Err(RunError::Invalid("only a run that has ended can be archived; end it first"));
             }
             "archive" | "unarchive" => run.is_archived = verb == "archive",
-            "resume" if run.state != RunState::Ended || run.refusal_warning(&holds).is_some() => {
-                run.resume(&holds);
-            }
-            "pause" if run.state != RunState::Ended => run.state = RunState::Paused,
+            "resume" if run.state != RunState::Ended || run.is_paused(&holds) => run.resume(&holds),
             _ => return Err(RunError::Ended(run.run.clone())),
         }
         Ok(())
     };
     let mask = TagMask::from_request(&request, &core);
-    let changed = rounds::update_run(&core, &name, &edit).await?;
-    if matches!(verb, "resume" | "end" | "cancel") {
-        crate::refusals::release(&core, &name).await?;
+    let changed = match verb {
+        "pause" => pause::pause(&core, &name, caller.name()).await?,
+        _ => rounds::update_run(&core, &name, &edit).await?,
+    };
+    // Ending a run does not end the journeys that it has begun, so they stay paused.
+    if verb == "resume" || (matches!(verb, "end" | "cancel") && changed.spec.journey.is_none()) {
+        pause::release(&core, &name).await?;
     }
     Ok(reply::json(&to_response(&core, &active, &mask, changed).await?))
 }
@@ -455,20 +458,19 @@ async fn to_response(
     let now = (core.clock)();
     let scan = count_pass(core, &mut run).await?;
     let mut warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
-    let refusal_warning = run.refusal_warning(&core.node.holds());
-    let is_refused = refusal_warning.is_some();
-    warnings.extend(refusal_warning.or_else(|| run.bottleneck_warning(core)));
+    let holds = core.node.holds();
+    let is_paused = run.is_paused(&holds);
+    warnings.extend(run.refusal_warning(&holds).or_else(|| run.bottleneck_warning(core)));
 
     let waits_for = run.current_wait(core, &active.playbook);
     let state = match (run.state, rounds::step(core, &run)) {
-        _ if is_refused => "paused",
+        _ if is_paused => "paused",
         // Report an ended run as running until its scan finishes, because only then are its counts final.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
         (RunState::Ended, _) => "ended",
-        (RunState::Paused, _) => "paused",
-        (RunState::Running, RunStep::Wait(_)) => "waiting",
-        (RunState::Running, _) if waits_for.is_some() => "waiting",
-        (RunState::Running, _) => "running",
+        (_, RunStep::Wait(_)) => "waiting",
+        _ if waits_for.is_some() => "waiting",
+        _ => "running",
     };
 
     let (share, scanned) = match (&scan, &run.cursor) {
@@ -486,8 +488,8 @@ async fn to_response(
         .filter(|share| *share > 0.0 && scanned > 0)
         .map(|share| (scanned as f64 / share).round() as u64);
     let held_by = run
-        .blocking_hold(&core.node.holds(), &active.playbook)
-        .filter(|_| is_refused || run.state != RunState::Ended)
+        .blocking_hold(&holds, &active.playbook)
+        .filter(|_| is_paused || run.state != RunState::Ended)
         .map(Hold::id);
     let next_start = run.next_start(now, &active.playbook.tenant.zone);
     let job = run.scan_id();

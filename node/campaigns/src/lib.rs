@@ -26,6 +26,7 @@ mod refusals;
 pub mod daily;
 mod rounding;
 mod pass;
+mod pause;
 mod http;
 mod dry_run;
 mod reach;

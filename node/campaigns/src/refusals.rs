@@ -9,11 +9,11 @@ use crate::run::{CampaignRun, RunState};
 use actors::serving::backlog::refusals::Refusals;
 use node_api::campaign::CampaignWarning;
 use node_delivery::gateway::Gateway;
-use node_delivery::gateway::holds::{HoldError, HoldRegistry};
+use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use playbook::Name;
-use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldCause, HoldScope, Holds};
 use playbook::base::timestamp::HOUR_MS;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -24,8 +24,6 @@ use tracing::warn;
 
 /// A run pauses after this many refusals in a row.
 const REFUSALS_MAX: u32 = 100;
-/// The author of the hold.
-const HELD_BY: &str = "refusals";
 /// A run loses what it sends in this time. Without refusals, a check reads only memory.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// After this time the count of a node that has stopped is dropped.
@@ -48,7 +46,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         async move |core, _| {
             let counts = &core.state::<Gateway>().sink.backlog.refusals;
             // Otherwise the same refusals would pause a run again once its hold is released.
-            for hold in core.node.holds().iter().filter(|hold| is_for_refusals(hold)) {
+            for hold in core.node.holds().iter().filter(|hold| hold.cause() == HoldCause::Refusals) {
                 counts.reset(&hold.subject);
             }
 
@@ -124,27 +122,15 @@ async fn pause(core: &Core, name: &Name, error: Option<&str>) -> JobResult {
         Err(error) => return Err(error.into()),
     }
 
-    let hold = Hold::new(HoldScope::Run, name, HELD_BY, &describe(error), (core.clock)());
+    let hold =
+        Hold::new(HoldScope::Run, name, "", &describe(error), (core.clock)()).with_cause(HoldCause::Refusals);
     core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     warn!(run = &**name, error, "a campaign run has paused itself, because its gateway refuses its messages");
     Ok(())
 }
 
-/// Releases the hold that refusals have set on the run, if there is one. An operator's hold stays.
-pub(crate) async fn release(core: &Core, run: &str) -> Result<(), HoldError> {
-    let Some(id) = find_hold(&core.node.holds(), run).map(Hold::id) else { return Ok(()) };
-    match core.state::<HoldRegistry>().release(&id, &core.node).await {
-        Ok(_) | Err(HoldError::Unknown { .. }) => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
 fn find_hold<'a>(holds: &'a Holds, run: &str) -> Option<&'a Hold> {
-    holds.on_run(run).filter(|hold| is_for_refusals(hold))
-}
-
-fn is_for_refusals(hold: &Hold) -> bool {
-    hold.scope == HoldScope::Run && *hold.by == *HELD_BY
+    holds.on_run(run).filter(|hold| hold.cause() == HoldCause::Refusals)
 }
 
 fn describe(error: Option<&str>) -> String {

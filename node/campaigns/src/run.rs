@@ -131,7 +131,7 @@ pub enum RunState {
     /// Evaluating customers, or waiting for its next sending time.
     #[default]
     Running,
-    /// Paused by a user. [Refusals](crate::refusals) set a hold instead.
+    /// Stored by earlier releases. A [pause](crate::pause) is a hold.
     Paused,
     Ended,
 }

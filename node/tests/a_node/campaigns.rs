@@ -8,6 +8,7 @@ mod refusals;
 mod delivery_simulation;
 mod bulk_retry;
 mod waits;
+mod pauses;
 mod dry_runs;
 mod forecasts;
 mod dependencies;
@@ -73,7 +74,8 @@ fn a_run_waits_for_a_hold_on_its_channel_its_offer_or_itself_and_drops_nobody() 
         tenant.begin(scope, &json!({}));
         tenant.catch_up();
         let held = tenant.show(scope);
-        assert_eq!((&held["state"], &held["held_by"]), (&json!("waiting"), &json!(format!("{scope}:{id}"))));
+        let state = if scope == "run" { "paused" } else { "waiting" };
+        assert_eq!((&held["state"], &held["held_by"]), (&json!(state), &json!(format!("{scope}:{id}"))));
         tenant.release(&format!("{scope}:{id}"));
         let run = tenant.ended(scope);
         assert_eq!(totals(&run), json!(["done", 30, 0, 30]), "{run}");

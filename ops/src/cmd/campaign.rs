@@ -39,11 +39,11 @@ pub enum CampaignCommand {
     },
     /// Show a run's progress, its results and anything that blocks it
     Show(NamedRun),
-    /// Pause a run; no customers are evaluated until it is resumed
+    /// Pause a run and its waiting messages, even after it has evaluated its last customer
     Pause(NamedRun),
     /// Resume a paused run where it stopped
     Resume(NamedRun),
-    /// End a run and cancel its deferred messages; queued messages are still sent
+    /// End a run and cancel its deferred messages; queued messages are still sent, unless it is paused
     End {
         #[command(flatten)]
         named: NamedRun,

@@ -161,6 +161,15 @@ impl JourneysMut<'_> {
             return (retry_later, Some(refusal.code.into()));
         }
 
+        let wait_for = |customer: &Self, hold| {
+            let paused = PausedWork::for_step(customer.id(), &offer.purpose, turn.now);
+            let check_at = customer.next_pause_check(hold, paused, turn);
+            defer_attempt(instance, Delay::for_paused_step(check_at), holds::CODE, turn)
+        };
+        if let Some(hold) = instance.origin().entered_by().and_then(|run| turn.active.holds.on_run(run)) {
+            return wait_for(self, hold);
+        }
+
         let is_first = |decided: &DecisionEffects| {
             decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
         };
@@ -188,9 +197,7 @@ impl JourneysMut<'_> {
 
         let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
-            let paused = PausedWork::for_step(self.id(), &offer.purpose, turn.now);
-            let check_at = self.next_pause_check(hold, paused, turn);
-            return defer_attempt(instance, Delay::for_paused_step(check_at), holds::CODE, turn);
+            return wait_for(self, hold);
         }
         if let Some(capped) = step.capped
             && self.is_capped(offer, instance, turn)

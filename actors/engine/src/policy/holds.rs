@@ -7,7 +7,8 @@ use crate::state::policy::contact_history::MESSAGE;
 use crate::state::{Contact, Customer, Order, Revision, WaitingMessage};
 use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldAttributes, HoldCause, HoldScope, Holds};
+use playbook::base::origin::Origin;
 use playbook::lawful::needs_consent;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook};
@@ -79,13 +80,18 @@ pub fn contact_hold_attributes(
     playbook: &Playbook,
 ) -> HoldAttributes {
     let needs_consent = needs_consent(&contact.purpose);
-    let base = HoldAttributes { needs_consent, ..HoldAttributes::for_channel(&contact.channel) };
+    let entered_by = contact.origin.as_ref().and_then(Origin::entered_by).cloned();
+    let base = HoldAttributes { needs_consent, entered_by, ..HoldAttributes::for_channel(&contact.channel) };
     if *contact.kind == *MESSAGE {
         return HoldAttributes { journeys: vec![Name::clone(&contact.offer)], ..base };
     }
     let run = customer.outbox.message(&contact.id).and_then(WaitingMessage::run).cloned();
     match playbook.offer(&contact.offer) {
-        Some(offer) => HoldAttributes { run, ..offer_hold_attributes(offer, &contact.channel, customer) },
+        Some(offer) => HoldAttributes {
+            run,
+            entered_by: base.entered_by,
+            ..offer_hold_attributes(offer, &contact.channel, customer)
+        },
         None => HoldAttributes { offer: Some(Name::clone(&contact.offer)), run, ..base },
     }
 }
@@ -117,9 +123,8 @@ pub fn offer_hold_attributes(offer: &Offer, channel: &Name, customer: &Customer)
         offer: Some(Name::clone(&offer.id)),
         campaign: offer.campaign().cloned(),
         journeys: offering.map(|instance| Name::clone(&instance.journey)).collect(),
-        run: None,
         needs_consent: needs_consent(&offer.purpose),
-        customer: Vec::new(),
+        ..HoldAttributes::default()
     }
 }
 
@@ -132,8 +137,9 @@ pub fn offers_held<'a>(
 ) -> Vec<&'a Name> {
     let named = holds.iter().filter(|hold| hold.scope == HoldScope::Offer);
     let named = named.filter_map(|hold| playbook.offer(&hold.subject)).map(|offer| &offer.id);
-    let holds_journey =
-        |hold: &Hold| hold.scope == HoldScope::Journey && (!hold.stops_experiment || revision < Revision::R3);
+    let holds_journey = |hold: &Hold| {
+        hold.scope == HoldScope::Journey && (hold.cause() != HoldCause::Experiment || revision < Revision::R3)
+    };
     let is_held = |journey: &Name| holds.iter().any(|hold| holds_journey(hold) && hold.subject == *journey);
     let instances = customer.journeys.running().filter(|instance| is_held(&instance.journey));
     named.chain(instances.filter_map(|instance| instance.offer.as_ref())).collect()

@@ -25,10 +25,11 @@ use crate::state::{
     Retried, TraceEvent, UnsentMessage, WaitReason, WaitingMessage,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery};
-use playbook::base::hold::{Hold, HoldAttributes};
+use playbook::base::hold::Hold;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::{Adapter, Destination, Name, Value};
 
@@ -328,8 +329,9 @@ impl SendingMut<'_> {
         let customer = self.id.clone();
         let to = self.use_address(&contact, turn, effects);
         let playbook = &turn.active.playbook;
-        let hold_attributes = contact_hold_attributes(&contact, self, playbook);
-        let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
+        let mut hold_attributes = contact_hold_attributes(&contact, self, playbook);
+        hold_attributes.customer = customer_keys(self, playbook);
+        hold_attributes.entered_by.take_if(|_| turn.version < ClusterVersion::V7);
 
         // An SMSC keeps a text until the phone is switched on, which may be at night.
         let is_store_and_forward = matches!(adapter.destination, Some(Destination::Smpp(_)));

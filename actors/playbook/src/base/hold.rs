@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Maximum concurrent holds. Beyond that, use a global hold.
+/// Maximum concurrent stops, and separately the maximum of other holds that operators set on single targets.
 pub const HOLDS_MAX: usize = 256;
 /// Maximum interval at which a held message is rechecked, before up to 25 % jitter.
 const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
@@ -33,32 +33,47 @@ crate::string_enum! {
         Offer = "offer",
         /// Messages and offers of a journey.
         Journey = "journey",
-        /// A campaign run, and the messages that it has decided or deferred.
+        /// A campaign run, its waiting messages, and those of the journey that it has entered customers into.
         Run = "run",
         /// An offer in every channel, with its acceptances and orders. Since `ClusterVersion::V6`.
         Stop = "stop",
     }
 }
 
+/// The stored form of [`HoldCause::Refusals`].
+const REFUSALS_AUTHOR: &str = "refusals";
+
+/// Why a hold was set, which decides what it stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldCause {
+    Operator,
+    /// Limits a global hold to messages that need consent. The subject names the import.
+    ConsentImport,
+    /// Stops the experiment that the subject names, and no sending. Its scope is [`HoldScope::Journey`].
+    Experiment,
+    /// A restore or `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
+    Recovery,
+    /// The gateway has refused a run's last messages.
+    Refusals,
+}
+
 /// A sending pause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     pub scope: HoldScope,
-    /// The target's id. Empty for [`HoldScope::All`], unless `marketing_only` is set.
+    /// The target's id. Empty for [`HoldScope::All`], unless a consent import has set it.
     pub subject: Name,
     pub reason: Name,
     /// The user or system that set the hold.
     pub by: Name,
     pub at: Timestamp,
-    /// Limits a global hold to messages that need consent. The subject names the consent import.
-    #[serde(rename = "of_marketing", default, skip_serializing_if = "is_false")]
-    pub marketing_only: bool,
-    /// Stops the experiment named by the subject, not any sending.
-    #[serde(rename = "of_experiment", default, skip_serializing_if = "is_false")]
-    pub stops_experiment: bool,
-    /// Set by a restore or by `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
-    #[serde(rename = "of_recovery", default, skip_serializing_if = "is_false")]
-    pub is_recovery: bool,
+    // These three are the stored form of the cause.
+    #[serde(default, skip_serializing_if = "is_false")]
+    of_marketing: bool,
+    #[serde(default, skip_serializing_if = "is_false")]
+    of_experiment: bool,
+    #[serde(default, skip_serializing_if = "is_false")]
+    of_recovery: bool,
     /// Also stops the orders in its scope.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stops_orders: bool,
@@ -77,17 +92,44 @@ impl Hold {
             reason: reason.into(),
             by: by.into(),
             at,
-            marketing_only: false,
-            stops_experiment: false,
-            is_recovery: false,
+            of_marketing: false,
+            of_experiment: false,
+            of_recovery: false,
             stops_orders: false,
+        }
+    }
+
+    #[must_use]
+    pub fn with_cause(self, cause: HoldCause) -> Hold {
+        Hold {
+            by: if cause == HoldCause::Refusals { REFUSALS_AUTHOR.into() } else { self.by },
+            of_marketing: cause == HoldCause::ConsentImport,
+            of_experiment: cause == HoldCause::Experiment,
+            of_recovery: cause == HoldCause::Recovery,
+            ..self
+        }
+    }
+
+    #[must_use]
+    pub fn with_orders(self, stops_orders: bool) -> Hold {
+        Hold { stops_orders, ..self }
+    }
+
+    #[inline]
+    pub fn cause(&self) -> HoldCause {
+        match self {
+            Hold { of_marketing: true, .. } => HoldCause::ConsentImport,
+            Hold { of_experiment: true, .. } => HoldCause::Experiment,
+            Hold { of_recovery: true, .. } => HoldCause::Recovery,
+            Hold { scope: HoldScope::Run, by, .. } if **by == *REFUSALS_AUTHOR => HoldCause::Refusals,
+            _ => HoldCause::Operator,
         }
     }
 
     /// Identifies the target, which can have only one hold.
     pub fn id(&self) -> String {
         match self.scope {
-            HoldScope::All if !self.marketing_only => self.scope_name().to_owned(),
+            HoldScope::All if self.cause() != HoldCause::ConsentImport => self.scope_name().to_owned(),
             _ => format!("{}:{}", self.scope_name(), self.subject),
         }
     }
@@ -95,9 +137,9 @@ impl Hold {
     /// The hold's scope as named in the API.
     #[inline]
     pub fn scope_name(&self) -> &'static str {
-        match (self.marketing_only, self.stops_experiment) {
-            (true, _) => "marketing",
-            (_, true) => "experiment",
+        match self.cause() {
+            HoldCause::ConsentImport => "marketing",
+            HoldCause::Experiment => "experiment",
             _ => self.scope.as_str(),
         }
     }
@@ -118,14 +160,19 @@ impl Hold {
     #[inline]
     fn stops(&self, message: &HoldAttributes) -> bool {
         match self.scope {
-            _ if self.stops_experiment => false,
-            HoldScope::All => !self.marketing_only || message.needs_consent,
+            _ if self.cause() == HoldCause::Experiment => false,
+            HoldScope::All => self.cause() != HoldCause::ConsentImport || message.needs_consent,
             HoldScope::Channel => message.channel == self.subject,
             HoldScope::Campaign => message.campaign.as_ref() == Some(&self.subject),
             HoldScope::Offer | HoldScope::Stop => message.offer.as_ref() == Some(&self.subject),
             HoldScope::Journey => message.journeys.contains(&self.subject),
-            HoldScope::Run => message.run.as_ref() == Some(&self.subject),
+            HoldScope::Run => message.run.as_ref().or(message.entered_by.as_ref()) == Some(&self.subject),
         }
+    }
+
+    /// Whether it counts against a limit. The others protect customers when nobody is watching, or are the last resort.
+    fn is_limited(&self) -> bool {
+        self.cause() == HoldCause::Operator && self.scope != HoldScope::All
     }
 }
 
@@ -145,6 +192,9 @@ pub struct HoldAttributes {
     pub needs_consent: bool,
     /// The customer's hashes in [`HeldCustomers`]. If empty, matches any customer.
     pub customer: Vec<u64>,
+    /// The campaign run that entered the customer into the sending journey. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entered_by: Option<Name>,
 }
 
 impl HoldAttributes {
@@ -273,8 +323,11 @@ impl Holds {
         self.all.is_empty()
     }
 
-    pub fn is_full(&self) -> bool {
-        self.all.len() >= HOLDS_MAX
+    /// Stops are counted apart from pauses, so that a catalogue full of them does not prevent a pause.
+    pub fn has_room_for(&self, new: &Hold) -> bool {
+        let is_stop = |hold: &Hold| hold.scope == HoldScope::Stop;
+        let rivals = self.all.iter().filter(|hold| hold.is_limited() && is_stop(hold) == is_stop(new));
+        !new.is_limited() || rivals.count() < HOLDS_MAX
     }
 
     #[inline]
@@ -297,7 +350,7 @@ impl Holds {
     /// The holds that exclude an offer from decisions that the outbox sends. Consent-import holds do not: the offer is selected
     /// and waits in the outbox.
     pub fn blocking_selection(&self) -> Holds {
-        Holds::new(self.all.iter().filter(|hold| !hold.marketing_only).cloned().collect())
+        Holds::new(self.all.iter().filter(|hold| hold.cause() != HoldCause::ConsentImport).cloned().collect())
     }
 
     /// The first hold that stops a message.
@@ -333,20 +386,23 @@ mod tests {
     use crate::base::timestamp::{DAY_MS, HOUR_MS};
 
     fn hold(scope: HoldScope, subject: &str) -> Hold {
-        let at = Timestamp::from_ms(0);
-        let reason = "wrong price".into();
-        let by = "ops".into();
-        Hold {
-            scope,
-            subject: subject.into(),
-            reason,
-            by,
-            at,
-            marketing_only: false,
-            stops_experiment: false,
-            is_recovery: false,
-            stops_orders: false,
-        }
+        Hold::new(scope, subject, "ops", "wrong price", Timestamp::from_ms(0))
+    }
+
+    #[test]
+    fn stops_and_pauses_have_their_own_limits_and_protective_holds_have_none() {
+        let fill =
+            |holds: &mut Holds, scope| (0..HOLDS_MAX).for_each(|n| holds.add(hold(scope, &n.to_string())));
+        let mut holds = Holds::default();
+        fill(&mut holds, HoldScope::Stop);
+        assert!(!holds.has_room_for(&hold(HoldScope::Stop, "next")));
+        assert!(holds.has_room_for(&hold(HoldScope::Run, "next")));
+
+        fill(&mut holds, HoldScope::Offer);
+        assert!(!holds.has_room_for(&hold(HoldScope::Run, "next")));
+        assert!(holds.has_room_for(&hold(HoldScope::All, "")));
+        assert!(holds.has_room_for(&hold(HoldScope::All, "import-1").with_cause(HoldCause::ConsentImport)));
+        assert!(holds.has_room_for(&hold(HoldScope::Run, "next").with_cause(HoldCause::Refusals)));
     }
 
     #[test]
@@ -358,7 +414,7 @@ mod tests {
             journeys: vec!["welcome".into()],
             run: Some("spring".into()),
             needs_consent: true,
-            customer: Vec::new(),
+            ..HoldAttributes::default()
         };
         let check = |scope, subject: &str, expected: bool| {
             let holds = Holds::new(vec![hold(scope, subject)]);
@@ -380,7 +436,7 @@ mod tests {
 
     #[test]
     fn consent_import_holds_messages_that_need_consent() {
-        let import = Hold { marketing_only: true, ..hold(HoldScope::All, "import-1") };
+        let import = hold(HoldScope::All, "import-1").with_cause(HoldCause::ConsentImport);
         assert_eq!(import.id(), "marketing:import-1");
         let holds = Holds::decode(&Holds::new(vec![import]).encode()).expect("decodable");
         let attributes =
@@ -394,7 +450,7 @@ mod tests {
 
     #[test]
     fn a_stopped_experiment_holds_no_message() {
-        let stopped = Hold { stops_experiment: true, ..hold(HoldScope::Journey, "welcome") };
+        let stopped = hold(HoldScope::Journey, "welcome").with_cause(HoldCause::Experiment);
         let holds = Holds::decode(&Holds::new(vec![stopped]).encode()).expect("decodable");
         let message =
             HoldAttributes { journeys: vec!["welcome".into()], ..HoldAttributes::for_channel(&"sms".into()) };
@@ -403,7 +459,7 @@ mod tests {
 
     #[test]
     fn customer_limited_hold_does_not_affect_others() {
-        let import = Hold { marketing_only: true, ..hold(HoldScope::All, "import-1") };
+        let import = hold(HoldScope::All, "import-1").with_cause(HoldCause::ConsentImport);
         let customers = Arc::new([7, 3, 5].into_iter().collect::<HeldCustomers>());
         let holds = Holds::new(vec![import, hold(HoldScope::Channel, "sms")]);
         let holds = holds.with_customer_filters([("marketing:import-1".to_owned(), customers)].into());

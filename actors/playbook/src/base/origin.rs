@@ -73,6 +73,11 @@ impl Origin {
         }
     }
 
+    /// For a journey, the name of the campaign run that entered the customer.
+    pub fn entered_by(&self) -> Option<&Name> {
+        self.step().and(self.run()).map(|round| &round.run)
+    }
+
     /// The journey and its step.
     pub fn step(&self) -> Option<(&Name, &Name)> {
         match self {

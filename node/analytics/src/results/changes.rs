@@ -9,7 +9,7 @@ use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::base::day::{Day, TimeZone};
-use playbook::base::hold::{Hold, HoldScope};
+use playbook::base::hold::{Hold, HoldCause, HoldScope};
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,7 +123,9 @@ impl Changes {
     }
 
     fn add_pauses<'a>(&mut self, holds: impl Iterator<Item = &'a Hold>, now: Timestamp) {
-        let mut active = Vec::from_iter(holds.filter(|hold| !hold.stops_experiment && !hold.marketing_only));
+        let mut active = Vec::from_iter(
+            holds.filter(|hold| !matches!(hold.cause(), HoldCause::Experiment | HoldCause::ConsentImport)),
+        );
         for pause in self.pauses.iter_mut().filter(|pause| pause.until.is_none()) {
             match active.iter().position(|hold| hold.id() == pause.hold.id() && hold.at == pause.hold.at) {
                 Some(index) => drop(active.remove(index)),

@@ -19,7 +19,7 @@ use node_runtime::routing::NodeState;
 use node_web::Core;
 use playbook::Timestamp;
 use playbook::base::day::Day;
-use playbook::base::hold::{Hold, HoldScope};
+use playbook::base::hold::{Hold, HoldCause, HoldScope};
 use playbook::experiments::{Experiment, Measure, StopRule};
 use playbook::statistics::difference::Analysis;
 use std::collections::BTreeSet;
@@ -143,18 +143,9 @@ pub async fn apply_stop_rules(
     };
     for experiment in active.playbook.experiments.iter().filter(is_running) {
         let Some(reason) = reason_to_stop(store, experiment, active).await? else { continue };
-        let stop = Hold {
-            // The scope is set for compatibility with older nodes; see `Hold::stops_experiment`.
-            scope: HoldScope::Journey,
-            subject: experiment.id.clone(),
-            reason: reason.into(),
-            by: active.phases.stop_author(&experiment.id),
-            at: now,
-            marketing_only: false,
-            stops_experiment: true,
-            is_recovery: false,
-            stops_orders: false,
-        };
+        let author = active.phases.stop_author(&experiment.id);
+        let stop = Hold::new(HoldScope::Journey, &experiment.id, &author, &reason, now)
+            .with_cause(HoldCause::Experiment);
         holds.hold(&stop, node).await?;
     }
     Ok(())

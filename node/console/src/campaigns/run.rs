@@ -157,7 +157,7 @@ fn actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
             (ui::link_button(&format!("{}/budget", path(&run.run)), label, class))
         }
         @if run.state == "paused" { (button(context, run, "resume", "Resume", "primary")) }
-        @else if is_open { (button(context, run, "pause", "Pause", "")) }
+        @else if is_open || (!run.cancelled && !run.archived && (may_have_unsent || run.counts.entered > 0)) { (button(context, run, "pause", "Pause", "")) }
         @if !run.cancelled && (is_open || may_have_unsent) {
             (button(context, run, "cancel", if is_open { "Cancel" } else { "Cancel unsent messages" }, "danger"))
         }
@@ -184,7 +184,7 @@ pub(super) async fn change(
     let page = path(&id);
     let verb = form.text("do");
     let (next, message) = match verb {
-        "pause" => (&*page, "The campaign is paused. Messages that are already queued are still sent."),
+        "pause" => (&*page, "The campaign is paused, with all its waiting messages."),
         "resume" => (&*page, "The campaign has resumed."),
         "cancel" if form.is_confirmed() => (&*page, "The campaign is cancelled."),
         "cancel" => {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
 use playbook::base::hold::{
-    HOLDS_MAX, Hold, HoldAttributes, HoldScope, Holds, ReleasedStops, RunDeadline, RunDeadlines,
+    HOLDS_MAX, Hold, HoldAttributes, HoldCause, HoldScope, Holds, ReleasedStops, RunDeadline, RunDeadlines,
 };
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ const RELEASED_STOPS_MAX: usize = 1_000;
 
 /// The hold that a restore or `start_paused` has set, until it is released.
 pub fn recovery_hold(holds: &Holds) -> Option<&Hold> {
-    holds.iter().find(|hold| hold.is_recovery)
+    holds.iter().find(|hold| hold.cause() == HoldCause::Recovery)
 }
 
 /// The key of a campaign run's record, which must exist before the run can be held.
@@ -59,7 +59,7 @@ pub enum HoldError {
         active_holds: String,
     },
     /// The limit on active holds is reached.
-    #[error("{HOLDS_MAX} holds are already active: release one, or hold everything")]
+    #[error("{HOLDS_MAX} holds of this kind are already active: release one, or hold everything")]
     TooMany,
     /// The hold's customer list was uploaded with a gap, so the hold applies to everybody.
     #[error(
@@ -169,13 +169,13 @@ impl HoldRegistry {
         let id = hold.id();
         let mut edit = |holds: &mut Holds| match holds.get(&id) {
             Some(existing) if hold.stops_orders && !existing.stops_orders => {
-                let extended = Hold { stops_orders: true, ..existing.clone() };
+                let extended = existing.clone().with_orders(true);
                 holds.release(&id);
                 holds.add(extended.clone());
                 Ok(extended)
             }
             Some(existing) => Ok(existing.clone()),
-            None if holds.is_full() => Err(HoldError::TooMany),
+            None if !holds.has_room_for(hold) => Err(HoldError::TooMany),
             None => {
                 holds.add(hold.clone());
                 Ok(hold.clone())
@@ -186,7 +186,7 @@ impl HoldRegistry {
         Ok(active)
     }
 
-    /// Holds everything, even if the limit on holds is reached. It replaces an operator's hold on everything. Nodes apply it at their next
+    /// Holds everything. It replaces an operator's hold on everything. Nodes apply it at their next
     /// [`refresh`](Self::refresh).
     pub async fn hold_for_recovery(&self, reason: &str, at: Timestamp) -> Result<(), StoreError> {
         let edit = |stored: &mut StoredHolds| {
@@ -201,7 +201,7 @@ impl HoldRegistry {
                 |before| format!("{reason}; before, {}", before.description()),
             );
             let hold = Hold::new(HoldScope::All, "", "recovery", &reason, at);
-            holds.add(Hold { is_recovery: true, stops_orders, ..hold });
+            holds.add(hold.with_cause(HoldCause::Recovery).with_orders(stops_orders));
             stored.version += 1;
         };
         self.document().update(edit).await
@@ -231,7 +231,7 @@ impl HoldRegistry {
                 .ok_or_else(|| HoldError::Unknown { id: id.to_owned(), active_holds: describe_active(holds) })
         };
         let released = self.change(&mut edit, node).await?;
-        if released.marketing_only {
+        if released.cause() == HoldCause::ConsentImport {
             self.delete_customer_list(id).await;
         }
         info!(hold = id, "sending is released");
@@ -375,19 +375,7 @@ mod tests {
     }
 
     fn hold(subject: &str, by: &str) -> Hold {
-        let reason = "wrong price".into();
-        let at = Timestamp::from_ms(0);
-        Hold {
-            scope: HoldScope::Channel,
-            subject: subject.into(),
-            reason,
-            by: by.into(),
-            at,
-            marketing_only: false,
-            stops_experiment: false,
-            is_recovery: false,
-            stops_orders: false,
-        }
+        Hold::new(HoldScope::Channel, subject, by, "wrong price", Timestamp::from_ms(0))
     }
 
     #[tokio::test]
@@ -452,7 +440,8 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let nodes = [(); 2].map(|()| (HoldRegistry::new(Arc::clone(&store)), node()));
         let (registry, node) = &nodes[0];
-        let import = Hold { scope: HoldScope::All, marketing_only: true, ..hold("import-1", "ops") };
+        let import = Hold::new(HoldScope::All, "import-1", "ops", "consents", Timestamp::from_ms(0))
+            .with_cause(HoldCause::ConsentImport);
         let id = import.id();
         let now = Timestamp::from_ms(1);
         let upload = async |node_index: usize, offset, keys: &[u64], is_last| {

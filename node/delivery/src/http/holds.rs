@@ -14,7 +14,7 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::hold::{Hold, HoldScope};
+use playbook::base::hold::{Hold, HoldCause, HoldScope};
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ pub async fn hold(
             format!("there is no campaign run {}; `rapport campaign list` shows them", new_hold.subject);
         return Err(Problem::invalid("unknown_run", detail));
     }
-    let is_journey = new_hold.scope == HoldScope::Journey && !new_hold.stops_experiment;
+    let is_journey = new_hold.scope == HoldScope::Journey && new_hold.cause() != HoldCause::Experiment;
     let may_have_customers = is_journey && was_entered(&*core.store, &new_hold.subject).await?;
     if new_hold.scope != HoldScope::All && !may_have_customers {
         check_subject(&new_hold, &core.node.require_playbook()?.playbook)?;
@@ -108,7 +108,7 @@ pub fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
             playbook.calendar.iter().map(|entry| &entry.id).chain(offer_campaigns).collect()
         }
         HoldScope::Offer | HoldScope::Stop => offers().map(|offer| &offer.id).collect(),
-        HoldScope::Journey if hold.stops_experiment => {
+        HoldScope::Journey if hold.cause() == HoldCause::Experiment => {
             playbook.experiments.iter().map(|experiment| &experiment.id).collect()
         }
         HoldScope::Journey => playbook.journeys.iter().map(|journey| &journey.id).collect(),
@@ -119,7 +119,9 @@ pub fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
     let suggestion = suggestion_suffix(&hold.subject, subjects.iter().map(|name| &***name));
     let detail = format!("the playbook has no {} {}{suggestion}", hold.scope_name(), hold.subject);
     Err(match hold.scope {
-        HoldScope::Journey if hold.stops_experiment => Problem::invalid("unknown_experiment", detail),
+        HoldScope::Journey if hold.cause() == HoldCause::Experiment => {
+            Problem::invalid("unknown_experiment", detail)
+        }
         HoldScope::Journey => Problem::invalid("unknown_journey", detail),
         HoldScope::Campaign => Problem::invalid("unknown_campaign", detail),
         HoldScope::Offer | HoldScope::Stop => Problem::invalid("unknown_offer", detail),

@@ -9,7 +9,7 @@ use node_tables::cell_values::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::Name;
-use playbook::base::hold::{Hold, HoldScope};
+use playbook::base::hold::{Hold, HoldCause, HoldScope};
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,17 +23,9 @@ const HOLD_PROPAGATION_DELAY: Duration = HOLDS_POLL_INTERVAL.saturating_add(Dura
 
 /// Holds messages that need consent until an import ends, and waits for those in flight. Idempotent per content.
 pub async fn hold_marketing(core: &Core, content: &str, reason: &str) -> Result<String, Problem> {
-    let hold = Hold {
-        scope: HoldScope::All,
-        subject: format!("import-{content:.12}").into(),
-        reason: reason.into(),
-        by: "import of consents".into(),
-        at: (core.clock)(),
-        marketing_only: true,
-        stops_experiment: false,
-        is_recovery: false,
-        stops_orders: false,
-    };
+    let subject = format!("import-{content:.12}");
+    let hold = Hold::new(HoldScope::All, &subject, "import of consents", reason, (core.clock)())
+        .with_cause(HoldCause::ConsentImport);
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     if core.node.ownership().is_standalone() {
         let mut waited = Duration::ZERO;

@@ -14,7 +14,7 @@ use crate::rendering::localiser::Localiser;
 use crate::state::Revision;
 use playbook::Name;
 use playbook::base::decision_request::{Direction, OfferFilter};
-use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
+use playbook::base::hold::{Hold, HoldAttributes, HoldCause, HoldScope, Holds};
 use playbook::contact_rules::CountedContacts;
 use playbook::lawful::is_service;
 use playbook::layers::Layer;
@@ -176,8 +176,7 @@ impl<'a> DecisionContext<'a> {
             self.inputs.playbook.offer(&stop.subject).is_some_and(|offer| self.passes_validity(offer).is_ok())
         };
         // The log's fields are positional, so a flag can't be written without those before it.
-        let stops =
-            self.stops.iter().filter(is_valid).map(|stop| Hold { stops_orders: false, ..stop.clone() });
+        let stops = self.stops.iter().filter(is_valid).map(|stop| stop.clone().with_orders(false));
 
         let mut holds = self.pauses_to_log();
         holds.extend(stops);
@@ -202,7 +201,10 @@ impl<'a> DecisionContext<'a> {
                 HoldScope::Campaign | HoldScope::Journey => {
                     self.inputs.playbook.offers.iter().any(is_stopped)
                 }
-                HoldScope::All => hold.marketing_only && self.inputs.playbook.offers.iter().any(is_stopped),
+                HoldScope::All => {
+                    hold.cause() == HoldCause::ConsentImport
+                        && self.inputs.playbook.offers.iter().any(is_stopped)
+                }
                 HoldScope::Channel | HoldScope::Run | HoldScope::Stop => false,
             }
         };

@@ -176,6 +176,7 @@ impl PendingDispatch {
             run: self.run.clone(),
             needs_consent: self.purpose.as_deref().is_some_and(needs_consent),
             customer: Vec::new(),
+            entered_by: self.origin.as_ref().and_then(Origin::entered_by).cloned(),
         };
         let deadline = self.run.as_ref().and_then(|run| holds.deadline(run));
         match holds.find_blocking(&hold_attributes) {

@@ -13,7 +13,7 @@ use node_runtime::store::kv::Document;
 use node_web::Core;
 use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
-use playbook::base::hold::Holds;
+use playbook::base::hold::{HoldCause, Holds};
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -55,7 +55,9 @@ pub(super) fn start_job(core: &Arc<Core>) {
     core.on_every_node(
         Job::periodic("held_customers", HOLDS_POLL_INTERVAL / 4).watching(KEY),
         async |core, job| {
-            if core.node.holds().iter().any(|hold| hold.marketing_only) && job.record_may_have_changed() {
+            if core.node.holds().iter().any(|hold| hold.cause() == HoldCause::ConsentImport)
+                && job.record_may_have_changed()
+            {
                 let registry = core.state::<HoldRegistry>();
                 // The notification of an upload may arrive before that of its hold.
                 registry.refresh(&core.node).await?;
