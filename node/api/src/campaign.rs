@@ -152,6 +152,9 @@ pub struct CampaignQuery {
     /// Replace all settings of an existing run that has not started, including its audience and offers. Omitted fields get their defaults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
+    /// Start it despite the faults that the launch check finds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// A campaign's audience and decision request, validated as far as possible without a playbook.

@@ -178,6 +178,10 @@ pub const OPERATION: Remedies = &[
          For a campaign, submit a draft and have somebody else run `rapport campaign approve ID`.",
     ),
     (
+        "launch_blocked",
+        "Correct what `detail` names. To start the campaign as it is, add `--force`, or `force=true` over HTTP.",
+    ),
+    (
         "loses_protection",
         "Keep the ids that `detail` names. If the loss is intended, repeat the request with `accept_breaks`.",
     ),

@@ -89,15 +89,15 @@ pub async fn check(
 
     let run = to_run(&body, &active, (core.clock)())?;
     run.settings.check()?;
-    let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
-    let dry_run = DryRun::from_request(&core, targeting, active)?;
-    let next_round = run.sending_times(dry_run.now, &dry_run.active.playbook.tenant.zone).next();
-    let next_round = next_round.map(|at| run.quiet_wait(at, &dry_run.active.playbook).unwrap_or(at));
-    let dry_run = Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run });
+    let dry_run = first_round(&core, &run, body.targeting()?, active)?;
     let roundings = dry_run.roundings(&request, &mask, None)?;
-    let Tally { mut check, pseudonyms, misaddressed, unprofiled, without_value } =
-        Box::pin(sample(&core, &dry_run, roundings, SampleQuery { search_seconds: query.search_seconds }))
-            .await?;
+    let Tally { mut check, pseudonyms, misaddressed, unprofiled, without_value } = Box::pin(sample(
+        &core,
+        &dry_run,
+        roundings.offers.is_rounded(),
+        SampleQuery { search_seconds: query.search_seconds },
+    ))
+    .await?;
 
     let playbook = &dry_run.active.playbook;
     let is_hidden = |number: TagNumber| playbook.tags.get(&number).is_some_and(|tag| mask.hides(tag));
@@ -139,6 +139,55 @@ pub async fn check(
     Ok(reply::json(&check))
 }
 
+/// Refuses a launch for the findings that block in [`check`].
+///
+/// # Errors
+/// 422 `launch_blocked`.
+pub(crate) async fn require_no_faults(
+    core: &Core,
+    run: &CampaignRun,
+    targeting: CampaignTargeting,
+    active: PlaybookState,
+) -> Result<(), Problem> {
+    let dry_run = first_round(core, run, targeting, active)?;
+    let playbook = &dry_run.active.playbook;
+    let mut findings = faults::in_messages(messages(&run.spec, playbook), playbook);
+    findings.extend(run_findings(run, &dry_run).await);
+    findings.retain(|finding| finding.blocks);
+    let mut faults = Vec::from_iter(findings.into_iter().map(|finding| finding.text));
+
+    // Only this fault needs a sample. Its counts are left out, because the run's rule may read private tags.
+    if playbook
+        .sending_channels(&run.spec.channel)
+        .any(|channel| faults::needs_ids_as_addresses(channel, playbook))
+    {
+        let tally = Box::pin(sample(core, &dry_run, false, SampleQuery { search_seconds: None })).await?;
+        for (channel, count) in &tally.misaddressed {
+            if faults::misaddressed(channel, *count, tally.check.recipients, playbook).blocks {
+                faults.push(format!(
+                    "channel {channel} sends to customers' ids, which are no addresses; set its `to`"
+                ));
+            }
+        }
+    }
+
+    if faults.is_empty() { Ok(()) } else { Err(Problem::invalid("launch_blocked", faults.join(". "))) }
+}
+
+/// The dry run of the run's next round, at the time at which that starts sending.
+fn first_round(
+    core: &Core,
+    run: &CampaignRun,
+    targeting: CampaignTargeting,
+    active: PlaybookState,
+) -> Result<Arc<DryRun>, Problem> {
+    let targeting = CampaignTargeting { request: run.request(&Member::default()), ..targeting };
+    let dry_run = DryRun::from_request(core, targeting, active)?;
+    let next_round = run.sending_times(dry_run.now, &dry_run.active.playbook.tenant.zone).next();
+    let next_round = next_round.map(|at| run.quiet_wait(at, &dry_run.active.playbook).unwrap_or(at));
+    Ok(Arc::new(DryRun { starts_at: next_round.filter(|at| *at > dry_run.now), ..dry_run }))
+}
+
 /// The active playbook with the edits of a playbook draft.
 async fn with_draft(core: &Core, mask: &TagMask, id: &str) -> Result<PlaybookState, Problem> {
     let draft = core.state::<Playbooks>().draft(id).await?;
@@ -150,12 +199,12 @@ async fn with_draft(core: &Core, mask: &TagMask, id: &str) -> Result<PlaybookSta
 async fn sample(
     core: &Core,
     dry_run: &Arc<DryRun>,
-    roundings: Roundings,
+    is_rounded: bool,
     query: SampleQuery,
 ) -> Result<Tally, Problem> {
     let mut tally = Tally::default();
     let mut sampler = Sampler::for_preview(core, required_by(dry_run.segment.as_ref()), query).await?;
-    sampler.is_rounded = roundings.offers.is_rounded();
+    sampler.is_rounded = is_rounded;
     while let Some(page) = sampler.next_page() {
         let (forecasts, scanned, next) = dry_run.read_page(core, page).await?;
         sampler.advance(scanned, next);

@@ -2,6 +2,7 @@
 
 use crate::approval::Clearance;
 use crate::budget::MoneyBudget;
+use crate::check::require_no_faults;
 use crate::registry::{INDEX_LEN_MAX, RunError};
 use crate::rounding::{round_response, rounding_of};
 use crate::rounds::{self, registry};
@@ -58,7 +59,7 @@ const RATE_MAX: u32 = 100_000;
 /// # Errors
 /// Request and store errors; 403 `forbidden` for a rule over a private and an identifying tag; 422 `bad_segment`,
 /// `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`, `unknown_use_case`, `unknown_audience`, `unknown_journey`
-/// for what the active playbook lacks; 409 `run_taken`, `too_many_runs`, `not_approved`, and `run_over` or `run_under_way` for an edit that could
+/// for what the active playbook lacks, and `launch_blocked` for a fault of its configuration; 409 `run_taken`, `too_many_runs`, `not_approved`, and `run_over` or `run_under_way` for an edit that could
 /// not take effect.
 pub async fn start(
     request: HttpRequest,
@@ -81,10 +82,14 @@ pub async fn start(
     let has_control_group = has_control_group(&definition.request, &active.playbook, now);
     let (spec, settings) = spec_and_settings(&body, definition, &active)?;
     let cursor = parse_cursor(&body)?;
+    let targeting = body.targeting()?;
     let mut run = CampaignRun::new(body.run, spec, settings.clone(), now);
     run.title = body.title;
     run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     run.cursor = cursor;
+    if !query.force && !query.dry_run && (query.replace || !exists(&core, &run.run).await?) {
+        Box::pin(require_no_faults(&core, &run, targeting, active.clone())).await?;
+    }
     let clearance = if query.dry_run {
         Clearance::NotNeeded
     } else {
@@ -208,6 +213,10 @@ pub async fn change(
         pause::release(&core, &name).await?;
     }
     Ok(reply::json(&to_response(&core, &active, &mask, changed).await?))
+}
+
+async fn exists(core: &Core, name: &str) -> Result<bool, RunError> {
+    Ok(core.store.value(&run_key(name)).await?.is_some())
 }
 
 /// The message parts that a run has spent, or that nodes have leased for it; 0 if there is no such run.

@@ -135,6 +135,9 @@ pub struct CampaignRunArgs {
     /// Start without confirmation, even if there is no control group or outcome to measure the effect
     #[arg(long)]
     pub yes: bool,
+    /// Start despite faults of configuration, such as a marketing e-mail without an unsubscribe link
+    #[arg(long)]
+    pub force: bool,
     /// Start the run and exit without showing its progress
     #[arg(long)]
     pub detach: bool,

@@ -57,6 +57,11 @@ pub fn is_misaddressed(id: &str, channel: &str, playbook: &Playbook) -> bool {
     }
 }
 
+/// Whether the channel works only for customers whose id is their address.
+pub fn needs_ids_as_addresses(channel: &str, playbook: &Playbook) -> bool {
+    is_protocol(channel, playbook) && playbook.address_source(channel).is_none()
+}
+
 fn is_protocol(channel: &str, playbook: &Playbook) -> bool {
     let destination = playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref());
     matches!(destination, Some(Destination::Smpp(_) | Destination::Smtp(_)))

@@ -173,7 +173,7 @@ pub(super) async fn launch(wizard: &Wizard<'_>) -> Result<HttpResponse, ApiError
         context.api.send(Method::POST, &publish, &()).await?;
     }
     let replace = plan.is_change && !wizard.has_started();
-    let query = CampaignQuery { dry_run: false, create_only: !plan.is_change, replace };
+    let query = CampaignQuery { create_only: !plan.is_change, replace, ..CampaignQuery::default() };
     context.api.send(Method::POST, &with_query("/v1/campaigns", &query), &plan.body).await?;
     let notice = match drafts::delete(context, &wizard.id).await {
         Err(_) => "The campaign is launched, but its draft could not be removed. Discard it in the list.",

@@ -57,6 +57,29 @@ fn the_check_counts_what_the_run_then_sends_and_shows_addresses_only_to_those_wh
 }
 
 #[test]
+fn the_node_refuses_a_launch_with_a_fault_unless_it_is_forced() {
+    let without_link = [
+        ("  sms: {kind", "  email: {kind: file, path: mail.ndjson}\n  sms: {kind"),
+        ("sms: {text: Hi}", "email: {subject: Hi, html: Hi}"),
+    ];
+    let expired = [("{id: sale,", "{id: sale, valid: {to: 2031-01-01},")];
+    for (changes, channel, fault) in
+        [(&without_link[..], "email", "no unsubscribe link"), (&expired, "sms", "sale")]
+    {
+        let tenant = with_customers(DAY, 1);
+        tenant.publish_with(changes);
+        let problem = tenant.client().json("POST", "/v1/campaigns", &campaign(channel)).json();
+        assert_eq!(problem["code"], "launch_blocked", "{problem}");
+        assert!(problem["detail"].as_str().unwrap().contains(fault), "{problem}");
+        assert_eq!(tenant.show("spring")["code"], "unknown_run");
+
+        tenant.post("/v1/campaigns?force=true", &campaign(channel));
+        tenant.post("/v1/campaigns", &campaign(channel));
+        tenant.stop();
+    }
+}
+
+#[test]
 fn the_check_counts_the_customers_whom_only_a_missing_value_excludes() {
     let team = Team::with_links("");
     team.add_customer("no-name", &json!({"phone": "+491705550110"}), &["marketing", "profiling"]);

@@ -125,7 +125,9 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             check_warnings(&client, args)?;
         }
         let body = args.campaign_body();
-        let started = match client.post::<CampaignAnswer>("/v1/campaigns", &body) {
+        let path =
+            with_query("/v1/campaigns", &CampaignQuery { force: args.force, ..CampaignQuery::default() });
+        let started = match client.post::<CampaignAnswer>(&path, &body) {
             Err(CallError::Refused(problem)) if problem.code == "not_approved" => {
                 return Err(approval::submit(&client, &body)?);
             }
@@ -211,14 +213,11 @@ fn follow(
          stops the run",
         args.run
     ));
-    if run.state == "paused" {
-        print_status(&format!("{0} is paused: `rapport campaign resume {0}` resumes it", args.run));
-    }
     let rejects_path =
         args.rejects.clone().unwrap_or_else(|| format!("{}.campaign.rejects.ndjson", args.run).into());
     let rejects = RejectedCustomers::new(rejects_path);
     let bar = segment_scan::spinner(&args.run);
-    let mut last_stall_reason = None;
+    let mut last_wait = None;
     loop {
         let previous = progress.clone();
         progress.counts = RunCounts::new(&run.counts);
@@ -231,14 +230,10 @@ fn follow(
         if *progress != previous {
             segment_scan::write_progress(file, progress)?;
         }
-        let refusals = run.warnings.iter().find(|warning| warning.code == "messages_refused");
-        let stall_reason =
-            refusals.map(|warning| &warning.text).or(run.trouble.as_ref().map(|stall| &stall.why)).cloned();
-        if stall_reason != last_stall_reason {
-            last_stall_reason = stall_reason;
-            if let Some(reason) = &last_stall_reason {
-                bar.suspend(|| print_status(&format!("it is stalled: {reason}")));
-            }
+        let wait = describe_wait(&run);
+        if wait != last_wait {
+            last_wait = wait;
+            last_wait.iter().for_each(|wait| bar.suspend(|| print_status(wait)));
         }
         bar.set_message(headline(&run));
         bar.tick();
@@ -249,6 +244,25 @@ fn follow(
         }
         sleep(POLL_INTERVAL);
         run = client.get::<CampaignAnswer>(&run_path(&args.run))?.into_inner();
+    }
+}
+
+/// What the run waits for. It is printed as a line, because a script sees no progress bar.
+fn describe_wait(run: &CampaignAnswer) -> Option<String> {
+    let blocker =
+        run.warnings.iter().find(|warning| matches!(&*warning.code, "messages_refused" | "cannot_send"));
+    let fault = blocker.map(|warning| &warning.text).or(run.trouble.as_ref().map(|failure| &failure.why));
+    match (fault, &run.held_by, &run.waits_for) {
+        (Some(fault), ..) => Some(format!("it is stalled: {fault}")),
+        _ if run.state == "paused" => {
+            Some(format!("{0} is paused: `rapport campaign resume {0}` resumes it", run.run))
+        }
+        (_, Some(hold), _) => Some(format!("it waits for the release of {hold}")),
+        (.., Some(wait)) if wait.reason == "gateway_down" => {
+            Some("it waits for its gateway, which is down".to_owned())
+        }
+        (.., Some(wait)) => Some(format!("it waits for {} {}", wait.describe(), wait.until.show())),
+        _ => None,
     }
 }
 
