@@ -90,6 +90,11 @@ impl Contents {
         }
     }
 
+    /// All contents, each with its channel or placement.
+    pub fn values(&self) -> Vec<(&str, Value)> {
+        self.entries().map(|(key, content)| (key, content.value())).collect()
+    }
+
     /// The large contents, each with its key.
     pub fn large(&self) -> impl Iterator<Item = (u64, Value)> {
         self.entries().filter_map(|(_, content)| Some((content.large_key()?, content.value())))

@@ -179,6 +179,14 @@ impl Offer {
         self.price.filter(|_| self.is_table_row()).map_or(presented, |current| current.min(presented))
     }
 
+    /// A hash of its price and all its texts. It is stored with a stop, so it must be the same in every release.
+    pub fn terms_digest(&self) -> u64 {
+        let variants = self.extras.iter().flat_map(|extras| &extras.variants);
+        let variants = Vec::from_iter(variants.map(|variant| (&variant.title, variant.content.values())));
+        let terms = (self.price, &self.title, self.content.values(), variants);
+        xxhash_rust::xxh3::xxh3_64(&crate::base::msgpack::to_vec_named(&terms))
+    }
+
     /// Whether accepting it is a purchase.
     pub fn is_product(&self) -> bool {
         matches!(self.kind, OfferKind::Offer | OfferKind::Retention) || self.lasts_ms() > 0

@@ -96,6 +96,28 @@ fn nobody_buys_at_the_old_price_during_or_after_a_stop() {
 }
 
 #[test]
+fn what_was_shown_with_another_text_or_price_stays_refused_also_without_orders_and_after_a_second_stop() {
+    let without_orders = &PLAYBOOK[..PLAYBOOK.find("  - {id: bonus").unwrap()].replace(", order: book", "");
+    for (before, correction) in [(PLAYBOOK, "price: 3, title: Three euros,"), (without_orders, "price: 30,")]
+    {
+        let setup = start(1);
+        setup.publish(before);
+        let [ann, bob] = ["ann", "bob"].map(|customer| decide(&setup, customer));
+        stop(&setup, "pass");
+        setup.publish(&before.replace("price: 3,", correction));
+        resume(&setup, "pass");
+        assert_eq!(accept(&setup, "ann", &ann)["code"], "offer_stopped", "{correction}");
+
+        let again = decide(&setup, "ann");
+        stop(&setup, "pass");
+        resume(&setup, "pass");
+        assert_eq!(accept(&setup, "bob", &bob)["code"], "offer_stopped", "{correction}");
+        assert_eq!(accept(&setup, "ann", &again)["applied"], true, "{correction}");
+        setup.cluster.stop().unwrap();
+    }
+}
+
+#[test]
 fn a_stop_by_mistake_loses_neither_a_presentation_nor_a_reward() {
     let setup = start(1);
     let shown = decide(&setup, "ann");

@@ -8,7 +8,7 @@ use crate::offers::second_sale::{ALREADY_ORDERED, ALREADY_OWNED};
 use crate::policy::holds::OFFER_STOPPED;
 use crate::policy::windows::calendar_window;
 use crate::state::{Customer, JourneyRef, Order, OrderBound, OrderState, Sale};
-use playbook::base::decision_request::DecisionRequest;
+use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::CapWindow;
@@ -17,11 +17,11 @@ use playbook::layers::Layer;
 use playbook::offer::Offer;
 use playbook::orders::OrderLimit;
 use playbook::{Journey, Name, Timestamp};
+use std::collections::BTreeSet;
 
 const OFFER_ENDED: InternedStr = "offer_ended";
 const STEP_LEFT: InternedStr = "step_left";
 const NOT_ELIGIBLE: InternedStr = "not_eligible";
-const EXCLUDED: InternedStr = "excluded";
 pub(crate) const PLAN_NOT_ISSUED: InternedStr = "plan_not_issued";
 
 /// The code with which an order in doubt blocks another one, or ends its journey.
@@ -49,10 +49,14 @@ pub(crate) struct OrderPath {
 pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
     Some(match code {
         OFFER_ENDED => "the offer has ended",
-        OFFER_STOPPED => "the offer is stopped, or was stopped and has another price now",
+        OFFER_STOPPED => "the offer is stopped, or was stopped and has another price or text now",
         STEP_LEFT => "the journey has left the step that made the offer",
         NOT_ELIGIBLE => "the customer is no longer eligible for the offer",
-        EXCLUDED => "the customer owns or has ordered something that the offer excludes",
+        "excluded" => "the customer owns or has ordered something that the offer excludes",
+        "requires" | "follows" => "the customer no longer has what the offer builds on",
+        "component_owned" => "the customer owns a part of the bundle",
+        "in_owned_bundle" => "the customer owns a bundle that includes the product",
+        "no_upgrade" => "the customer owns or has ordered a plan of which this is no upgrade",
         ALREADY_OWNED => "the customer already owns the product",
         ALREADY_ORDERED => "the customer has already ordered the product",
         ORDER_IN_DOUBT => ORDER_IN_DOUBT_DETAIL,
@@ -167,10 +171,14 @@ impl Customer {
         {
             return Some(NOT_ELIGIBLE);
         }
-        let mut excluded = offer.extras.as_ref()?.relations.excludes.iter();
-        excluded
-            .any(|other| self.owns(other, turn.now) || self.has_ordered(other, path.presented_at))
-            .then_some(EXCLUDED)
+        let any_request = DecisionRequest::new(Name::default(), Direction::Inbound);
+        self.find_conflict(offer, path.presented_at, request.unwrap_or(&any_request), turn)
+    }
+
+    /// The offers of the customer's orders and sales.
+    pub(super) fn offers_with_orders(&self) -> BTreeSet<&Name> {
+        let ordered = self.orders().all().iter().filter_map(|order| order.offer.as_ref());
+        ordered.chain(self.billing.ledger.sales.iter().map(|sale| &sale.terms.offer)).collect()
     }
 
     /// Whether an order of the offer may yet be fulfilled, or was done since this time.

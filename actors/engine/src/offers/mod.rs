@@ -5,6 +5,7 @@
 
 pub(crate) mod acceptance;
 mod second_sale;
+pub(crate) mod sellable;
 pub(crate) mod refused_purchases;
 pub(crate) mod presentation;
 pub(crate) mod presented_price;

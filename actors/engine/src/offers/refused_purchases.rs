@@ -1,6 +1,6 @@
 //! Finds the offers whose acceptance would be refused now, as an input of the customer's next decision.
 //!
-//! The search starts from the customer's state, so its cost does not depend on the catalogue. Dates, eligibility and stock are stages of the
+//! The search starts from the customer's state, so its cost depends on the catalogue only while a plan is being ordered. Dates, eligibility and stock are stages of the
 //! decision itself. An order's budget is left out, because only the acceptance determines the order's cost.
 
 use crate::decision::stages::purchasable::{PurchaseScope, refusal_marker};
@@ -68,13 +68,23 @@ impl Customer {
         let doubtful = self.orders().all().iter().filter(|order| order.is_in_doubt());
         offers.extend(doubtful.filter_map(|order| order.offer.as_ref()));
 
-        let ordered = self.orders().all().iter().filter_map(|order| order.offer.as_ref());
-        let sold = self.billing.ledger.sales.iter().map(|sale| &sale.terms.offer);
-        for id in BTreeSet::from_iter(ordered.chain(sold)) {
+        for id in self.offers_with_orders() {
             if self.has_ordered(id, turn.now) {
                 let extras = playbook.offer(id).and_then(|offer| offer.extras.as_ref());
                 let rivals = extras.iter().flat_map(|extras| &extras.relations.conflicting_offers);
                 offers.extend(rivals.map(|ix| &playbook.offers[*ix].id).chain([id]));
+
+                let family = playbook
+                    .offer(id)
+                    .filter(|_| playbook.index.values.has_replacements)
+                    .map(|offer| &offer.family);
+                if let Some(family) = family {
+                    let plans = playbook
+                        .offers
+                        .iter()
+                        .filter(|offer| offer.replaces_family() && offer.family == *family);
+                    offers.extend(plans.map(|offer| &offer.id));
+                }
             } else if playbook.offer(id).is_some_and(|offer| offer.lasts_ms() == 0 && offer.excludes_owners())
             {
                 offers.insert(id);

@@ -1,4 +1,4 @@
-//! A stopped offer can't be accepted. After the release, neither can what was presented until then at another price.
+//! A stopped offer can't be accepted. After the release, neither can what was presented until then with another price or text.
 //!
 //! The second rule is the point of a stop: a wrong price is still on customers' screens and in their messages.
 
@@ -8,18 +8,24 @@ use crate::policy::holds::OFFER_STOPPED;
 use crate::state::{Customer, PresentedOffer};
 use learning::active::PlaybookState;
 use playbook::Timestamp;
+use playbook::base::hold::StoppedTerms;
 use playbook::base::word::InternedStr;
 
 /// `price` is `None` if it was not stored, which it is for every offer that can place an order.
 fn is_void(offer: &str, presented_at: Timestamp, price: Option<Option<f64>>, active: &PlaybookState) -> bool {
     let was_stopped_since = active.holds.stop_released_at(offer).is_some_and(|at| presented_at <= at);
     // The price of a plan is computed for each customer, so it can't be compared.
-    let has_other_price = || {
+    let has_other_terms = || {
         active.playbook.offer(offer).is_none_or(|offer| {
-            offer.price_plan().is_some() || price.is_some_and(|price| price != offer.price)
+            let has_changed = |terms: StoppedTerms| {
+                terms.void_until.is_some_and(|at| presented_at <= at) || terms.digest != offer.terms_digest()
+            };
+            offer.price_plan().is_some()
+                || price.is_some_and(|price| price != offer.price)
+                || active.holds.stopped_terms(&offer.id).is_some_and(has_changed)
         })
     };
-    active.holds.stop_of(offer).is_some() || was_stopped_since && has_other_price()
+    active.holds.stop_of(offer).is_some() || was_stopped_since && has_other_terms()
 }
 
 fn is_void_presentation(presented: &PresentedOffer, active: &PlaybookState) -> bool {

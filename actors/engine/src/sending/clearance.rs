@@ -18,6 +18,7 @@ impl Customer {
                 let hold_objection =
                     find_blocking_hold(contact, self, playbook, &turn.active.holds).map(objection);
                 let mut objections = send_objections(contact, self, playbook, turn.now);
+                objections.extend(self.sale_objection(contact, turn));
                 objections.extend(self.address_objection(contact, turn));
                 Ok(hold_objection.into_iter().chain(objections).collect())
             }

@@ -63,6 +63,7 @@ impl Customer {
     /// `None` if the contact policy and the blocklists allow the message now.
     fn judge_by_policy(&self, contact: &Contact, turn: Turn<'_>) -> Option<Verdict<'static>> {
         let mut objections = send_objections(contact, self, &turn.active.playbook, turn.now);
+        objections.extend(self.sale_objection(contact, turn));
         if let Some(objection) = self.address_objection(contact, turn) {
             match retry_after_ms(objection.code) {
                 None => objections.push(objection),

@@ -221,6 +221,27 @@ pub type RunDeadlines = BTreeMap<Name, RunDeadline>;
 /// When each offer's last stop was released.
 pub type ReleasedStops = BTreeMap<Name, Timestamp>;
 
+/// What an offer said when it was last stopped. Since `ClusterVersion::V7`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoppedTerms {
+    /// See `Offer::terms_digest`.
+    pub digest: u64,
+    /// The release of an earlier stop that has changed the terms.
+    pub void_until: Option<Timestamp>,
+}
+
+impl StoppedTerms {
+    /// `earlier` are the terms at the offer's previous stop, which ended at `released_at`.
+    pub fn new(digest: u64, earlier: Option<&StoppedTerms>, released_at: Option<Timestamp>) -> Self {
+        let void_until = earlier
+            .and_then(|earlier| if earlier.digest == digest { earlier.void_until } else { released_at });
+        StoppedTerms { digest, void_until }
+    }
+}
+
+/// By offer.
+pub type TermsAtStops = BTreeMap<Name, StoppedTerms>;
+
 /// All active holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -236,12 +257,14 @@ pub struct Holds {
     /// Distributed like the deadlines.
     #[serde(skip)]
     released_stops: Option<Arc<ReleasedStops>>,
+    #[serde(skip)]
+    stopped_terms: Option<Arc<TermsAtStops>>,
 }
 
 impl Holds {
     #[inline]
     pub fn new(holds: Vec<Hold>) -> Self {
-        Holds { all: holds, customer_filters: BTreeMap::new(), deadlines: None, released_stops: None }
+        Holds { all: holds, ..Holds::default() }
     }
 
     #[must_use]
@@ -250,8 +273,9 @@ impl Holds {
     }
 
     #[must_use]
-    pub fn with_released_stops(self, stops: ReleasedStops) -> Self {
-        Holds { released_stops: (!stops.is_empty()).then(|| Arc::new(stops)), ..self }
+    pub fn with_released_stops(self, stops: ReleasedStops, terms: TermsAtStops) -> Self {
+        let stopped_terms = (!terms.is_empty()).then(|| Arc::new(terms));
+        Holds { released_stops: (!stops.is_empty()).then(|| Arc::new(stops)), stopped_terms, ..self }
     }
 
     #[inline]
@@ -266,6 +290,11 @@ impl Holds {
     /// When the offer's last stop was released.
     pub fn stop_released_at(&self, offer: &str) -> Option<Timestamp> {
         self.released_stops.as_ref()?.get(offer).copied()
+    }
+
+    /// `None` if an earlier release has set the stop.
+    pub fn stopped_terms(&self, offer: &str) -> Option<StoppedTerms> {
+        self.stopped_terms.as_ref()?.get(offer).copied()
     }
 
     /// Whether any offer is stopped, or was.
@@ -296,6 +325,7 @@ impl Holds {
         Holds {
             deadlines: self.deadlines.clone(),
             released_stops: self.released_stops.clone(),
+            stopped_terms: self.stopped_terms.clone(),
             ..Holds::new(all)
         }
     }

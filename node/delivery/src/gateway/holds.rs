@@ -14,8 +14,10 @@ use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
 use playbook::base::hold::{
     HOLDS_MAX, Hold, HoldAttributes, HoldCause, HoldScope, Holds, ReleasedStops, RunDeadline, RunDeadlines,
+    StoppedTerms, TermsAtStops,
 };
 use playbook::base::timestamp::DAY_MS;
+use playbook::offer::Offer;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -89,6 +91,9 @@ struct StoredHolds {
     /// Since `ClusterVersion::V6`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     released_stops: ReleasedStops,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    stopped_terms: TermsAtStops,
 }
 
 /// Format version 1 is hex-encoded MessagePack, which the store's migration writes for the holds of earlier releases.
@@ -207,6 +212,26 @@ impl HoldRegistry {
         self.document().update(edit).await
     }
 
+    /// Call this before stopping an offer, so that its correction can be told from what customers have seen.
+    pub async fn note_terms(&self, offer: &Offer) -> Result<(), StoreError> {
+        let digest = offer.terms_digest();
+        let edit = |stored: &mut StoredHolds| {
+            let StoredHolds { holds, released_stops, stopped_terms, .. } = stored;
+            if holds.stop_of(&offer.id).is_some() {
+                return;
+            }
+
+            let terms = StoppedTerms::new(
+                digest,
+                stopped_terms.get(&offer.id),
+                released_stops.get(&offer.id).copied(),
+            );
+            stopped_terms.insert(offer.id.clone(), terms);
+            stored.version += 1;
+        };
+        self.document().update(edit).await
+    }
+
     /// Call this before releasing a hold that may be a stop. In that order, no failure lets an old price be accepted.
     pub async fn note_release_of_stop(&self, id: &str, now: Timestamp) -> Result<(), StoreError> {
         let edit = |stored: &mut StoredHolds| {
@@ -217,6 +242,7 @@ impl HoldRegistry {
             let oldest = stops.iter().min_by_key(|(_, at)| **at).map(|(offer, _)| offer.clone());
             if let Some(oldest) = oldest.filter(|_| stops.len() > RELEASED_STOPS_MAX) {
                 stops.remove(&oldest);
+                stored.stopped_terms.remove(&oldest);
             }
             stored.version += 1;
         };
@@ -289,7 +315,7 @@ impl HoldRegistry {
 
     /// Applies stored holds to this node, unless it already has this version or a newer one.
     fn apply(&self, stored: StoredHolds, node: &NodeState) -> Arc<Holds> {
-        let StoredHolds { version, holds, run_deadlines, released_stops } = stored;
+        let StoredHolds { version, holds, run_deadlines, released_stops, stopped_terms } = stored;
         let mut applied = self.applied.lock();
         if version > applied.version {
             applied.version = version;
@@ -299,7 +325,7 @@ impl HoldRegistry {
                 holds
                     .with_customer_filters(applied.customer_lists.clone())
                     .with_deadlines(run_deadlines)
-                    .with_released_stops(released_stops),
+                    .with_released_stops(released_stops, stopped_terms),
             ));
         }
         node.holds()

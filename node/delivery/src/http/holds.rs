@@ -15,6 +15,7 @@ use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldCause, HoldScope};
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -53,6 +54,12 @@ pub async fn hold(
     let may_have_customers = is_journey && was_entered(&*core.store, &new_hold.subject).await?;
     if new_hold.scope != HoldScope::All && !may_have_customers {
         check_subject(&new_hold, &core.node.require_playbook()?.playbook)?;
+    }
+    if new_hold.scope == HoldScope::Stop
+        && ClusterVersion::V7.is_active()
+        && let Some(offer) = core.node.require_playbook()?.playbook.offer(&new_hold.subject)
+    {
+        core.state::<HoldRegistry>().note_terms(offer).await?;
     }
     let active_hold = core.state::<HoldRegistry>().hold(&new_hold, &core.node).await?;
     audit_change(&request, None, Some(active_hold.id()));

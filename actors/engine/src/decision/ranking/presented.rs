@@ -5,11 +5,11 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::rescore_by_effect;
-use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score, value};
+use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::ranking::propensity::PropensityModel;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::relations;
 use crate::effects::Item;
+use crate::offers::sellable;
 use crate::policy::totals::is_quota;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
@@ -82,7 +82,6 @@ fn journeys_request_others(customer: &Customer, offer: &str) -> bool {
 /// Whether the offer matches the request and the customer is still eligible for it.
 fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     let inputs = cx.inputs.with_offer(offer);
-    let extras = offer.extras.as_ref();
     let is_draft = offer.use_case().is_some_and(|use_case| use_case.stage == RolloutStage::Draft);
     let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true));
     !is_draft
@@ -90,14 +89,7 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
         && cx.passes_request_filter(offer) != Err(ExclusionReason::NotRequested)
         && passes(Layer::Eligible)
         && passes(Layer::Applicable)
-        && extras.is_none_or(|extras| relations::check(&extras.relations, &inputs).is_ok())
-        && !is_outgrown(cx, offer)
-}
-
-/// Whether the customer has since got a plan that the offer would not upgrade.
-fn is_outgrown(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
-    offer.replaces_family()
-        && matches!(value(cx, offer), Err(ExclusionReason::NotDearer(_) | ExclusionReason::NothingAdded(_)))
+        && sellable::check(offer, &[], &inputs).is_ok()
 }
 
 /// Whether the offer may be shown to a customer who has come to us. Exclusive campaigns and control groups do not hide it, and neither
