@@ -40,9 +40,23 @@ scenarios:
     expect:
       - {at: 1d, message: sms, contains: B-1001}
       - {at: 1d1h, message: sms, contains: B-1002}
-      - {at: 3d, tags: {in_arrears: true}}
+      - {at: 3d, tags: {settled_at: null}}
       - {at: 5d1h, message: sms, contains: B-1002}
-      - {tags: {in_arrears: false}}
+
+  - name: a bill that is reported as overdue a second after its payment is not reminded, whichever event arrives first
+    start: 2027-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100"}}
+      bob: {tags: {phone: "+491705550101"}}
+    timeline:
+      - {at: 0s, customer: ann, event: bill.paid, data: {bill: B-1001, still_overdue: 0}}
+      - {at: 1s, customer: ann, event: bill.overdue, data: {bill: B-1001, amount: 39.9, due_at: "2027-03-01T09:00:00+01:00"}}
+      - {at: 1s, customer: bob, event: bill.overdue, data: {bill: B-1002, amount: 15, due_at: "2027-03-01T09:00:00+01:00"}}
+      - {at: 2s, customer: bob, event: bill.paid, time: -2s, data: {bill: B-1002, still_overdue: 0}}
+    until: 14d
+    expect:
+      - {customer: ann, journey: dunning, state: not_entered}
+      - {customer: bob, journey: dunning, goal: paid}
 
   - name: a payment at night cancels the reminder that waits for the morning
     start: 2027-03-01T00:30

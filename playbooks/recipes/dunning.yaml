@@ -32,7 +32,8 @@ journeys:
         then: end
 
 pauses:
-  - {id: overdue-bill, when: t.in_arrears}
+  # By the due date, because billing may report a bill as overdue just after its payment.
+  - {id: overdue-bill, when: "has(t.overdue_at) && (!has(t.settled_at) || t.overdue_at > t.settled_at)"}
 
 quiet_hours:
   - {match: "c.offer == 'dunning'", local: ["20:00-09:00"]}

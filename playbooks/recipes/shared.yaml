@@ -25,7 +25,8 @@ tags:
   - {id: contract_ends_at, type: time, text: end of the contract}
   - {id: new_price, type: number, money: true, text: new monthly price}
   - {id: new_price_from, type: time, text: start of the new price}
-  - {id: in_arrears, type: bool, private: true, text: has an overdue bill}
+  - {id: overdue_at, type: time, private: true, text: last time a bill was due and unpaid}
+  - {id: settled_at, type: time, private: true, text: last time nothing was overdue}
   - {id: open_complaints, type: int}
   - {id: near_shop_since, type: time, text: near a shop since, basis: consent, consent: location}
 
@@ -64,10 +65,12 @@ events:
     updates: [{tag: contract_ends_at, set: data.ends_at}]
   - type: bill.overdue
     data: {bill: string, amount: number, due_at: time}
-    updates: [{tag: in_arrears, set: "true"}]
+    updates: [{tag: overdue_at, set: data.due_at, when: "!has(t.overdue_at) || data.due_at > t.overdue_at"}]
   - type: bill.paid
     data: {bill: string, still_overdue: number}
-    updates: [{tag: in_arrears, set: "data.still_overdue > 0"}]
+    updates:
+      - {tag: overdue_at, set: event.time, when: "data.still_overdue > 0"}
+      - {tag: settled_at, set: event.time, when: "data.still_overdue <= 0"}
   - {type: cancellation.requested}
   - {type: port_out.requested}
   - {type: port_out.cancelled}

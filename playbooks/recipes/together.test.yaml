@@ -243,3 +243,23 @@ scenarios:
     until: 7d
     expect:
       - {at: 3h, withheld: paused}
+
+  - name: marketing goes on for a customer whose bill is reported as overdue just after its payment
+    start: 2027-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+      bob: {tags: {phone: "+491705550101"}, consents: [marketing, profiling]}
+    timeline:
+      - {at: 0s, customer: ann, event: bill.paid, data: {bill: B-1001, still_overdue: 0}}
+      - {at: 1s, customer: ann, event: bill.overdue, data: {bill: B-1001, amount: 39.9, due_at: "2027-03-01T09:00:00+01:00"}}
+      - {at: 1s, customer: bob, event: bill.overdue, data: {bill: B-1002, amount: 15, due_at: "2027-03-01T09:00:00+01:00"}}
+      - {at: 2s, customer: bob, event: bill.paid, time: -2s, data: {bill: B-1002, still_overdue: 0}}
+      - {at: 1h, customer: ann, event: cart.updated, data: {cart: c-1, product: speaker}}
+      - {at: 1h, customer: bob, event: cart.updated, data: {cart: c-2, product: speaker}}
+      # This cart is bought just before its last change is reported.
+      - {at: 1h, customer: bob, event: purchase.completed, data: {cart: c-3, product: case, category: accessory, amount: 9}}
+      - {at: 1h1s, customer: bob, event: cart.updated, data: {cart: c-3, product: case}}
+    until: 6h
+    expect:
+      - {at: 3h, customer: ann, message: sms, journey: abandoned-cart}
+      - {at: 3h, customer: bob, message: sms, journey: abandoned-cart, contains: speaker}

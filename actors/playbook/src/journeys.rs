@@ -266,6 +266,11 @@ impl JourneyEntry {
         self.key.as_ref().is_some_and(EntryKey::reads_event)
     }
 
+    /// Whether this is `reentry: per key` with a key from the event. What such a key names, such as a bill, ends only once.
+    pub fn is_per_event_key(&self) -> bool {
+        matches!(self.reentry, Reentry::Never) && self.has_event_key()
+    }
+
     /// Whether an event is too old to trigger entry.
     pub fn is_historical(&self, happened_at: Timestamp, now: Timestamp) -> bool {
         now.since_ms(happened_at) > self.within_ms

@@ -15,7 +15,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::origin::Origin;
 use playbook::base::word::InternedStr;
 use playbook::journeys::ExitCondition;
-use playbook::{Journey, Name, Value};
+use playbook::{Journey, Name, Timestamp, Value};
 use std::sync::Arc;
 
 /// The saved field with the lasting offer that the instance has last sold.
@@ -116,12 +116,13 @@ impl JourneysMut<'_> {
             if journey.entry.has_event_key() {
                 key = instance_key(journey, &JourneyInputs::new(self, journey, Some(event), turn)).flatten();
             }
-            self.journeys_mut().record_exit(RecentExit {
-                journey: Name::clone(&journey.id),
-                key,
-                at: event.at,
-                expires_at: event.at.plus_ms(journey.entry.within_ms),
-            });
+            let is_final = key.is_some() && journey.entry.is_per_event_key();
+            let remembered_from = if is_final { turn.now } else { event.at };
+            if !journey.entry.is_historical(remembered_from, turn.now) {
+                let expires_at = remembered_from.plus_ms(journey.entry.within_ms);
+                let journey = Name::clone(&journey.id);
+                self.journeys_mut().record_exit(RecentExit { journey, key, at: event.at, expires_at });
+            }
         }
     }
 
@@ -198,6 +199,32 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
+    /// Whether an exit event has overtaken an entry at this time. Under `reentry: per key`, one with the key has, whichever is dated first:
+    /// billing may stamp a reminder a second after the payment.
+    pub(super) fn is_overtaken(
+        &self,
+        journey: &Journey,
+        key: Option<&Name>,
+        at: Timestamp,
+        now: Timestamp,
+    ) -> bool {
+        self.journeys.has_exit_after(&journey.id, key, at, now)
+            || journey.entry.is_per_event_key()
+                && key.is_some_and(|key| self.journeys.has_exit_with_key(&journey.id, key, now))
+    }
+
+    /// Whether an exit event has come for a message that has outlived its instance, because it is retried or was resent.
+    pub(crate) fn is_message_overtaken(&self, contact_id: &str, turn: Turn<'_>) -> bool {
+        let sender = self.outbox.draft(contact_id).and_then(|draft| draft.step.as_ref()?.instance.as_ref());
+        sender.is_some_and(|sender| {
+            let journey = turn.active.playbook.journeys.get(&sender.journey);
+            self.journeys.running().all(|instance| JourneyRef::from(instance) != *sender)
+                && journey.is_some_and(|journey| {
+                    self.is_overtaken(journey, sender.key.as_ref(), sender.entered_at, turn.now)
+                })
+        })
+    }
+
     /// Refuses an abandoned message of a journey that the customer has left by an exit, or may have.
     pub(crate) fn check_no_exit(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Result<(), InternedStr> {
         let Some((id, _)) = unsent.origin.as_ref().and_then(Origin::step) else { return Ok(()) };
@@ -226,7 +253,7 @@ impl Customer {
                 continue;
             }
             if *past.reason != *"end"
-                || self.journeys.has_exit_after(id, past.key.as_ref(), past.entered_at, turn.now)
+                || self.is_overtaken(journey, past.key.as_ref(), past.entered_at, turn.now)
             {
                 return Err(NotSentCode::JourneyExited.as_str());
             }
@@ -283,15 +310,14 @@ impl Customer {
     }
 }
 
-/// The journeys that this event may end, and that an earlier event can still enter.
+/// The journeys that this event may end, and that another event can still enter.
 pub(crate) fn journeys_ended_by<'a>(
     event: &CurrentEvent<'a>,
     turn: Turn<'a>,
 ) -> impl Iterator<Item = &'a Arc<Journey>> {
     let at = event.at;
-    turn.active
-        .playbook
-        .journeys
-        .on_exit_event(event.kind)
-        .filter(move |journey| !journey.is_archived && !journey.entry.is_historical(at, turn.now))
+    turn.active.playbook.journeys.on_exit_event(event.kind).filter(move |journey| {
+        !journey.is_archived
+            && (journey.entry.is_per_event_key() || !journey.entry.is_historical(at, turn.now))
+    })
 }

@@ -48,6 +48,10 @@ impl SendingMut<'_> {
             return Err(CommandError::new("unknown_message", detail));
         };
         check_resend(&unsent, None, turn)?;
+        let exited = NotSentCode::JourneyExited.as_str();
+        if self.is_message_overtaken(contact_id, turn) {
+            return Err(CommandError::new(exited, "an exit condition of its journey has been met since"));
+        }
         let Some(DeferredRequest { request, message, .. }) = self.request_again(&unsent, turn) else {
             let detail = "it was abandoned by a release that did not store message contents";
             return Err(CommandError::new("unknown_message", detail));

@@ -40,6 +40,10 @@ impl Customer {
         if let Some(ending) = find_ending(message, contact, turn) {
             return ending;
         }
+        if self.is_message_overtaken(&contact.id, turn) {
+            let detail = "an exit condition of its journey was met".to_owned();
+            return Verdict::Abandon(NotSentCode::JourneyExited, detail);
+        }
         if !is_cleared && let Some(objection) = self.judge_by_policy(contact, turn) {
             return objection;
         }

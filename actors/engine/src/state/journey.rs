@@ -448,12 +448,15 @@ impl Journeys {
 
     /// Keeps only the latest exit per journey and key.
     pub(crate) fn record_exit(&mut self, exit: RecentExit) {
-        let is_same = |existing: &RecentExit| existing.journey == exit.journey && existing.key == exit.key;
-        if self.recent_exits.iter().any(|existing| is_same(existing) && existing.at >= exit.at) {
-            return;
+        let is_same =
+            |existing: &&mut RecentExit| existing.journey == exit.journey && existing.key == exit.key;
+        match self.recent_exits.iter_mut().find(is_same) {
+            Some(existing) => {
+                existing.at = existing.at.max(exit.at);
+                existing.expires_at = existing.expires_at.max(exit.expires_at);
+            }
+            None => self.recent_exits.push(exit),
         }
-        self.recent_exits.retain(|existing| !is_same(existing));
-        self.recent_exits.push(exit);
         self.recent_exits.sort_by_key(|exit| std::cmp::Reverse(exit.expires_at));
         self.recent_exits.truncate(RECENT_EXITS_MAX);
     }
@@ -468,6 +471,11 @@ impl Journeys {
     ) -> bool {
         let mut later = self.recent_exits.iter().filter(|exit| exit.journey == *journey && exit.at > at);
         later.any(|exit| !exit.at.is_future_dated(now) && (exit.key.is_none() || exit.key.as_ref() == key))
+    }
+
+    pub(crate) fn has_exit_with_key(&self, journey: &Name, key: &Name, now: Timestamp) -> bool {
+        let mut remembered = self.recent_exits.iter().filter(|exit| now <= exit.expires_at);
+        remembered.any(|exit| exit.journey == *journey && exit.key.as_ref() == Some(key))
     }
 
     pub(crate) fn has_expired_exits(&self, now: Timestamp) -> bool {
