@@ -31,6 +31,8 @@ const WINDOW: Duration = Duration::from_millis(500);
 const QUEUE_LIMIT_BOUNDS: (u32, u32) = (16, QUEUE_CAPACITY / 2);
 /// An idle channel, whose speed is unknown, admits this many live messages.
 const LIVE_LIMIT_MIN: u32 = 128;
+/// Of a channel's attempts, one in so many may be a live message of one group from batches.
+const TRICKLE_DIVISOR: u32 = 8;
 /// The longest that a channel is expected to stay busy: a stalled gateway may recover at any time.
 const BUSY_MAX: Duration = Duration::from_secs(10);
 
@@ -47,7 +49,7 @@ pub struct Backlog {
 pub enum Urgency {
     /// The reaction to a call.
     Live,
-    /// The message of a timer or a scan, a retry, or a parked one.
+    /// The message of a timer, a scan or a batch, a retry, or a parked one.
     Backlog,
 }
 
@@ -74,6 +76,8 @@ struct ChannelBacklog {
     /// Attempts in the current window and in the previous one.
     attempts: (u32, u32),
     window_started_at: Instant,
+    /// The messages that batches have caused in the current window.
+    from_batches: BTreeMap<ProbeGroup, u32>,
     paused_until: [Instant; 2],
     breaker: Breaker,
     results: Results,
@@ -107,6 +111,17 @@ impl Backlog {
             };
             let has_room = backlog.ahead_of(lane) < limit && backlog.paused_for(lane) <= pause_max;
             has_room.then_some(Room::Free).ok_or(WaitReason::QueueFull)
+        })
+    }
+
+    /// Counts a message that a batch or an import has caused. These are a backlog, but for a trickle of each group: a stream brings
+    /// its sign-in codes in batches too.
+    pub fn urgency_in_batch(&self, channel: &Name, group: &ProbeGroup) -> Urgency {
+        self.update(channel, |backlog| {
+            let trickle = backlog.attempts_per_window().div_ceil(TRICKLE_DIVISOR);
+            let count = backlog.from_batches.entry(group.clone()).or_default();
+            *count += 1;
+            if *count <= trickle { Urgency::Live } else { Urgency::Backlog }
         })
     }
 
@@ -158,6 +173,7 @@ impl Backlog {
             waiting: [0; 2],
             attempts: (0, 0),
             window_started_at: now,
+            from_batches: BTreeMap::new(),
             paused_until: [now; 2],
             breaker: Breaker::default(),
             results: Results::default(),
@@ -167,6 +183,7 @@ impl Backlog {
         if age >= WINDOW {
             backlog.attempts = (0, if age < 2 * WINDOW { backlog.attempts.0 } else { 0 });
             backlog.window_started_at = now;
+            backlog.from_batches.clear();
         }
         change(backlog)
     }
@@ -194,7 +211,7 @@ impl ChannelBacklog {
     }
 }
 
-/// A queue has two levels, and the first overtakes the second.
+/// Room is counted on two levels, and the first overtakes the second.
 fn level(lane: Lane) -> usize {
     usize::from(lane == Lane::Marketing)
 }
@@ -261,6 +278,18 @@ mod tests {
 
         assert_eq!(queued.each_ref().map(Vec::len), [16, 112, 896]);
         assert_eq!(backlog.relay_pause(&"sms".into(), Lane::Regulatory), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_in_batches_is_a_backlog_and_a_trickle_beside_it_is_not() {
+        let backlog = Backlog::default();
+        let urgency =
+            |group: &str| backlog.urgency_in_batch(&"sms".into(), &ProbeGroup::Messages(group.into()));
+        for _ in 0..2 {
+            assert_eq!((0..150).filter(|_| urgency("bills") == Urgency::Live).count(), 1);
+            assert_eq!(urgency("sign-in"), Urgency::Live);
+            tokio::time::sleep(WINDOW).await;
+        }
     }
 
     #[test]

@@ -117,7 +117,7 @@ struct Channel(Result<bool, WaitReason>);
 
 impl ChannelState for Channel {
     fn admit(&self, _: &Name, _: Lane, group: ProbeGroup) -> Result<Admission, WaitReason> {
-        self.0.map(|is_probe| Admission { group, is_probe })
+        self.0.map(|is_probe| Admission { group, is_probe, is_backlog: false })
     }
 
     fn is_outstanding(&self, _: &str, _: u32) -> bool {

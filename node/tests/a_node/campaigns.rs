@@ -9,6 +9,7 @@ mod delivery_simulation;
 mod bulk_retry;
 mod waits;
 mod pauses;
+mod urgent;
 mod dry_runs;
 mod forecasts;
 mod dependencies;

@@ -1,6 +1,7 @@
 //! A turn's view of the channels' queues. A scan's turn that finds no room is discarded and repeated; any other parks its message.
 
 use crate::serving::backlog::{Room, Urgency};
+use crate::serving::call::{CallPriority, CustomerCall};
 use crate::serving::shared::SharedState;
 use engine::forecast::run_hours;
 use engine::inputs::ChannelState;
@@ -8,6 +9,7 @@ use engine::state::sending::parking::{Admission, Lane, ProbeGroup};
 use engine::state::sending::wait::WaitReason;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use std::cell::Cell;
 use std::fmt;
@@ -15,13 +17,14 @@ use std::fmt;
 pub(super) struct TurnChannels<'a> {
     shared: &'a SharedState,
     command: &'a Command,
+    priority: CallPriority,
     now: Timestamp,
     wait: Cell<Option<WaitReason>>,
 }
 
 impl<'a> TurnChannels<'a> {
-    pub fn new(shared: &'a SharedState, command: &'a Command, now: Timestamp) -> Self {
-        TurnChannels { shared, command, now, wait: Cell::default() }
+    pub fn new(shared: &'a SharedState, call: &'a CustomerCall, now: Timestamp) -> Self {
+        TurnChannels { shared, command: &call.command, priority: call.priority, now, wait: Cell::default() }
     }
 
     /// Why the turn is to be discarded. That includes a run's turn that was under way when long quiet hours began.
@@ -47,21 +50,34 @@ impl<'a> TurnChannels<'a> {
         }
     }
 
-    fn find_room(&self, channel: &Name, lane: Lane, group: &ProbeGroup) -> Result<Room, WaitReason> {
+    fn urgency(&self, channel: &Name, group: &ProbeGroup) -> Urgency {
+        match self.command {
+            Command::Unpark(place) if place.channel == *channel => Urgency::Backlog,
+            Command::Timer(_) => Urgency::Backlog,
+            _ if self.is_from_scan() => Urgency::Backlog,
+            _ if self.priority == CallPriority::Bulk => {
+                self.shared.backlog().urgency_in_batch(channel, group)
+            }
+            _ => Urgency::Live,
+        }
+    }
+
+    fn find_room(
+        &self,
+        channel: &Name,
+        lane: Lane,
+        group: &ProbeGroup,
+        urgency: Urgency,
+    ) -> Result<Room, WaitReason> {
         let backlog = self.shared.backlog();
         let is_from_scan = self.is_from_scan();
-        let urgency = match self.command {
-            // Its room has been kept, but its group may have been unknown.
-            Command::Unpark(place) if place.channel == *channel => {
-                return match backlog.with_breaker(channel, |breaker| breaker.probe_at(group, self.now)) {
-                    Some(probe_at) if self.now < probe_at => Err(WaitReason::GatewayDown),
-                    probe_at => Ok(probe_at.map_or(Room::Free, Room::Probe)),
-                };
-            }
-            Command::Timer(_) => Urgency::Backlog,
-            _ if is_from_scan => Urgency::Backlog,
-            _ => Urgency::Live,
-        };
+        // Its room has been kept, but its group may have been unknown.
+        if matches!(self.command, Command::Unpark(place) if place.channel == *channel) {
+            return match backlog.with_breaker(channel, |breaker| breaker.probe_at(group, self.now)) {
+                Some(probe_at) if self.now < probe_at => Err(WaitReason::GatewayDown),
+                probe_at => Ok(probe_at.map_or(Room::Free, Room::Probe)),
+            };
+        }
         let room = backlog.find_room(channel, lane, group, urgency, self.now)?;
 
         let yields_to = |parked: Lane| {
@@ -78,14 +94,16 @@ impl<'a> TurnChannels<'a> {
 
 impl ChannelState for TurnChannels<'_> {
     fn admit(&self, channel: &Name, lane: Lane, group: ProbeGroup) -> Result<Admission, WaitReason> {
-        let room = self.find_room(channel, lane, &group).inspect_err(|congestion| {
+        let urgency = self.urgency(channel, &group);
+        let room = self.find_room(channel, lane, &group, urgency).inspect_err(|congestion| {
             if self.is_from_scan()
                 && (*congestion == WaitReason::QueueFull || self.waits_for_gateway(channel))
             {
                 self.wait.set(Some(*congestion));
             }
         })?;
-        Ok(Admission { group, is_probe: room != Room::Free })
+        let is_backlog = urgency == Urgency::Backlog && ClusterVersion::V7.is_active();
+        Ok(Admission { group, is_probe: room != Room::Free, is_backlog })
     }
 
     fn is_outstanding(&self, key: &str, attempt: u32) -> bool {

@@ -284,7 +284,7 @@ impl Shard {
         let mut playbook = self.shared.playbook.current();
         playbook.send_slots = Some(Arc::clone(&self.shared.send_slots));
         let now = (self.shared.clock)();
-        let channels = TurnChannels::new(&self.shared, &call.command, now);
+        let channels = TurnChannels::new(&self.shared, call, now);
         let result = catch_unwind(AssertUnwindSafe(|| {
             let id = &call.customer;
             let entry = StoredEntry::open(id, before);

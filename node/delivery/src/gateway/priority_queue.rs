@@ -1,4 +1,4 @@
-//! A two-level FIFO queue: service messages go before marketing.
+//! A FIFO queue on three levels: urgent messages, other service messages, and marketing.
 //!
 //! It has no capacity of its own: a message is admitted before its turn is saved, and is then never dropped.
 
@@ -9,26 +9,35 @@ use tokio::sync::mpsc;
 /// The sending half of the queue.
 #[derive(Clone, Debug)]
 pub(super) struct QueueSender {
+    urgent: mpsc::UnboundedSender<QueuedMessage>,
     service: mpsc::UnboundedSender<QueuedMessage>,
     marketing: mpsc::UnboundedSender<QueuedMessage>,
 }
 
 /// The receiving half of the queue.
 pub(super) struct MessageQueue {
+    urgent: mpsc::UnboundedReceiver<QueuedMessage>,
     service: mpsc::UnboundedReceiver<QueuedMessage>,
     marketing: mpsc::UnboundedReceiver<QueuedMessage>,
 }
 
 pub(super) fn message_queue() -> (QueueSender, MessageQueue) {
+    let (to_urgent, urgent) = mpsc::unbounded_channel();
     let (to_service, service) = mpsc::unbounded_channel();
     let (to_marketing, marketing) = mpsc::unbounded_channel();
-    let sender = QueueSender { service: to_service, marketing: to_marketing };
-    (sender, MessageQueue { service, marketing })
+    let sender = QueueSender { urgent: to_urgent, service: to_service, marketing: to_marketing };
+    (sender, MessageQueue { urgent, service, marketing })
 }
 
 impl QueueSender {
     pub fn push(&self, queued: QueuedMessage) {
-        let level = if is_high_priority(&queued) { &self.service } else { &self.marketing };
+        let is_backlog = queued.message.admission.as_ref().is_some_and(|admission| admission.is_backlog);
+        let level = match queued.message.lane() {
+            _ if queued.test_send.is_some() => &self.urgent,
+            Lane::Marketing => &self.marketing,
+            _ if is_backlog => &self.service,
+            _ => &self.urgent,
+        };
         // Without a receiver the node is stopping, and the customer dispatches the message again.
         let _ = level.send(queued);
     }
@@ -39,6 +48,7 @@ impl MessageQueue {
     pub async fn next(&mut self) -> Option<QueuedMessage> {
         tokio::select! {
             biased;
+            Some(queued) = self.urgent.recv() => Some(queued),
             Some(queued) = self.service.recv() => Some(queued),
             Some(queued) = self.marketing.recv() => Some(queued),
             else => None,
@@ -46,15 +56,11 @@ impl MessageQueue {
     }
 }
 
-/// Service messages, billing instructions, orders and test messages go first, because somebody is waiting for them.
-fn is_high_priority(queued: &QueuedMessage) -> bool {
-    queued.message.lane() != Lane::Marketing || queued.test_send.is_some()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use engine::effects::outbound::OutboundMessage;
+    use engine::state::sending::parking::{Admission, ProbeGroup};
     use playbook::base::customer_id::CustomerId;
     use playbook::{Timestamp, Value};
 
@@ -93,11 +99,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_service_message_overtakes_marketing() {
+    async fn an_urgent_message_overtakes_a_backlog_and_that_marketing() {
         let (sender, mut queue) = message_queue();
         for number in 0..3 {
             sender.push(message(number, "marketing"));
         }
+        let mut bill = message(5, "service");
+        bill.message.admission =
+            Some(Admission { group: ProbeGroup::Unknown, is_probe: false, is_backlog: true });
+        sender.push(bill);
         sender.push(message(10, "service"));
         sender.push(message(11, "regulatory"));
         drop(sender);
@@ -105,6 +115,6 @@ mod tests {
         while let Some(next) = queue.next().await {
             order.push(next.message.contact_id.clone());
         }
-        assert_eq!(order, ["10", "11", "0", "1", "2"]);
+        assert_eq!(order, ["10", "11", "5", "0", "1", "2"]);
     }
 }

@@ -24,7 +24,9 @@ impl Attempts {
         turn: Turn<'_>,
     ) -> Option<Admission> {
         let group = self.probe_group(group);
-        let Some(channels) = turn.channels else { return Some(Admission { group, is_probe: false }) };
+        let Some(channels) = turn.channels else {
+            return Some(Admission { group, is_probe: false, is_backlog: false });
+        };
         channels.admit(channel, lane, group).inspect_err(|congestion| self.park(key, *congestion, turn)).ok()
     }
 

@@ -81,6 +81,9 @@ impl ProbeGroup {
 pub struct Admission {
     pub group: ProbeGroup,
     pub is_probe: bool,
+    /// Nobody waits for it, so urgent messages overtake it in the queue. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_backlog: bool,
 }
 
 impl WaitingMessage {

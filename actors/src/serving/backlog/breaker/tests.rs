@@ -53,7 +53,7 @@ impl Channel {
             expires_at: self.now,
             traceparent: None,
             retry_at: None,
-            admission: Some(Admission { group: group.clone(), is_probe }),
+            admission: Some(Admission { group: group.clone(), is_probe, is_backlog: false }),
         }
     }
 
