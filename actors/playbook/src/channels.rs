@@ -62,6 +62,8 @@ pub struct Adapter {
     pub retry_max_ms: i64,
     /// A message that is still unsent at this age is abandoned.
     pub give_up_after_ms: i64,
+    /// How long the gateway may try to deliver a message.
+    pub validity_ms: i64,
     /// How to handle an attempt whose outcome is unknown.
     pub delivery: DeliveryGuarantee,
 }

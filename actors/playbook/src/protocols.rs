@@ -12,8 +12,6 @@ pub struct Smpp {
     pub account: SmppAccount,
     /// The source address: a name, a short code or a number.
     pub sender: Name,
-    /// How long the SMSC may try to deliver a text.
-    pub validity_ms: i64,
     /// Optional parameters of every text, by tag.
     pub tlvs: Vec<(u16, Name)>,
     /// Empty for the SMSC's default service.

@@ -142,7 +142,7 @@ impl SmppChannel {
             reference,
         );
         let text = text.ok_or_else(|| SendOutcome::refused("the text has more than 255 parts"))?;
-        let valid_until = message.expires_at.min(outgoing.now.plus_ms(smpp.validity_ms));
+        let valid_until = message.expires_at;
         if !outgoing.is_test() && valid_until <= outgoing.now {
             return Err(SendOutcome::not_sent("it has expired, or quiet hours have begun"));
         }

@@ -308,6 +308,7 @@ fn twilio_gets_xml_back_and_only_its_incoming_messages_are_replies() {
     let site = Site::start("## Twilio", "sms", "https://api.twilio.com", json!({"sid": "ID"}), "");
     let body = site.send().body;
     assert!(body.contains("&To=%2B491701234567&Body=5%20GB%20%26%20%22more%22&"), "{body}");
+    assert!(body.contains("&ValidityPeriod=36000&"), "{body}");
     assert!(body.ends_with(&format!("%2Fcallbacks%3Faccess_token%3D{}", site.token)), "{body}");
 
     site.call_back("MessageSid=m0&MessageStatus=undelivered&From=4711&To=%2B491701234567");
@@ -332,6 +333,8 @@ fn infobip_posts_receipts_and_replies_in_lists_of_the_same_name() {
     assert_eq!(request.header("authorization"), "App key");
     let message = serde_json::from_str::<Json>(&request.body).unwrap()["messages"][0].take();
     assert_eq!([&message["destinations"][0]["to"], &message["content"]["text"]], [DIGITS, TEXT]);
+    let minutes = message["options"]["validityPeriod"]["amount"].as_i64().unwrap();
+    assert!((1_430..=1_440).contains(&minutes), "{minutes}");
     assert_eq!(
         message["webhooks"]["delivery"]["url"],
         format!("https://rapport.example{}", site.callback_path())

@@ -395,6 +395,8 @@ fn adapter(
     let retry_first_ms = duration_or(&raw.retry_first, RETRY_FIRST_MS.max(2 * timeout_ms));
     let retry_max_ms = duration_or(&raw.retry_most, RETRY_MAX_MS.max(retry_first_ms));
     let give_up_after_ms = duration_or(&raw.give_up_after, CONTACT_TTL_MS);
+    let validity = raw.server.get("validity").filter(|text| kind != Kind::Smpp || text.value != "none");
+    let validity_ms = duration_or(&validity.cloned(), CONTACT_TTL_MS);
 
     let at = |text: &Option<Text>| text.as_ref().map_or(raw.kind.at, |text| text.at);
     let mut report_error =
@@ -408,6 +410,10 @@ fn adapter(
     }
     if retry_max_ms < retry_first_ms {
         report_error(at(&raw.retry_most), "retry_most is shorter than retry_first", "give a longer one");
+    }
+    if !(1_000..=CONTACT_TTL_MS).contains(&validity_ms) {
+        let text = validity.map_or("", |text| &text.value);
+        report_error(at(&validity.cloned()), &format!("validity is {text}"), "give 1s to 24h");
     }
     if give_up_after_ms > CONTACT_TTL_MS {
         report_error(
@@ -464,6 +470,7 @@ fn adapter(
         retry_first_ms,
         retry_max_ms,
         give_up_after_ms,
+        validity_ms,
         delivery: delivery.unwrap_or(default_guarantee(kind)),
     }
 }

@@ -6,6 +6,7 @@ use crate::source::{Channel as Raw, Text};
 use crate::text::FilePosition;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
     Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, ReceiptMapping, ReplyMapping, ResponseRule,
     Segment, Syntax, Template,
@@ -16,7 +17,7 @@ const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 /// The valid placeholders: the fields of a webhook's message or order, plus some that only templates have.
 const PLACEHOLDERS: &str = "contact_id customer to line channel purpose offer content script attempt at expires_at \
     unsubscribe_url test order_id order journey data ordered_at secret numeric_id at_xmlrpc sms_coding \
-    ttl_seconds expires_at_unix";
+    ttl_seconds ttl_minutes expires_at_unix";
 /// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
 /// The statuses that a receipt may report.
@@ -148,6 +149,9 @@ impl Compiler<'_, '_> {
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
         self.cx.check_filters(&text.value, text.at, &self.label);
         for placeholder in placeholders(&text.value) {
+            if placeholder.name == "ttl_minutes" {
+                self.cx.require_version(text.at, "the placeholder ttl_minutes", ClusterVersion::V7);
+            }
             let valid_names = || PLACEHOLDERS.split_whitespace();
             let is_known = match placeholder.name.split_once('.') {
                 Some((root, field)) => WITH_FIELDS.contains(&root) && !field.is_empty(),

@@ -4,6 +4,7 @@ use super::context::CompileContext;
 use crate::source::{Channel as Raw, Source, Text};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::channels::{Channel, Destination};
 use playbook::protocols::{
     Alphabet, Concatenation, Mailbox, ReceiptIds, Smpp, SmppAccount, Smtp, SmtpTls, TLV_BYTES_MAX,
@@ -13,13 +14,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Keys specific to SMPP; those specific to SMTP follow.
-const SMPP_KEYS: [&str; 19] = [
+const SMPP_KEYS: [&str; 18] = [
     "system_id",
     "system_type",
     "sender",
     "binds",
     "keep_alive",
-    "validity",
     "receipt_ids",
     "alphabet",
     "failover_host",
@@ -73,8 +73,6 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
 
     let keep_alive_ms = settings.duration("keep_alive", KEEP_ALIVE_MS);
     let sends_validity = settings.get("validity").is_none_or(|text| text.value != "none");
-    let validity_ms =
-        if sends_validity { settings.duration("validity", CONTACT_TTL_MS) } else { CONTACT_TTL_MS };
 
     let failover = settings.failover(port);
     let has_separate_binds = settings.keyword("bind", &[("transceiver", false), ("separate", true)]);
@@ -117,7 +115,6 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
     Some(Destination::Smpp(Arc::new(Smpp {
         account,
         sender: sender?,
-        validity_ms,
         tlvs,
         service_type: service_type.unwrap_or_default(),
         source_type,
@@ -189,6 +186,10 @@ pub fn check(source: &Source, channels: &BTreeMap<Name, Channel>, cx: &mut Compi
         for (key, value) in raw.server.iter().map(|(key, value)| (key.as_str(), value)).chain(tlvs) {
             let is_allowed = match kind {
                 "smpp" => !SMTP_KEYS.contains(&key),
+                _ if key == "validity" => {
+                    cx.require_version(value.at, "validity outside SMPP", ClusterVersion::V7);
+                    !channel.inbound_only && !channel.orders_only
+                }
                 "smtp" => !SMPP_KEYS.contains(&key) && key != "tlvs",
                 _ => false,
             };

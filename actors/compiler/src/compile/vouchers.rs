@@ -24,6 +24,7 @@ const POOL_ADAPTER: Adapter = Adapter {
     retry_first_ms: 10_000,
     retry_max_ms: 5 * MINUTE_MS,
     give_up_after_ms: CONTACT_TTL_MS,
+    validity_ms: CONTACT_TTL_MS,
     delivery: playbook::channels::DeliveryGuarantee::AtLeastOnce,
 };
 

@@ -166,7 +166,7 @@ keys! {
         "binds" = Int, min(1), max(64) => 1;
         /// With `smpp`: the time between two `enquire_link` requests.
         "keep_alive" = Text, title("duration") => "30s";
-        /// With `smpp`: how long the SMSC may try to deliver a text. It never tries into the customer's quiet hours, except with `none`, which leaves `validity_period` empty.
+        /// How long the gateway may try to deliver a message. Its [deadline](../delivery.md#the-deadline-of-a-message) is never in the customer's quiet hours. With `smpp`, `none` leaves `validity_period` empty.
         "validity" = Text, title("duration") => "24h";
         /// With `smpp`: the base in which the text of a receipt writes the message id.
         "receipt_ids" = OneOf(&["auto", "hex", "decimal"]) => "auto";

@@ -31,7 +31,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
-use playbook::{Adapter, Destination, Name, Value};
+use playbook::{Adapter, Name, Value};
 
 /// A message sent without a decision, such as by a journey step.
 #[derive(Clone, Debug, PartialEq)]
@@ -333,19 +333,22 @@ impl SendingMut<'_> {
         hold_attributes.customer = customer_keys(self, playbook);
         hold_attributes.entered_by.take_if(|_| turn.version < ClusterVersion::V7);
 
-        // An SMSC keeps a text until the phone is switched on, which may be at night.
-        let is_store_and_forward = matches!(adapter.destination, Some(Destination::Smpp(_)));
-        let expires_at = if is_store_and_forward {
-            arrival_deadline(&contact, self, playbook, turn.now)
-        } else {
-            contact.expires_at
-        };
+        // A provider may queue a message for hours, and an SMSC keeps a text until the phone is switched on.
+        let expires_at = arrival_deadline(&contact, self, playbook, turn.now);
 
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
         message.update_attempts(|attempts| {
             attempts.start(contact_id, &admission, adapter, turn.now);
         });
 
+        let attempt = OutboundMessage::from_attempt(
+            customer,
+            contact_id,
+            &message.attempts(),
+            admission,
+            adapter,
+            turn.now,
+        );
         effects.changed = true;
         effects.dispatches.push(OutboundMessage {
             channel: contact.channel,
@@ -357,14 +360,8 @@ impl SendingMut<'_> {
             script: message.script.clone(),
             hold_attributes: Some(hold_attributes),
             expires_at,
-            ..OutboundMessage::from_attempt(
-                customer,
-                contact_id,
-                &message.attempts(),
-                admission,
-                adapter,
-                turn.now,
-            )
+            begin_by: attempt.begin_by.min(expires_at),
+            ..attempt
         });
     }
 }

@@ -487,13 +487,18 @@ impl QueueWorker {
             }
         }
         message.content = with_plain_text(content);
+        let now = (self.core.clock)();
+        if message.order.is_none() && message.instruction.is_none() {
+            message.expires_at = message.expires_at.min(now.plus_ms(route.adapter.validity_ms));
+        }
+
         let span = TraceSpan::child("send", SpanKind::Client, &mut message.traceparent);
         span.record("rapport.channel", &*self.channel);
         let outgoing = Outgoing {
             message: &message,
             unsubscribe_url,
             adapter: &route.adapter,
-            now: (self.core.clock)(),
+            now,
             queued,
             transport: &self.transport,
         };

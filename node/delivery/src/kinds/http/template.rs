@@ -35,7 +35,10 @@ impl PlaceholderValues {
         fields["test"] = (fields["test"] == true).into();
         fields["numeric_id"] = (CustomerId::hash_of(&message.contact_id) >> 1).into();
         fields["at_xmlrpc"] = format!("{}+0000", time.get(..17).unwrap_or_default()).into();
-        fields["ttl_seconds"] = (message.expires_at.since_ms(now) / 1_000).clamp(0, TTL_SECONDS_MAX).into();
+        // Some gateways take 0 for no limit.
+        let ttl_seconds = (message.expires_at.since_ms(now) / 1_000).clamp(1, TTL_SECONDS_MAX);
+        fields["ttl_seconds"] = ttl_seconds.into();
+        fields["ttl_minutes"] = (ttl_seconds / 60).max(1).into();
         fields["expires_at_unix"] = (message.expires_at.ms() / 1_000).into();
         fields["sms_coding"] = TextMessageLength::from_text(&text).non_gsm_char.map_or(0, |_| 2).into();
         PlaceholderValues { fields, ..PlaceholderValues::default() }
