@@ -135,6 +135,8 @@ pub enum IdSource {
 
 /// The status of a receipt whose message failed because its recipient has opted out.
 pub const OPTED_OUT: &str = "opted_out";
+/// The status of a receipt, and the reason of a `failed` response, that mean "not sent, try again".
+pub const RETRY: &str = "retry";
 
 /// The paths of the fields in a gateway's delivery receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]

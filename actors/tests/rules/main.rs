@@ -113,6 +113,7 @@ mod phases;
 mod learning;
 mod message_predictions;
 mod history;
+mod undelivered;
 mod upgrades;
 mod exact_ranking;
 mod replays;

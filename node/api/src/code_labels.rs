@@ -118,6 +118,7 @@ pub fn not_sent(code: &str) -> String {
     let label = match Code::from(code) {
         Code::Expired => "it waited too long",
         Code::Failed => "the gateway rejected it",
+        Code::Undelivered => "the gateway could not deliver it",
         Code::Doubtful => "unconfirmed, may have been sent",
         Code::Held => "sending is on hold",
         Code::NoAdapter => "the channel is not connected",

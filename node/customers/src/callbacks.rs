@@ -24,7 +24,7 @@ use node_web::error::Problem;
 use node_web::{Core, HeadRequest, path_parameter, request};
 use payload::{MissingList, Payload, field};
 use playbook::base::customer_id::CustomerId;
-use playbook::http_channel::{HttpChannel, OPTED_OUT, ReceiptMapping};
+use playbook::http_channel::{HttpChannel, OPTED_OUT, RETRY, ReceiptMapping};
 use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Playbook};
 use serde_json::Value as Json;
@@ -173,9 +173,17 @@ async fn apply_receipt(
     let response =
         mapping.statuses.get(&*status).and_then(|response| serde_json::from_value((*response).into()).ok());
     // The reason of a failure is often in another field than the status.
-    let is_opt_out = payload::all_fields(item, &mapping.status)
-        .any(|status| mapping.statuses.get(&*status) == Some(&OPTED_OUT));
-    let Some(response) = is_opt_out.then_some(ResponseWord::Failed).or(response) else { return Ok(()) };
+    let has_status = |word: &str| {
+        payload::all_fields(item, &mapping.status).any(|status| mapping.statuses.get(&*status) == Some(&word))
+    };
+    let is_opt_out = has_status(OPTED_OUT);
+    let reason = (!is_opt_out && has_status(RETRY)).then(|| RETRY.to_owned());
+    let response = match response {
+        _ if is_opt_out || reason.is_some() => ResponseWord::Failed,
+        _ if has_status("expired") => ResponseWord::Expired,
+        Some(response) => response,
+        None => return Ok(()),
+    };
     let mapped = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
     let customer = mapped(&mapping.customer)?.map(|id| {
         CustomerId::new(&id)
@@ -208,7 +216,7 @@ async fn apply_receipt(
     }
 
     let channel = Some(Name::clone(&callback.channel));
-    let report = ResponseReport { contact_id, address, channel, ..ResponseReport::new(response) };
+    let report = ResponseReport { contact_id, address, channel, reason, ..ResponseReport::new(response) };
     if is_opt_out {
         Box::pin(record_provider_opt_out(core, customer.clone(), &callback.channel, &report)).await?;
     }

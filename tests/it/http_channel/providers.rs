@@ -236,8 +236,25 @@ fn assert_outages_lose_nothing(heading: &str, channel: &'static str, origin: &st
 fn whatsapps_errors_of_account_and_rate_lose_no_message() {
     let error =
         |code| (400, json!({"error": {"message": format!("(#{code}) A limit"), "code": code}}).to_string());
-    let errors = [4, 80_007, 130_429, 131_042, 131_048, 131_056].map(error);
+    let errors = [4, 80_007, 130_429, 131_042, 131_048, 131_056, 131_057, 132_015].map(error);
     assert_outages_lose_nothing("## WhatsApp", "whatsapp", "https://graph.facebook.com", &errors);
+}
+
+#[test]
+fn an_unpaid_account_that_whatsapp_reports_by_receipt_loses_no_message() {
+    let site = whatsapp();
+    site.send();
+    let receipt = json!({"id": "m0", "status": "failed", "errors": [{"code": 131_042}]});
+    for _ in 0..2 {
+        site.call_back(&notification("statuses", &receipt));
+    }
+
+    let outbox = site.node.client().view("ann")["outbox"].take();
+    assert_eq!(
+        (outbox["deferred"].as_array().unwrap().len(), &outbox["unsent"]),
+        (1, &json!([])),
+        "{outbox}"
+    );
 }
 
 #[test]

@@ -8,8 +8,8 @@ use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
-    Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, ReceiptMapping, ReplyMapping, ResponseRule,
-    Segment, Syntax, Template,
+    Auth, Grant, HttpChannel, IdSource, OAuthClient, OPTED_OUT, RETRY, ReceiptMapping, ReplyMapping,
+    ResponseRule, Segment, Syntax, Template,
 };
 use playbook::placeholder::{Filter, placeholders};
 
@@ -21,7 +21,7 @@ const PLACEHOLDERS: &str = "contact_id customer to line channel purpose offer co
 /// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
 /// The statuses that a receipt may report.
-const RESPONSES: [&str; 10] = [
+const RESPONSES: [&str; 11] = [
     "sent",
     "delivered",
     "seen",
@@ -32,6 +32,7 @@ const RESPONSES: [&str; 10] = [
     "bounced",
     "complained",
     OPTED_OUT,
+    RETRY,
 ];
 /// Headers that the HTTP client sets itself.
 const RESERVED_HEADERS: [&str; 3] = ["content-length", "transfer-encoding", "connection"];
@@ -324,6 +325,9 @@ impl Compiler<'_, '_> {
             self.error(fields.at, "receipts do not identify their message", fix);
         }
         self.check_message_id("receipts", fields, keys);
+        if let Some(retry) = keys.statuses.values().find(|response| response.value == RETRY) {
+            self.cx.require_version(retry.at, "the status retry", ClusterVersion::V7);
+        }
         let choices = RESPONSES.map(|response| (response, response));
         let mapped = |(status, response): (&String, &Text)| {
             Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))

@@ -77,7 +77,7 @@ keys! {
         "each" = Text;
         /// The field with the gateway's status.
         "status" = Text, required;
-        /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced`, `complained` or `opted_out`, which is a failure and a STOP. Other statuses are acknowledged and ignored.
+        /// From the gateway's status to `sent`, `delivered`, `seen`, `clicked`, `failed`, `expired`, `cancelled`, `bounced`, `complained`, `opted_out`, which is a failure and a STOP, or [`retry`](../delivery.md#failures-by-receipt). Other statuses are acknowledged and ignored.
         "statuses" = Map(&Expression), required, title("map of responses");
         /// The field with the gateway's message id.
         "message_id" = Text;

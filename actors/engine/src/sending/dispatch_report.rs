@@ -32,7 +32,7 @@ impl SendingMut<'_> {
         let Some(message) = self.outbox.message(id) else { return false };
         let attempts = message.attempts;
         if report.result == DispatchResult::Sent {
-            self.outbox_mut().take(id);
+            self.await_receipt(id, turn);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, effects);
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
             self.outbox_mut().take(id);

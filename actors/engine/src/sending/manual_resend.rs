@@ -28,7 +28,7 @@ impl SendingMut<'_> {
         effects: &mut Effects,
     ) -> Option<Name> {
         self.outbox_mut().remove_unsent(unsent);
-        effects.emit(unsent.retraction(turn.now));
+        unsent.retract(turn.now, effects);
 
         let unsent_count = self.outbox.unsent().len();
         self.decide_again(deferred, turn, effects);

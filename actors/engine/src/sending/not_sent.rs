@@ -38,12 +38,15 @@ impl SendingMut<'_> {
 
     /// Corrects the entry of an abandoned message after a receipt. An undelivered message stays listed and can be resent.
     pub(crate) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, effects: &mut Effects) {
-        let is_outdated = |unsent: &UnsentMessage| contact.sent_at.is_some() || unsent.doubtful;
+        let is_outdated = |unsent: &UnsentMessage| match unsent.code() {
+            NotSentCode::Undelivered => contact.has_arrived(),
+            _ => contact.sent_at.is_some() || unsent.doubtful,
+        };
         if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
             return;
         }
         let Some(unsent) = self.outbox_mut().take_unsent(&contact.id) else { return };
-        effects.emit(unsent.retraction(now));
+        unsent.retract(now, effects);
         if contact.sent_at.is_none() {
             let detail = format!("it was in doubt, and then reported as {}", contact.state(now).as_str());
             let failed = UnsentMessage {
@@ -199,6 +202,13 @@ impl UnsentMessage {
             at: self.at,
             body: with_origin(body, self.origin.as_ref()),
             personal,
+        }
+    }
+
+    /// Takes back its fact, if it has one.
+    pub(crate) fn retract(&self, at: Timestamp, effects: &mut Effects) {
+        if self.code() != NotSentCode::Undelivered {
+            effects.emit(self.retraction(at));
         }
     }
 

@@ -126,6 +126,7 @@ impl SendingMut<'_> {
             Outbox::set_response_deadline(self.outbox_mut(), &contact.id, contact.ignored_at());
             self.settle_prediction(&contact, effects.count_changes.first_mut());
             self.revise_not_sent(&contact, turn.now, &mut effects);
+            self.settle_sent(&contact, response, turn);
             effects.contacts.push(contact);
         }
 

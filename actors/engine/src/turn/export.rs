@@ -21,6 +21,7 @@ use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::retirements::Retirements;
+use crate::state::sending::outbox::sent::SentMessages;
 use crate::state::sending::trace::Trace;
 use crate::state::{
     Customer, Journeys, Outbox, Plans, PresentedOffer, Refusals, TopRecommendation, UsedAddresses,
@@ -124,6 +125,9 @@ pub struct ExportState {
     /// The reports behind the holdings. Since `ClusterVersion::V4`.
     #[serde(default, skip_serializing_if = "Holdings::is_empty")]
     pub holdings: Holdings,
+    /// The messages that await a receipt. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "SentMessages::is_empty")]
+    pub sent: SentMessages,
 }
 
 /// A tag that the active playbook does not declare.
@@ -188,6 +192,7 @@ impl Customer {
             source: Name::clone(tags.source(entry)),
         });
 
+        let sent = outbox.sent.clone();
         let mut outbox = Outbox::clone(outbox);
         for message in outbox.waiting_mut() {
             if let Some(content) = expand(&message.content, playbook).map(Cow::into_owned) {
@@ -229,6 +234,7 @@ impl Customer {
             },
             first_places: (**first_places).clone(),
             holdings: (**holdings).clone(),
+            sent,
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

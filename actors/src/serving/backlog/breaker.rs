@@ -28,9 +28,13 @@ const CHEAP_PROBES_PER_DOUBLING: u32 = 4;
 const NEW_PROBES_PER_DOUBLING: u32 = 16;
 /// While probes time out, this many repeat a message for each one that puts another in doubt.
 const REPEATS_PER_NEW_PROBE: u32 = 9;
+/// For this long after a receipt has asked for a retry, a gateway's acceptance proves nothing.
+const RECEIPT_DOUBT_MS: i64 = 5 * MINUTE_MS;
 
 #[derive(Clone, Debug, Default)]
 pub struct Breaker {
+    /// The receipts that have asked for a retry since a message last arrived, and the time of the latest.
+    failed_receipts: Option<(u32, Timestamp)>,
     /// When the last attempt began that the gateway accepted or rejected.
     last_response_at: Option<Timestamp>,
     /// When a success last showed that a few failures were those of their messages.
@@ -196,6 +200,40 @@ impl Breaker {
         streak.failures = streak.failures.max(SCATTERED_FAILURES_MAX);
     }
 
+    /// Counts a receipt that asks for a retry.
+    pub fn record_failed_receipt(&mut self, group: ProbeGroup, now: Timestamp) {
+        let count = self.recent_failed_receipts(now).saturating_add(1);
+        self.failed_receipts = Some((count, now));
+        if count >= FAILURES_MAX {
+            let attempt = Attempt {
+                group,
+                started_at: now,
+                is_at_most_once: false,
+                is_slow: false,
+                is_throttled: true,
+            };
+            self.open(
+                &attempt,
+                "the gateway accepts messages, and then reports that it could not send them",
+                now,
+            );
+            self.streak.iter_mut().for_each(|streak| streak.is_costly = true);
+        }
+    }
+
+    /// A message has arrived, which ends an outage that receipts have shown.
+    pub fn record_arrival(&mut self) {
+        if self.failed_receipts.take().is_some_and(|(count, _)| count >= FAILURES_MAX) {
+            self.last_error.clear();
+            self.streak = None;
+        }
+    }
+
+    fn recent_failed_receipts(&self, now: Timestamp) -> u32 {
+        let recent = self.failed_receipts.filter(|(_, at)| now.since_ms(*at).abs() < RECEIPT_DOUBT_MS);
+        recent.map_or(0, |(count, _)| count)
+    }
+
     pub fn is_open(&self) -> bool {
         self.streak.as_ref().is_some_and(Streak::is_open)
     }
@@ -217,6 +255,9 @@ impl Breaker {
     }
 
     fn record_response(&mut self, attempt: &Attempt, now: Timestamp) {
+        if self.recent_failed_receipts(now) >= FAILURES_MAX {
+            return;
+        }
         if self.streak.is_some() && self.down_since(now).is_none() {
             self.last_isolated_at = Some(now);
         }

@@ -5,11 +5,16 @@
 
 use super::breaker::Attempt;
 use super::{Backlog, ChannelBacklog};
+use crate::serving::backlog::breaker::Breaker;
 use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::Response;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::state::policy::contact_history::Contact;
 use engine::state::sending::parking::{Lane, ProbeGroup};
 use engine::state::sending::wait::WaitReason;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::Direction;
+use playbook::base::response::ResponseKind;
 use playbook::{Adapter, Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
@@ -143,6 +148,19 @@ impl Backlog {
         let hash = CustomerId::hash_of(&report.contact_id);
         let attempt = (hash, report.attempt);
         self.record_result(attempt..=attempt, &report.result, report.return_reason(), now);
+    }
+
+    /// Shows the breaker a new receipt of a contact.
+    pub(crate) fn record_receipt(&self, receipt: &Response, contact: &Contact, now: Timestamp) {
+        if contact.direction != Direction::Outbound {
+            return;
+        }
+        if receipt.asks_for_retry() {
+            let group = ProbeGroup::of_contact(contact);
+            self.with_breaker(&contact.channel, |breaker| breaker.record_failed_receipt(group, now));
+        } else if receipt.kind == ResponseKind::Delivered {
+            self.with_breaker(&contact.channel, Breaker::record_arrival);
+        }
     }
 
     /// The result of an order also shows that its latest attempt has arrived.

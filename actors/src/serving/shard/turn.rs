@@ -152,6 +152,12 @@ impl Shard {
         let backlog = self.shared.backlog();
         match &*call.command {
             Command::Dispatched(report) => backlog.record_report(report, (self.shared.clock)()),
+            Command::Respond(receipt) => {
+                let is_its = |id: &String| Some(id) == receipt.contact_id.as_ref();
+                if let Some(contact) = outcome.effects.contacts.iter().find(|contact| is_its(&contact.id)) {
+                    backlog.record_receipt(receipt, contact, (self.shared.clock)());
+                }
+            }
             Command::ReportOrder(report) => {
                 backlog.record_order_result(&report.order_id, (self.shared.clock)());
             }

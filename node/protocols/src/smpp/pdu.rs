@@ -28,7 +28,7 @@ pub const TRY_LATER: u32 = 0x64;
 /// Tells the SMSC that a message can never be processed.
 pub const REJECTED: u32 = 0x65;
 /// Statuses that are about one text or its recipient, so that another attempt would get them too.
-pub const PERMANENT: [u32; 6] = [0x01, 0x0B, 0x50, 0x51, 0x65, 0x66];
+pub const PERMANENT: [u32; 4] = [0x01, 0x0B, 0x65, 0x66];
 /// Statuses that vendors define: for a barred number at one SMSC, and for an outage or an empty account at another.
 pub const VENDOR_SPECIFIC: std::ops::RangeFrom<u32> = 0x400..;
 

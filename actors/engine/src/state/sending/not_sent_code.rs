@@ -39,6 +39,8 @@ codes! {
     Expired = "expired",
     /// Its gateway has refused it.
     Failed = "failed",
+    /// Its gateway has accepted it, and then reported a failure. Reports count that receipt, so no fact has this code.
+    Undelivered = "undelivered",
     /// It may have been sent, and is not repeated.
     Doubtful = "doubtful",
     Held = "held",

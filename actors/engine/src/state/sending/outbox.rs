@@ -6,6 +6,7 @@
 
 pub(crate) mod drafts;
 pub(crate) mod predictions;
+pub(crate) mod sent;
 
 use crate::state::section::Section;
 use crate::state::{AttemptStatus, NotSentCode, Wait};

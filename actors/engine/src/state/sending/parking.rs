@@ -62,7 +62,7 @@ pub enum ProbeGroup {
 
 impl ProbeGroup {
     /// The group of a message that has never failed.
-    pub(crate) fn of_contact(contact: &Contact) -> Self {
+    pub fn of_contact(contact: &Contact) -> Self {
         let origin = contact.origin.as_ref();
         if let Some(round) = origin.and_then(Origin::run) {
             return ProbeGroup::Run(Name::clone(&round.run));

@@ -263,3 +263,27 @@ fn it_admits_one_of_the_probes_that_other_nodes_dispatched_together() {
     };
     assert_eq!([false, true, true].map(&mut admit), [false, true, false]);
 }
+
+#[test]
+fn failing_receipts_open_it_although_every_request_is_accepted() {
+    let now = Timestamp::from_ms(0);
+    let attempt = Attempt {
+        group: ProbeGroup::Orders,
+        started_at: now,
+        is_at_most_once: true,
+        is_slow: false,
+        is_throttled: false,
+    };
+    let mut breaker = Breaker::default();
+    for _ in 0..FAILURES_MAX {
+        assert!(!breaker.is_open());
+        breaker.record_failed_receipt(ProbeGroup::Orders, now);
+        breaker.record(&attempt, &DispatchResult::Sent, now);
+    }
+    assert!(breaker.is_open());
+
+    let mut without_receipts = breaker.clone();
+    without_receipts.record(&attempt, &DispatchResult::Sent, now.plus_ms(RECEIPT_DOUBT_MS));
+    breaker.record_arrival();
+    assert!(!breaker.is_open() && !without_receipts.is_open());
+}

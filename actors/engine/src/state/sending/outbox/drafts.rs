@@ -4,6 +4,7 @@
 
 use super::Outbox;
 use super::predictions::PendingPredictions;
+use super::sent::SentMessages;
 use crate::state::orders::order::JourneyRef;
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
@@ -45,6 +46,8 @@ pub struct OutboxWithDrafts {
     drafts: Vec<MessageDraft>,
     /// Since `ClusterVersion::V3`: stored after the drafts.
     pub predictions: PendingPredictions,
+    /// Since `ClusterVersion::V7`: stored after the predictions.
+    pub sent: SentMessages,
 }
 
 impl OutboxWithDrafts {
@@ -54,20 +57,28 @@ impl OutboxWithDrafts {
 
     /// Keeps a draft while its message is queued or can be resent.
     pub fn insert_draft(&mut self, draft: MessageDraft) {
-        self.drafts.retain(|existing| {
-            existing.contact_id != draft.contact_id && self.outbox.contains(&existing.contact_id)
-        });
-        self.drafts.push(draft);
+        let mut drafts = std::mem::take(&mut self.drafts);
+        drafts.retain(|existing| existing.contact_id != draft.contact_id && self.is_needed(existing));
+        drafts.push(draft);
+        self.drafts = drafts;
     }
 
-    /// Like [`Outbox::has_expired`], including the predictions.
+    fn is_needed(&self, draft: &MessageDraft) -> bool {
+        self.outbox.contains(&draft.contact_id)
+            || draft.step.is_some() && self.sent.contains(&draft.contact_id)
+    }
+
+    /// Like [`Outbox::has_expired`], including the predictions and the sent messages.
     pub fn has_expired(&self, now: Timestamp) -> bool {
-        self.outbox.has_expired(now) || self.predictions.next_expiry().is_some_and(|at| at <= now)
+        self.outbox.has_expired(now)
+            || self.sent.has_expired(now)
+            || self.predictions.next_expiry().is_some_and(|at| at <= now)
     }
 
     pub fn remove_expired(&mut self, now: Timestamp) {
         self.outbox.remove_expired(now);
         self.predictions.remove_expired(now);
+        self.sent.remove_expired(now);
     }
 
     /// Moves a queued message with its draft and its prediction.
@@ -109,13 +120,16 @@ impl DerefMut for OutboxWithDrafts {
 impl SectionFormat for OutboxWithDrafts {
     fn encode_section(&self, out: &mut Vec<u8>) {
         self.outbox.encode_section(out);
-        let drafts: Vec<&MessageDraft> =
-            self.drafts.iter().filter(|draft| self.outbox.contains(&draft.contact_id)).collect();
-        if !drafts.is_empty() || !self.predictions.is_empty() {
+        let drafts: Vec<&MessageDraft> = self.drafts.iter().filter(|draft| self.is_needed(draft)).collect();
+        let has_predictions = !self.predictions.is_empty() || !self.sent.is_empty();
+        if !drafts.is_empty() || has_predictions {
             msgpack::write(out, &drafts);
         }
-        if !self.predictions.is_empty() {
+        if has_predictions {
             msgpack::write(out, &self.predictions);
+        }
+        if !self.sent.is_empty() {
+            msgpack::write(out, &self.sent);
         }
     }
 
@@ -124,7 +138,8 @@ impl SectionFormat for OutboxWithDrafts {
         let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
         let drafts = read_optional(&mut input);
         let predictions = read_optional(&mut input);
-        Ok(OutboxWithDrafts { outbox, drafts, predictions })
+        let sent = read_optional(&mut input);
+        Ok(OutboxWithDrafts { outbox, drafts, predictions, sent })
     }
 }
 
