@@ -8,6 +8,7 @@ use crate::source::journeys::Journey;
 use crate::source::{self, Located, Source};
 use crate::text::{self, DiagnosticSink, FilePosition};
 use playbook::base::case_folding::is_same_name;
+use playbook::base::version::ClusterVersion;
 use playbook::replies::REPLY_EVENT;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -20,8 +21,16 @@ impl Edition {
     /// The edition of a stored playbook without the key.
     pub const FIRST: Edition = Edition(1);
     pub(crate) const SECOND: Edition = Edition(2);
-    /// The edition of all new playbooks.
+    /// The edition in the canonical form of all new playbooks.
     pub const CURRENT: Edition = Edition(3);
+
+    /// Orders over `http` are delivered at most once. The canonical form says so by its keys, so only stored files have this edition.
+    pub const FOURTH: Edition = Edition(4);
+
+    /// The edition in which files are read now.
+    pub fn of_files() -> Edition {
+        if ClusterVersion::V7.is_active() { Edition::FOURTH } else { Edition::CURRENT }
+    }
 
     pub(crate) fn from_source(source: &Source) -> Edition {
         source.edition.as_ref().map_or(Edition::FIRST, |number| Edition(number.value))
@@ -64,6 +73,12 @@ pub(crate) fn resolve_defaults(source: &mut Source) {
     if edition >= Edition::SECOND {
         resolve_prices(source);
     }
+}
+
+/// Like [`resolve_defaults`], for a source that was just read from files.
+pub(crate) fn resolve_file_defaults(source: &mut Source) {
+    Resolver::run(source, Edition::of_files(), OldDefaults::Omit);
+    resolve_prices(source);
 }
 
 /// Sets the omitted keys of a stored playbook to the defaults of its edition, so that it can be compared with new ones.
@@ -162,7 +177,7 @@ impl Resolver {
         resolver.resolve_orders(source);
         source.journeys.iter_mut().for_each(|journey| resolver.resolve_steps(journey));
         resolver.resolve_region(source);
-        resolver.resolve_question_gaps(source);
+        resolver.resolve_channels(source);
         resolver
     }
 
@@ -230,7 +245,7 @@ impl Resolver {
         }
     }
 
-    fn resolve_question_gaps(&mut self, source: &mut Source) {
+    fn resolve_channels(&mut self, source: &mut Source) {
         let order_channels = Vec::from_iter(channels_for_orders(source).into_iter().map(str::to_owned));
 
         for (name, channel) in &mut source.channels {
@@ -238,6 +253,16 @@ impl Resolver {
                 let path = ["channels", name, "question_gap"];
                 let change = Change("0s".into(), "30m".into(), Edition::CURRENT);
                 self.resolve(&mut channel.question_gap, &path, channel.kind.at, change);
+            }
+
+            // A charging system that gets an order again after a timeout may credit twice.
+            let takes_orders = order_channels.iter().any(|other| is_same_name(other, name));
+            if takes_orders
+                && is_same_name(&channel.kind.value, "http")
+                && Edition::of_files() >= Edition::FOURTH
+            {
+                let change = Change("at_least_once".into(), "at_most_once".into(), Edition::FOURTH);
+                self.resolve(&mut channel.delivery, &["channels", name, "delivery"], channel.kind.at, change);
             }
         }
     }

@@ -48,7 +48,7 @@ maps! {
         cost: Option<Located<f64>> as omitted = Number;
         /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
         sms: Option<Located<bool>> as omitted = Flag;
-        /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. It is the default for `smpp` and `smtp` only, and not available for `kafka`.
+        /// `at_most_once` never repeats an attempt that may have been sent, and lists it as unsent. It is the default for `smpp`, `smtp`, and an `http` channel that takes orders, and not available for `kafka`. `at_least_once` says that the other system removes duplicates.
         delivery: Option<Text> as omitted = OneOf(&["at_least_once", "at_most_once"]);
         /// With `webhook`, `http` and `smtp`: concurrent connections of all nodes together. Default: `in_flight` for each node.
         connections: Option<Located<i64>> as omitted = Int, min(1), max(100000);

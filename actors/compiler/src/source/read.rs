@@ -22,7 +22,7 @@ pub fn read_files(
     let mut source = read(nodes, diagnostics);
     catalogues::add_rows(&mut source, files, diagnostics);
     source.edition = Edition::CURRENT.to_key();
-    edition::resolve_defaults(&mut source);
+    edition::resolve_file_defaults(&mut source);
     source
 }
 

@@ -3,7 +3,7 @@
 //! An offer is reused if it has the same text at the same line of the same file. Its lines are blanked, and the rest is read as usual.
 
 use super::{Offer, Source};
-use crate::edition::resolve_defaults;
+use crate::edition::resolve_file_defaults;
 use crate::table::{ROWS_MAX, is_table_file};
 use crate::text::offer_list::OfferList;
 use crate::text::{FILE_BYTES_MAX, check_limits, file_indexes};
@@ -71,7 +71,7 @@ impl<'a> Reuse<'a> {
         source
             .offers
             .splice(..0, previous.offers.iter().filter(|offer| self.is_reused(offer)).map(Arc::clone));
-        resolve_defaults(&mut source);
+        resolve_file_defaults(&mut source);
         Some(source)
     }
 

@@ -17,27 +17,35 @@ use serde_json::{Value as Json, json};
 const KEY: &str = "edition";
 /// The name and the text of the added file.
 const MARK: (&str, &str) = ("rapport-edition.yaml", "edition: 3\n");
+/// The same for [`Edition::FOURTH`], which is added even beside the key. Since `ClusterVersion::V7`.
+const FOURTH_MARK: (&str, &str) = (MARK.0, "edition: 4\n");
 
 /// Prepares valid files for storing.
 pub(crate) fn mark(mut files: PlaybookFiles) -> PlaybookFiles {
-    if find_key(&files).is_none() {
-        files.push((MARK.0.to_owned(), MARK.1.to_owned()));
-    }
+    let mark = match Edition::of_files() {
+        Edition::FOURTH => Some(FOURTH_MARK),
+        _ => find_key(&files).is_none().then_some(MARK),
+    };
+    files.extend(mark.map(|(name, text)| (name.to_owned(), text.to_owned())));
     files
 }
 
 /// Takes the mark from stored files, and returns their edition.
 pub(crate) fn unmark(files: &mut PlaybookFiles) -> Edition {
-    if let Some(index) = files.iter().position(|(name, text)| (name.as_str(), text.as_str()) == MARK) {
-        files.remove(index);
-        return Edition::CURRENT;
+    for (mark, edition) in [(FOURTH_MARK, Edition::FOURTH), (MARK, Edition::CURRENT)] {
+        if let Some(index) = files.iter().position(|(name, text)| (name.as_str(), text.as_str()) == mark) {
+            files.remove(index);
+            return edition;
+        }
     }
     find_key(files).and_then(|(_, value)| value.as_i64()).map_or(Edition::FIRST, Edition)
 }
 
 /// Drops the key `edition` and writes out the old defaults, so that the files keep their meaning in the current edition.
 pub(crate) fn convert(mut files: PlaybookFiles, edition: Edition) -> Result<PlaybookFiles, Problem> {
-    if let Some((index, _)) = find_key(&files) {
+    if edition < Edition::CURRENT
+        && let Some((index, _)) = find_key(&files)
+    {
         let (name, text) = &mut files[index];
         let detail = format!("{name} can't be edited in place; remove its key `edition`, and upload it");
         *text = without_key(text).ok_or_else(|| Problem::bad_request("bad_request", detail))?;
@@ -194,5 +202,24 @@ journeys:
             assert_eq!(unmark(&mut stored), Edition::CURRENT);
             assert_eq!(stored, files(&text));
         }
+    }
+
+    #[test]
+    fn only_new_files_deliver_orders_over_http_at_most_once() {
+        let text =
+            "channels: {crm: {kind: http, url: 'http://crm/'}, hook: {kind: webhook, url: 'http://crm/'}}
+\
+                    orders: [{id: a, to: crm}, {id: b, to: hook}]
+offers: [{id: tips, value: {clv: 1}}]
+";
+        let files: PlaybookFiles = vec![("all.yaml".to_owned(), text.to_owned())];
+        let at_most_once = |files: &PlaybookFiles| {
+            let playbook = compiler::compile::compile(files, &Dictionary::default()).unwrap().playbook;
+            ["crm", "hook"].map(|channel| playbook.adapter(channel).unwrap().is_at_most_once())
+        };
+
+        assert_eq!(at_most_once(&files), [true, false]);
+        assert_eq!(unmark(&mut mark(files.clone())), Edition::FOURTH);
+        assert_eq!(at_most_once(&convert(files, Edition::CURRENT).unwrap()), [false, false]);
     }
 }

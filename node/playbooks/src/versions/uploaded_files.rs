@@ -60,7 +60,7 @@ impl Playbooks {
     /// The files of a stored playbook, in the current edition; `None`: only its canonical form is kept.
     pub async fn uploaded_files(&self, id: &str) -> Result<Option<UploadedFiles>, PlaybookError> {
         let Some((mut uploaded, edition)) = self.original_files(id).await? else { return Ok(None) };
-        if edition < Edition::CURRENT {
+        if edition < Edition::of_files() {
             uploaded.files = self.convert_once(uploaded.files, edition).await?;
         }
         Ok(Some(uploaded))
