@@ -12,6 +12,7 @@ use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
 use node_api::journey::{JourneyMoveBody, JourneyRemoval, MoveJourneyAnswer};
 use node_api::normalisation::UnderstoodWord;
 use node_api::overrides::{OverrideBody, OverrideChangeAnswer, OverrideQuery};
+use node_delivery::addresses::push_tokens::{claim_push_tokens, push_tokens};
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -186,10 +187,17 @@ pub async fn patch_customer_tags(
     customer: &CustomerId,
     patch: TagPatch,
 ) -> Result<(ReplyOrigin, PatchOutcome), Problem> {
+    let tokens = core.node.playbook().map_or_else(Vec::new, |active| push_tokens(&patch, &active.playbook));
+    let set_at = patch.as_of.unwrap_or_else(|| (core.clock)());
     let response = core.router.call(customer, Command::PatchTags(patch), Priority::Event).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Tags(outcome) => Ok((origin, outcome)),
+        Reply::Tags(outcome) => {
+            if !tokens.is_empty() && !outcome.is_older {
+                Box::pin(claim_push_tokens(core, &response.customer, &tokens, set_at)).await?;
+            }
+            Ok((origin, outcome))
+        }
         other => Err(reply::into_problem(other)),
     }
 }

@@ -5,6 +5,7 @@
 //! | key | value | |
 //! |---|---|---|
 //! | `recipient` | a customer's id | the last customer messaged at this address |
+//! | `holder` | a hash of the address and a customer's id | whose request has last set this push token |
 //! | `retired` | a time in milliseconds | when the address was last taken from a customer |
 //! | `a/LIST`, `b/LIST` | `listed` | added by a full load of the list; the version is the load's number |
 //! | `change/LIST` | `listed`, `removed` or [causes](SuppressionCause) | a single change, which counts unless a later load is active |
@@ -19,6 +20,7 @@
 
 pub(crate) mod lists;
 pub mod objections;
+pub mod push_tokens;
 mod retirement;
 mod suppression;
 
@@ -54,6 +56,8 @@ use suppression::SuppressionCauses;
 /// Precedes the hash of an address in the name of its partition.
 const PARTITION_PREFIX: &str = "address/";
 const RECIPIENT: &str = "recipient";
+/// Since `ClusterVersion::V7`.
+const HOLDER: &str = "holder";
 const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
 /// The number of addresses in one journal fact, which makes about 12 KB.
@@ -291,6 +295,11 @@ impl Addresses {
             has_bounced: causes.has(SuppressionCause::Bounced),
             stopped_at: causes.added_at(SuppressionCause::Stopped),
             erased_at: causes.added_at(SuppressionCause::Erased),
+            holder: partitions[0]
+                .1
+                .iter()
+                .find(|entry| entry.name == HOLDER)
+                .and_then(|entry| entry.value.parse().ok()),
             ..BlocklistStatus::default()
         };
         listing.lists.extend((!causes.is_empty()).then(|| SUPPRESSION.into()));

@@ -28,6 +28,7 @@ mod activations;
 mod health_check;
 mod orders;
 mod overlaps;
+mod push_tokens;
 mod stops;
 mod access;
 mod records;

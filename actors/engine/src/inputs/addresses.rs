@@ -77,4 +77,12 @@ pub struct BlocklistStatus {
     /// The same for the erasure of a customer who had opted out.
     #[serde(skip)]
     pub erased_at: Option<Timestamp>,
+    /// For a push token, the [`holder_hash`] of the customer who has it now.
+    #[serde(skip)]
+    pub holder: Option<u64>,
+}
+
+/// Tells the holder of an address without storing an id, which an erasure would have to find.
+pub fn holder_hash(address: &str, customer: &str) -> u64 {
+    xxhash_rust::xxh3::xxh3_64(format!("{address}\n{customer}").as_bytes())
 }

@@ -1,6 +1,7 @@
 //! The addresses to which a turn sends, and their blocklist status. For the lookups, see [`crate::inputs::addresses`].
 
 use crate::effects::{Effects, RecipientChange};
+use crate::inputs::addresses::holder_hash;
 use crate::inputs::addresses::{AddressLookups, ID_PREFIX};
 use crate::inputs::{AddressCheck, Turn};
 use crate::policy::clearance::Objection;
@@ -44,7 +45,10 @@ impl Customer {
         let check =
             playbook.address_source(channel).map(|_| match self.address(channel, playbook, turn.now) {
                 None => AddressCheck::Missing,
-                Some(address) => self.apply_resubscription(lookups.get(address.raw), channel),
+                Some(address) => {
+                    let check = self.apply_holder(lookups.get(address.raw.clone()), &address.raw);
+                    self.apply_resubscription(check, channel)
+                }
             });
 
         match (check, self.check_ids(channel, lookups)) {
@@ -56,6 +60,13 @@ impl Customer {
             (Some(AddressCheck::Found(status)), Some(failed)) if status.lists.is_empty() => Some(failed),
             (check, of_ids) => check.or(of_ids),
         }
+    }
+
+    /// A push token that another customer has taken is no address.
+    fn apply_holder(&self, mut check: AddressCheck, address: &str) -> AddressCheck {
+        let holder = if let AddressCheck::Found(status) = &mut check { status.holder.take() } else { None };
+        let is_own = |holder| self.ids().any(|id| holder_hash(address, id.as_str()) == holder);
+        if holder.is_none_or(is_own) { check } else { AddressCheck::Missing }
     }
 
     /// Finds the objection of an erased customer with one of these ids, whom an export has created again.
