@@ -32,6 +32,8 @@ pub struct Extras {
     pub trigger: Option<Trigger>,
     /// The partner's payment, in the tenant's currency.
     pub partner_pays: Option<f64>,
+    /// How long after a lead the same customer can be one again; `None`: never.
+    pub repeat_after_ms: Option<i64>,
     /// The cost of an acceptance, in the tenant's currency.
     pub cost: Option<f64>,
     /// The minimum audience size that its rules may target; 0: no minimum.
@@ -124,6 +126,7 @@ impl Extras {
             zone: _,
             trigger,
             partner_pays: _,
+            repeat_after_ms: _,
             cost: _,
             audience_min: _,
             variants: _,

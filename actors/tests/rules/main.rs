@@ -110,6 +110,7 @@ mod life_cycle;
 mod kernel;
 mod experiments;
 mod phases;
+mod leads;
 mod learning;
 mod message_predictions;
 mod history;

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// The offer keys that a partner can read and set. Values, costs and levers are reserved for the operator.
-pub const PARTNER_KEYS: [&str; 8] =
-    ["title", "price", "partner_pays", "valid", "rules", "channels", "content", "variants"];
+pub const PARTNER_KEYS: [&str; 9] =
+    ["title", "price", "partner_pays", "repeat_after", "valid", "rules", "channels", "content", "variants"];
 
 /// Offers that a partner would like to make.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -97,7 +97,7 @@ pub struct ProposalsAnswer {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OfferProposalBody {
-    /// The offer with the keys of a playbook file: `title`, `price`, `partner_pays`, `valid`, `rules`, `channels`, `content`, `variants`.
+    /// The offer with the keys of a playbook file: `title`, `price`, `partner_pays`, `repeat_after`, `valid`, `rules`, `channels`, `content`, `variants`.
     #[serde(deserialize_with = "crate::playbook_edit::item")]
     #[schemars(with = "serde_json::Map<String, Json>")]
     pub item: Option<Json>,

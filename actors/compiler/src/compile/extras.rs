@@ -139,6 +139,7 @@ pub fn extras(
             .and_then(|name| zone(name, label, cx)),
         trigger: raw.trigger.as_ref().and_then(|raw_trigger| trigger(raw_trigger, label, cx)),
         partner_pays: partner_pays(offer, raw, label, cx),
+        repeat_after_ms: raw.repeat_after.as_ref().and_then(|text| cx.duration(text, label)),
         cost: raw
             .cost
             .as_ref()
@@ -276,6 +277,9 @@ fn partner_pays(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<f64> {
+    if let (Some(text), None) = (&raw.repeat_after, &raw.partner_pays) {
+        cx.error(text.at, format!("{label} has repeat_after, but no partner_pays"), "remove it");
+    }
     let amount = raw.partner_pays.as_ref()?;
     if offer.owner.as_ref().is_none_or(|owner| owner.value == "own") {
         let message = format!("{label} is not a partner offer, but has partner_pays");

@@ -27,7 +27,7 @@ maps! {
         hours: Vec<OpenHours> = List(&Object(&HOURS));
         /// Limits the offer to a time after something happened.
         trigger: Option<Trigger> = Object(&TRIGGER);
-        /// What the partner pays. Shown beside the offer of a partner.
+        /// What the partner pays for a lead, which is a customer's first acceptance. The offer then steps back.
         partner_pays: Option<Located<f64>> = Number;
         /// The playbook is not applied when the rules leave fewer customers than this.
         audience_min: Option<Located<i64>> = Int => 0;
@@ -35,7 +35,7 @@ maps! {
         variants: Vec<Variant> = List(&Object(&VARIANT));
         /// The entry of `price_plans` that personalises it.
         price_plan: Option<Text> as omitted = Text;
-        /// Only customers whose journey offers it get the offer.
+        /// Only customers whose journey offers it get the offer, and from a campaign only if that names it.
         journey_only: Option<Located<bool>> as omitted = Flag => false;
         /// Its entry in `use_cases`.
         use_case: Option<Text> as omitted = Text;
@@ -63,6 +63,8 @@ maps! {
         catalogue: Option<Membership> as omitted;
         /// `family`: it [takes the place](#plans-that-replace-each-other) of the product of its family that the customer owns, and is worth only the difference.
         replaces: Option<Text> as omitted = OneOf(&["family", "nothing"]), since(ClusterVersion::V6) => "nothing";
+        /// With `partner_pays`: a customer who has accepted gets the offer again after this long, as a new lead. Default: never.
+        repeat_after: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V7);
     }
 
     ACCEPTED_BY: AcceptedBy {

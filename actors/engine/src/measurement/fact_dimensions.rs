@@ -8,6 +8,7 @@ use crate::inputs::Turn;
 use crate::measurement::attribution::acceptance_cost;
 use crate::measurement::results::{REACHED, is_holdout_report};
 use crate::profile::context::DecisionInputs;
+use crate::state::policy::suppression::Refusals;
 use crate::state::{Charge, Contact, Customer, Fact, FactFields, FactKind};
 use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
@@ -33,7 +34,7 @@ impl Customer {
                 body = self.with_arms(body, fact.at, turn);
             }
             let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
-            fact.body = with_costs(body, contact, turn.active);
+            fact.body = with_costs(body, contact, (&self.refusals, fact.at), turn.active);
         }
     }
 
@@ -99,8 +100,13 @@ fn proves_sent(body: &FactFields) -> bool {
     }
 }
 
-/// Adds costs. A message's cost is incurred on sending; an offer's cost and the partner's fee on acceptance.
-fn with_costs(body: FactFields, contact: Option<&Contact>, active: &PlaybookState) -> FactFields {
+/// Adds costs. A message's cost is incurred on sending; an offer's cost on acceptance, and the partner's fee on the first one.
+fn with_costs(
+    body: FactFields,
+    contact: Option<&Contact>,
+    (responses, at): (&Refusals, Timestamp),
+    active: &PlaybookState,
+) -> FactFields {
     let playbook = &*active.playbook;
     let charge =
         contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));
@@ -112,7 +118,10 @@ fn with_costs(body: FactFields, contact: Option<&Contact>, active: &PlaybookStat
         body.text("response").is_some_and(|response| **response == *"accepted") && body.flag("applied");
     let offer = body.text("offer").filter(|_| is_accepted).and_then(|id| active.offer_or_removed(id));
     let offer_cost = acceptance_cost(offer, contact.filter(|_| is_accepted));
-    let partner_pays = offer.and_then(|offer| offer.extras.as_ref()?.partner_pays);
+    let partner_pays = offer.and_then(|offer| {
+        let extras = offer.extras.as_ref()?;
+        extras.partner_pays.filter(|_| !responses.is_repeated_lead(&offer.id, at, extras.repeat_after_ms))
+    });
     let partner = offer.and_then(|offer| offer.partner()).filter(|_| partner_pays.is_some());
     body.with_optional_field(
         "cost",

@@ -26,6 +26,13 @@ impl PolicyMut<'_> {
         if is_message && playbook.offer(&subject.offer).is_some() {
             subject.offer = format!("{JOURNEY_PREFIX}{}", subject.offer).into();
         }
+        let extras = playbook.offer(&subject.offer).and_then(|offer| offer.extras.as_ref());
+        if let Some(extras) =
+            extras.filter(|extras| extras.partner_pays.is_some() && input.kind == ResponseKind::Accepted)
+        {
+            self.refusals_mut().suppress_after_lead(&subject.offer, input.at, extras.repeat_after_ms);
+        }
+
         let is_counted = |rule: &SuppressionRule, subject: &ResponseSubject| {
             counts_offer(rule, subject, playbook, input.at)
         };

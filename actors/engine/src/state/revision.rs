@@ -44,7 +44,7 @@ impl Revision {
     pub const R5: Revision = Revision(5);
     /// Release 0.7. It decides like `R5`, and knows offers that replace an owned product.
     pub const R6: Revision = Revision(6);
-    /// Release 0.8. It decides like `R6`.
+    /// Release 0.8. A campaign run takes a `journey_only` offer only if it names it.
     pub const R7: Revision = Revision(7);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -21,6 +21,7 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
         ("group", "Group", "A wider grouping, for the strategy and the contact policy."),
         ("owner", "Owner", "Not set: your company."),
         ("partner_pays", "Fee per lead", "What the partner pays."),
+        ("repeat_after", "A new lead after", "Such as 30 days. Not set: one lead for each customer."),
     ]),
     ("Ranking", "How it competes with other offers", &[
         ("value.*", "", ""), ("prior.*", "", ""), ("affinity.*.*", "", ""),

@@ -137,7 +137,7 @@ pub(super) async fn show(context: &PageContext, id: &str) -> Result<HttpResponse
         div.figures {
             (size)
             (ui::figure("Leads", leads(&lead_counts, offer).1, format!("Last 30 days, in steps of {}", lead_counts.step)))
-            (ui::figure("Fee per lead", money("partner_pays"), "For each acceptance"))
+            (ui::figure("Fee per lead", money("partner_pays"), "For each customer who accepts"))
         }
         div.columns {
             (ui::card("Messages", messages(context, item)))

@@ -82,7 +82,13 @@ impl<'a> DecisionContext<'a> {
         }
         let is_named_by_run =
             request.run.is_some() && matches!(request.offer_filter, Some(OfferFilter::Offers(_)));
-        if offer.is_campaign_only() && !is_named_by_run {
+        // Its journey sends it, and a daily run would send it a second time.
+        let is_of_journey = || {
+            self.revision >= Revision::R7
+                && request.run.is_some()
+                && offer.extras.as_ref().is_some_and(|extras| extras.journey_only)
+        };
+        if !is_named_by_run && (offer.is_campaign_only() || is_of_journey()) {
             Err(ExclusionReason::NotInCampaign)
         } else {
             Ok(())

@@ -313,6 +313,29 @@ impl Refusals {
         });
     }
 
+    /// Withholds a partner's offer from a customer who has become its lead.
+    pub(crate) fn suppress_after_lead(&mut self, offer: &Name, at: Timestamp, repeat_after_ms: Option<i64>) {
+        let until = repeat_after_ms.map(|after_ms| at.plus_ms(after_ms));
+        let id = Name::clone(offer);
+        self.suppress(OfferSuppression {
+            scope: SuppressScope::Offer,
+            id,
+            channels: Vec::new(),
+            at,
+            until,
+            sale: None,
+        });
+    }
+
+    /// Whether another acceptance of the offer is recorded too close to the one at this time for both to be leads.
+    pub(crate) fn is_repeated_lead(&self, offer: &Name, at: Timestamp, repeat_after_ms: Option<i64>) -> bool {
+        let is_close = |response: &&CountedResponse| {
+            (response.kind, &response.subject.offer) == (ResponseKind::Accepted, offer)
+                && repeat_after_ms.is_none_or(|after_ms| at.since_ms(response.at).abs() < after_ms)
+        };
+        self.responses.iter().filter(is_close).count() > 1
+    }
+
     /// Ends the suppressions of an offer that first places caused. Returns whether there were any.
     pub(crate) fn lift_after_first_places(&mut self, subject: &ResponseSubject) -> bool {
         let count = self.suppressed.len();
