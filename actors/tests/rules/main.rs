@@ -115,6 +115,7 @@ mod learning;
 mod message_predictions;
 mod history;
 mod undelivered;
+mod unmerged_tags;
 mod upgrades;
 mod exact_ranking;
 mod replays;

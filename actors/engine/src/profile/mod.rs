@@ -29,6 +29,7 @@ use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::merges::SetTag;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
 use crate::state::profile::tags::TagVector;
@@ -47,6 +48,7 @@ area! {
         purchases_mut: purchases as Section<Purchases>,
         lifecycle_mut: lifecycle as Section<StageHistory>,
         pending_changes_mut: pending_changes as ChangedTags,
+        set_tags_mut: set_tags as Vec<SetTag>,
     }
     calls {}
 }

@@ -7,6 +7,7 @@ use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::profile::derived_tags::TagInput;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
+use crate::state::profile::merges::SetTag;
 use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
@@ -72,6 +73,15 @@ impl ProfileMut<'_> {
         }
 
         let source: Name = source.into();
+        if !self.identity.merges.is_empty() {
+            let set_tag = |(number, value): &(TagNumber, TagValue)| SetTag {
+                number: *number,
+                value: Some(value.clone()),
+                as_of,
+                source: Name::clone(&source),
+            };
+            self.set_tags_mut().extend(plain.iter().map(set_tag));
+        }
         let mut writes = self.tags_mut().merge(plain, as_of, &source, turn.now);
 
         // The plain tags may include the billing day and the zone.
@@ -130,6 +140,7 @@ impl ProfileMut<'_> {
         source: &Name,
         local_now: &LocalNow,
     ) -> TagWrite {
+        self.note_for_merges(tag, Some(&value), as_of, source);
         self.backdate_tag(tag, as_of, local_now.now);
         if self.derivations.tombstones.supersedes(tag.number, as_of) {
             return TagWrite::Ignored;
@@ -173,6 +184,15 @@ impl ProfileMut<'_> {
         TagWrite::Changed
     }
 
+    /// Sums are left out, because they stay with the survivor.
+    fn note_for_merges(&mut self, tag: &Tag, value: Option<&TagValue>, as_of: Timestamp, source: &Name) {
+        if tag.derived.is_none() && !tag.is_accumulated && !self.identity.merges.is_empty() {
+            let set_tag =
+                SetTag { number: tag.number, value: value.cloned(), as_of, source: Name::clone(source) };
+            self.set_tags_mut().push(set_tag);
+        }
+    }
+
     /// Lets a change at `at` count as newer than one that a wrong clock has dated in the future. The real time of that one is unknown,
     /// but it is past. Other tags stay as they are, because it may be the present clock that is wrong.
     pub(super) fn backdate_tag(&mut self, tag: &Tag, at: Timestamp, now: Timestamp) {
@@ -196,6 +216,7 @@ impl ProfileMut<'_> {
 
     /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
     pub(crate) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+        self.note_for_merges(tag, None, at, &Name::default());
         self.remove_int_value(tag);
         self.backdate_tag(tag, at, local_now.now);
         let is_recorded = match &tag.derived {

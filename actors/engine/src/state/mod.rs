@@ -214,6 +214,8 @@ pub struct Customer {
     pub holdings: Section<Holdings>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
+    /// What this turn has set, if the customer has merges. Not stored.
+    pub(crate) set_tags: Vec<profile::merges::SetTag>,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.
     pub(crate) arithmetic: Arithmetic,
     /// The tags that learned weights read. Not stored; set only during a turn.

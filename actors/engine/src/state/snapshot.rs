@@ -51,6 +51,7 @@ macro_rules! sections {
                 $($field: ranges.section($number)),+,
                 pending_changes: ChangedTags::default(),
                 arithmetic: Arithmetic::Decimal,
+                set_tags: Vec::new(),
                 learned_tags: None,
             }
         }

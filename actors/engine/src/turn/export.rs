@@ -179,6 +179,7 @@ impl Customer {
             log_chain: _,
             pending_changes: _,
             arithmetic: _,
+            set_tags: _,
             learned_tags: _,
         } = self;
 

@@ -6,6 +6,7 @@ mod merge;
 mod adoption;
 mod handback;
 pub(crate) mod ownership;
+mod own_tags;
 mod retire;
 mod visitor;
 pub(crate) mod union;

@@ -119,7 +119,8 @@ impl Customer {
         self.add_journal_facts(turn, effects);
         self.add_fact_dimensions(turn, effects);
 
-        // 10. Grants and journeys are final now. Grants are folded by owner, so the owner is recorded first.
+        // 10. Tags, grants and journeys are final now. Grants are folded by owner, so the owner is recorded first.
+        self.record_own_tags(start.merged_call.as_ref().map(|call| &call.tags), turn, effects);
         if let Some(before) = start.merged_call.as_ref().filter(|_| effects.changed) {
             self.end_merged_call(before);
         }

@@ -7,7 +7,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasTarget, IdentityRedirect, Link, LinkState, MergeRef, UnfinishedMerge, UnfinishedStage,
 };
-use playbook::{Name, Timestamp};
+use playbook::{Name, TagNumber, TagValue, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
@@ -111,6 +111,19 @@ pub(crate) struct MergedWork {
     pub own: Vec<WorkId>,
     /// After the release: what returns, encoded as an otherwise empty customer.
     pub returned: ByteBuf,
+    /// The latest [`SetTag`] of each tag under the merged customer's ids, encoded. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: ByteBuf,
+}
+
+/// A call's value for a tag that is not computed, whether or not a newer one was there. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SetTag {
+    pub number: TagNumber,
+    /// `None` removes the tag.
+    pub value: Option<TagValue>,
+    pub as_of: Timestamp,
+    pub source: Name,
 }
 
 /// A hash that identifies a queued message, a deferred request or an order. Since `ClusterVersion::V6`.

@@ -239,6 +239,9 @@ impl Customer {
             None => self.journeys.copy_history(&survivor.journeys, Timestamp::MIN),
         }
 
+        if let Some(merge) = merge {
+            self.restore_own_tags(&merge.undo);
+        }
         if !self.experiments.results.is_empty() {
             self.experiments.results.clear_after_unmerge();
         }

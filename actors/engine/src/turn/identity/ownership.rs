@@ -3,6 +3,7 @@
 use crate::inputs::Turn;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::consent::series::SeriesRules;
+use crate::state::profile::tags::TagVector;
 use crate::state::{Customer, Journeys, Section};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 
@@ -11,13 +12,19 @@ pub(crate) struct MergedCall {
     link_number: u64,
     consents: Section<Consents>,
     journeys: Section<Journeys>,
+    pub tags: Section<TagVector>,
 }
 
 impl Customer {
     /// `None` unless the call names a merged customer.
     pub(crate) fn begin_merged_call(&self, turn: Turn<'_>) -> Option<MergedCall> {
         let link_number = self.merge_of_link(turn.link_number)?;
-        Some(MergedCall { link_number, consents: self.consents.clone(), journeys: self.journeys.clone() })
+        Some(MergedCall {
+            link_number,
+            consents: self.consents.clone(),
+            journeys: self.journeys.clone(),
+            tags: self.tags.clone(),
+        })
     }
 
     /// Records the grants and the journey instances that the call has added.

@@ -105,7 +105,7 @@ impl Customer {
         for later in other_undos.iter_mut() {
             later.rebase_lifecycle(&self.id, &merged, &replaced);
         }
-        for tag in merged.stored_tag_numbers() {
+        for tag in &merged.stored_tag_numbers() | &replaced.stored_tag_numbers() {
             if self.has_same_tag(&merged, tag) {
                 self.copy_tag_from(&replaced, tag);
             }
@@ -262,15 +262,19 @@ impl Customer {
     /// Whether both have the same state for a tag. Time-dependent tags are compared by their aggregation state.
     fn has_same_tag(&self, other: &Customer, tag: TagNumber) -> bool {
         let is_derived = other.derivations.tags().any(|stored| stored == tag);
+        self.derivations.has_same_state(&other.derivations, tag)
+            && (is_derived || self.has_same_value(other, tag))
+    }
+
+    pub(super) fn has_same_value(&self, other: &Customer, tag: TagNumber) -> bool {
         let value = |tags: &TagVector| {
             tags.get(tag).map(|entry| (entry.value.clone(), entry.as_of, Name::clone(tags.source(entry))))
         };
-        self.derivations.has_same_state(&other.derivations, tag)
-            && (is_derived || value(&self.tags) == value(&other.tags))
+        value(&self.tags) == value(&other.tags)
     }
 
     /// Copies the tag, or its absence, from `other`.
-    fn copy_tag_from(&mut self, other: &Customer, tag: TagNumber) {
+    pub(super) fn copy_tag_from(&mut self, other: &Customer, tag: TagNumber) {
         match other.tags.get(tag) {
             Some(entry) => {
                 self.tags.put(tag, entry.value.clone(), entry.as_of, &Name::clone(other.tags.source(entry)));
