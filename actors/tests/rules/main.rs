@@ -122,6 +122,7 @@ mod replays;
 mod decision_log;
 mod refusals_for_ever;
 mod overrides;
+mod overtaken;
 mod plans;
 mod preflight;
 mod questions;
