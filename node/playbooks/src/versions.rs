@@ -12,6 +12,7 @@ pub(crate) mod stored;
 pub(crate) mod recent;
 pub mod catalogue_versions;
 pub(crate) mod lineage;
+pub(crate) mod offer_terms;
 pub mod active_files;
 pub(crate) mod archive;
 pub(crate) mod reconcile;

@@ -96,6 +96,22 @@ fn nobody_buys_at_the_old_price_during_or_after_a_stop() {
 }
 
 #[test]
+fn a_text_that_was_corrected_before_the_stop_stays_refused() {
+    let setup = start(1);
+    let ann = decide(&setup, "ann");
+    setup.site.clock.advance(HOUR);
+    setup.publish(&PLAYBOOK.replace("price: 3,", "price: 3, title: Three euros,"));
+    setup.cluster.catch_up().unwrap();
+    setup.site.clock.advance(HOUR);
+    let bob = decide(&setup, "bob");
+
+    stop(&setup, "pass");
+    resume(&setup, "pass");
+    assert_eq!(accept(&setup, "ann", &ann)["code"], "offer_stopped");
+    assert_eq!(accept(&setup, "bob", &bob)["applied"], true);
+}
+
+#[test]
 fn what_was_shown_with_another_text_or_price_stays_refused_also_without_orders_and_after_a_second_stop() {
     let without_orders = &PLAYBOOK[..PLAYBOOK.find("  - {id: bonus").unwrap()].replace(", order: book", "");
     for (before, correction) in [(PLAYBOOK, "price: 3, title: Three euros,"), (without_orders, "price: 30,")]

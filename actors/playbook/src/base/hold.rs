@@ -226,7 +226,7 @@ pub type ReleasedStops = BTreeMap<Name, Timestamp>;
 pub struct StoppedTerms {
     /// See `Offer::terms_digest`.
     pub digest: u64,
-    /// The release of an earlier stop that has changed the terms.
+    /// Until when the offer may have been presented with other terms.
     pub void_until: Option<Timestamp>,
 }
 

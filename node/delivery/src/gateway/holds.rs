@@ -233,9 +233,19 @@ impl HoldRegistry {
     }
 
     /// Call this before releasing a hold that may be a stop. In that order, no failure lets an old price be accepted.
-    pub async fn note_release_of_stop(&self, id: &str, now: Timestamp) -> Result<(), StoreError> {
+    /// What was presented until `void_until` stays refused.
+    pub async fn note_release_of_stop(
+        &self,
+        id: &str,
+        now: Timestamp,
+        void_until: Option<Timestamp>,
+    ) -> Result<(), StoreError> {
         let edit = |stored: &mut StoredHolds| {
             let Some(stop) = stored.holds.stops().find(|stop| stop.id() == id) else { return };
+            if let Some(terms) = stored.stopped_terms.get_mut(&stop.subject) {
+                terms.void_until = terms.void_until.max(void_until);
+            }
+
             let stops = &mut stored.released_stops;
             stops.insert(stop.subject.clone(), now.max(stop.at));
 

@@ -5,6 +5,7 @@ use actix_web::{HttpRequest, web};
 use compiler::text::suggestion_suffix;
 use engine::policy::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
+use node_playbooks::Playbooks;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::{audit_change, require};
@@ -16,7 +17,7 @@ use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldCause, HoldScope};
 use playbook::base::version::ClusterVersion;
-use playbook::{Name, Playbook};
+use playbook::{Name, Playbook, Timestamp};
 use std::collections::BTreeSet;
 
 path_parameter!(HoldPath, "hold", "hold");
@@ -97,9 +98,19 @@ pub async fn add_customers(
 /// `DELETE /v1/holds/{hold}`
 pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResult<HoldAnswer> {
     let registry = core.state::<HoldRegistry>();
-    registry.note_release_of_stop(&hold, (core.clock)()).await?;
+    let void_until = end_of_former_terms(&core, &hold).await?;
+    registry.note_release_of_stop(&hold, (core.clock)(), void_until).await?;
     let released = registry.release(&hold, &core.node).await?;
     Ok(reply::json(&HoldAnswer::from_hold(&released)))
+}
+
+/// An offer may have been corrected before it was stopped. This is looked up at the release, since a stop must be quick.
+async fn end_of_former_terms(core: &Core, hold_id: &str) -> Result<Option<Timestamp>, Problem> {
+    let holds = core.state::<HoldRegistry>().refresh(&core.node).await?;
+    let Some(stop) = holds.stops().find(|stop| stop.id() == hold_id) else { return Ok(None) };
+    let playbook = core.node.require_playbook()?.playbook;
+    let Some(offer) = playbook.offer(&stop.subject) else { return Ok(None) };
+    Ok(core.state::<Playbooks>().end_of_former_terms(offer).await?)
 }
 
 /// Rejects a subject that the playbook does not have, because a typo would silently pause nothing.
