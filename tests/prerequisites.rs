@@ -64,11 +64,17 @@ pub fn cql_server() -> String {
     fs::read_to_string(work.join("address")).expect("Cassandra has started for an earlier test")
 }
 
+const SELECTS_JDK_17: &str = concat!(
+    r#"bash -c '. "$0" && javac -version' '"#,
+    env!("CARGO_MANIFEST_DIR"),
+    "/servers/cassandra/jdk.sh' | grep ' 17'"
+);
+
 fn is_met(prerequisite: &str) -> bool {
     match prerequisite {
         "cql" => is_met(CQL_SERVER) || run_dir().is_some() && is_met("cassandra"),
-        "cassandra" => is_met("java") && is_met("mvn"),
-        "kafka" => is_met("cassandra") && has_feature("kafka"),
+        "cassandra" => is_met("mvn") && succeeds(SELECTS_JDK_17),
+        "kafka" => is_met("java") && is_met("mvn") && has_feature("kafka"),
         "browser" => is_met("chromedriver") && is_met("npm"),
         "/proc" => Path::new("/proc/self/status").exists(),
         "root" => succeeds("unshare --mount --pid --fork --mount-proc true"),

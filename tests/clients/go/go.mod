@@ -1,5 +1,5 @@
 module walk
 
-go 1.24
+go 1.27
 
-require github.com/ogen-go/ogen v1.24.0
+require github.com/ogen-go/ogen v1.27.0

@@ -1,4 +1,9 @@
-# What Cassandra and its nodetool reach into of a JDK 17, as options of java: sourced by the scripts beside it.
+# Selects a JDK 17, since Cassandra 5 runs on no later one. Sourced by the scripts beside it.
+for jdk in /usr/lib/jvm/*-17-* /Library/Java/JavaVirtualMachines/*-17*/Contents/Home "${RAPPORT_TEST_CQL_JDK:-}"; do
+  if [ -n "$jdk" ] && [ -x "$jdk/bin/javac" ]; then PATH="$jdk/bin:$PATH"; fi
+done
+
+# The JDK's internals that Cassandra uses, as options of java.
 opens=()
 for package in java.io java.lang java.lang.module java.lang.reflect java.math java.net java.nio java.util \
   java.util.concurrent java.util.concurrent.atomic jdk.internal.loader jdk.internal.math jdk.internal.misc \
