@@ -1,5 +1,5 @@
 # docker build -f deploy/Dockerfile -t rapport:0.8.0 --build-arg RAPPORT_COMMIT="$(git rev-parse --short HEAD)" .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 # With no, the build omits profile-guided optimisation, and takes half the time.

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs its tools as root on Debian. The init process reaps the servers that tests kill.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size 1g
     timeout-minutes: 180
     steps:

@@ -8,7 +8,7 @@ mod lossy_proxy;
 use crate::console::browser::Browser;
 use crate::harness::site::serve_files;
 use crate::harness::{Home, Node, until};
-use ring::hmac;
+use aws_lc_rs::hmac;
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;

@@ -6,10 +6,10 @@ mod providers;
 pub mod system;
 
 use crate::harness::{Home, Node, rapport, until};
+use aws_lc_rs::hmac;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use compiler::compile::compile;
 use playbook::Dictionary;
-use ring::hmac;
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::process::Child;

@@ -43,7 +43,7 @@ pub enum TagTest {
 }
 
 /// The indices of the features that hold for a customer.
-pub type ActiveFeatures = SmallVec<[u16; 64]>;
+pub type ActiveFeatures = SmallVec<u16, 64>;
 
 impl BinaryFeature {
     /// The tested tag, or `None` for a channel feature.

@@ -36,7 +36,7 @@ pub struct Forest {
 }
 
 /// The indices of an offer's active features.
-pub type OfferFeatures = SmallVec<[u16; 3]>;
+pub type OfferFeatures = SmallVec<u16, 3>;
 
 impl Forest {
     pub fn feature_count(&self) -> usize {

@@ -6,7 +6,7 @@ pub use table::LocaleTable;
 
 use crate::base::value::Name;
 use crate::price_plans::{currency_decimals, exact_minor_units};
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use std::sync::LazyLock;
 
 /// The `strftime` directives that a date format may use for the day, and for the time of day.
@@ -215,7 +215,7 @@ impl<'a> Locale<'a> {
     }
 
     /// Formats as `strftime` does, with this language's names.
-    pub fn format_date(&self, at: &Zoned, format: &str) -> Option<String> {
+    pub fn format_date(&self, at: &ZonedDateTime, format: &str) -> Option<String> {
         let month = at.month() - 1;
         let weekday = at.weekday().to_monday_zero_offset();
         let mut format = format.replace("%%", "\0");

@@ -104,7 +104,7 @@ impl ImportedModel {
             (value, Some(expected)) => Some(f64::from(value == expected)),
             (value, None) => tag_as_f64(value).map(to_precision),
         };
-        let inputs: SmallVec<[Option<f64>; 32]> = self.inputs.iter().map(read).collect();
+        let inputs: SmallVec<Option<f64>, 32> = self.inputs.iter().map(read).collect();
         inputs.iter().flatten().next()?;
         let sum = self.trees.iter().fold(self.base, |sum, tree| to_precision(sum + tree.value(&inputs)));
         let score = match self.sigmoid {

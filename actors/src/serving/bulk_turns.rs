@@ -80,7 +80,7 @@ impl BulkTurnLimiter {
             let turn_ended = self.turn_ended.notified();
             let is_unlimited = now_ms() >= self.limited_until_ms.load(Ordering::Relaxed);
             let try_increment = |count| (is_unlimited || count < self.turns_max).then_some(count + 1);
-            if self.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, try_increment).is_ok() {
+            if self.count.try_update(Ordering::AcqRel, Ordering::Acquire, try_increment).is_ok() {
                 return BulkTurnPermit(Arc::clone(self));
             }
             turn_ended.await;

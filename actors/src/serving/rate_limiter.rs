@@ -53,7 +53,7 @@ impl RateLimiter {
         let interval_ns = interval_ns(per_second);
         let take_slot = |next_ns| Some(self.slot_start(next_ns, now_ns).saturating_add(interval_ns));
         let (Ok(next_ns) | Err(next_ns)) =
-            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
+            self.next_ns.try_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
         duration(next_ns - now_ns)
     }
 
@@ -65,7 +65,7 @@ impl RateLimiter {
         let slot_end = |next_ns| self.slot_start(next_ns, now_ns) + interval_ns;
         let take_slot = |next_ns| Some(slot_end(next_ns)).filter(|end_ns| *end_ns <= now_ns);
         let (Ok(next_ns) | Err(next_ns)) =
-            self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
+            self.next_ns.try_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
         let credit_ns = now_ns - slot_end(next_ns);
         let is_allowed = credit_ns >= 0;
         let reset_ns = if is_allowed { self.burst_ns - credit_ns } else { -credit_ns };

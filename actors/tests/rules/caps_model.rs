@@ -229,7 +229,7 @@ impl Model {
                 let mut day = self.zone().to_datetime(query.now.to_jiff()).date();
                 loop {
                     day = day.tomorrow().ok()?;
-                    let first = Timestamp::from(day.to_zoned(self.zone()).ok()?.timestamp());
+                    let first = Timestamp::from(day.to_zoned_datetime(self.zone()).ok()?.timestamp());
                     if !full(first) {
                         return Some(first);
                     }

@@ -243,8 +243,7 @@ impl Twins {
     /// Records with different proofs form no series, so each time gets a proof of its own.
     fn put_unfolded(&mut self, person: usize, record: &ConsentRecord) {
         let at = if record.at == ConsentRecord::undated() { self.full.now() } else { record.at };
-        self.full
-            .put(person, &[ConsentRecord { text_version: Some(at.to_string().into()), ..record.clone() }]);
+        self.full.put(person, &[ConsentRecord { text_version: Some(at.to_string()), ..record.clone() }]);
     }
 
     fn assert_grant_is_redundant(&mut self, person: usize, record: &ConsentRecord) {

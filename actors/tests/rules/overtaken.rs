@@ -122,7 +122,7 @@ impl World {
     fn toggle_stop(&mut self) {
         self.is_stopped = !self.is_stopped;
         if self.is_stopped {
-            let digest = self.ann.active.playbook.offer("m").unwrap().terms_digest();
+            let digest = self.ann.active.playbook.offer("m").expect("the offer").terms_digest();
             let terms = StoppedTerms::new(digest, self.terms.get("m"), self.released.get("m").copied());
             self.terms.insert("m".into(), terms);
             self.texts.iter_mut().for_each(|text| text.was_stopped |= text.wording == self.wording);
@@ -133,7 +133,7 @@ impl World {
 
     fn accept(&mut self, number: usize) {
         let Text { message, wording, was_stopped } = &self.texts[number];
-        let plan = PLANS.iter().position(|plan| *message.offer == **plan).unwrap();
+        let plan = PLANS.iter().position(|plan| *message.offer == **plan).expect("a plan");
         let is_void = plan == 1 && (self.is_stopped || *was_stopped && *wording != self.wording);
         let offer = message.offer.clone();
 
@@ -171,7 +171,7 @@ impl World {
                 continue;
             }
 
-            let plan = PLANS.iter().position(|plan| *message.offer == **plan).unwrap();
+            let plan = PLANS.iter().position(|plan| *message.offer == **plan).expect("a plan");
             assert!(
                 !self.is_paused && plan > self.best_plan && !(plan == 1 && self.is_stopped),
                 "{message:?}"

@@ -41,7 +41,7 @@ fn check(before: &[Row], merged: &[Row]) {
     apply(&mut pair, &mut expected, merged);
     pair.unmerge();
 
-    let number = pair.people[ANN].active.playbook.tag("phone").unwrap().number;
+    let number = pair.people[ANN].active.playbook.tag("phone").expect("the tag").number;
     let phones =
         [ANN, BOB].map(|person| pair.customer(person).tags.get(number).map(|entry| entry.value.clone()));
     assert_eq!(phones, expected.map(|phone| phone.map(TagValue::Int)));

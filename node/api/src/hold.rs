@@ -109,7 +109,7 @@ impl HoldBody {
         };
         limits::check_optional_name(
             "id",
-            Some(&*subject).filter(|_| scope != HoldScope::All || is_marketing),
+            (scope != HoldScope::All || is_marketing).then_some(&*subject),
             NAME_BYTES_MAX,
         )?;
         limits::check_name("reason", &self.reason, OVERRIDE_TEXT_BYTES_MAX)?;

@@ -122,7 +122,7 @@ impl Dependent for CampaignRun {
         for id in named_offers(self) {
             let unavailable = rounds.iter().find_map(|at| {
                 let reason = offer_use(self, *at).check_id(id, playbook).err()?;
-                let day = at.to_jiff().to_zoned(playbook.tenant.zone.clone()).date();
+                let day = at.to_jiff().to_zoned_datetime(playbook.tenant.zone.clone()).date();
                 Some(format!("round of {day}: offer {id} {reason}"))
             });
             problems.extend(unavailable.map(|text| self.user().breakage("offer_unavailable", text)));

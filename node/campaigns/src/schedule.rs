@@ -61,7 +61,7 @@ impl Interval {
             Interval::Fixed(ms) => Some(local.plus_ms(ms.checked_mul(round)?).same_clock_time_in(zone)),
             Interval::Months(months) => {
                 let span = Span::new().try_months(i64::from(months) * round).ok()?;
-                let later = local.to_jiff().to_zoned(TimeZone::UTC).checked_add(span).ok()?;
+                let later = local.to_jiff().to_zoned_datetime(TimeZone::UTC).checked_add(span).ok()?;
                 Some(Timestamp::from(later.timestamp()).same_clock_time_in(zone))
             }
         };

@@ -3,9 +3,9 @@
 
 use actix_web::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use aws_lc_rs::digest::{Context, SHA256};
+use maud::{Html, html};
 use node_web::page_session::CONSOLE_PREFIX;
-use ring::digest::{Context, SHA256};
 use std::sync::LazyLock;
 
 macro_rules! files {
@@ -48,7 +48,7 @@ pub fn url(name: &str) -> String {
 }
 
 /// The tags that load all assets, for a page's `<head>`.
-pub fn links() -> Markup {
+pub fn links() -> Html {
     html! {
         @for (name, _) in FILES {
             @if name.ends_with(".js") { script type="module" src=(url(name)) {} }

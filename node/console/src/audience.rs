@@ -17,7 +17,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{rules, used_by};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::audience::{AudienceAnswer, AudiencesAnswer};
 use node_api::campaign::ReachBody;
 use node_api::url::encode;
@@ -151,7 +151,7 @@ fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
     }
 }
 
-fn actions(context: &PageContext, audience: &AudienceAnswer) -> Markup {
+fn actions(context: &PageContext, audience: &AudienceAnswer) -> Html {
     let id = &audience.id;
     let path = path(&audience.id);
     let (verb, label) = if audience.archived { ("restore", "Restore") } else { ("archive", "Archive") };
@@ -179,7 +179,7 @@ async fn page(
     context: &PageContext,
     id: &str,
     form: &Form,
-    outcome: &Markup,
+    outcome: &Html,
 ) -> Result<HttpResponse, ApiError> {
     let audience = find(context, id).await?;
     let title = title(context, id);
@@ -230,7 +230,7 @@ async fn page(
     Ok(context.form_page(&title, MenuItem::Audiences, &body, form))
 }
 
-async fn reach_section(context: &PageContext, id: &str) -> Markup {
+async fn reach_section(context: &PageContext, id: &str) -> Html {
     reach::section(context, &ReachBody { audience: Some(id.into()), ..reach::default_request(context) }).await
 }
 

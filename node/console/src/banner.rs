@@ -3,19 +3,19 @@
 use crate::page_context::PageContext;
 use crate::ui;
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_web::page_session::CONSOLE_PREFIX;
 
 /// How often a banner that shows progress is reloaded.
 const REFRESH_S: u32 = 3;
 
-pub fn section(context: &PageContext) -> Markup {
+pub fn section(context: &PageContext) -> Html {
     let contents = contents(context);
     let has_progress = context.core.embedding.banner().is_some_and(|banner| banner.progress.is_some());
     let source = (has_progress && context.is_signed_in()).then(|| format!("{CONSOLE_PREFIX}/banner"));
 
     html! {
-        @if !contents.0.is_empty() {
+        @if !ui::is_empty(&contents) {
             aside.banner aria-label="About this installation" data-load=[&source] data-ready[source.is_some()]
                 data-every=[source.is_some().then_some(REFRESH_S)] { (contents) }
         }
@@ -27,7 +27,7 @@ pub async fn fragment(context: PageContext) -> HttpResponse {
     context.respond(&contents(&context))
 }
 
-fn contents(context: &PageContext) -> Markup {
+fn contents(context: &PageContext) -> Html {
     let options = &context.core.options;
 
     html! {

@@ -23,7 +23,7 @@ use crate::results::recent;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer, CampaignsQuery};
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -125,7 +125,7 @@ async fn load_page(context: &PageContext, cursor: Option<String>) -> Result<Camp
     context.api.query("/v1/campaigns", &CampaignsQuery { limit: None, cursor }).await
 }
 
-fn header(context: &PageContext, tab: &str, description: &str) -> Markup {
+fn header(context: &PageContext, tab: &str, description: &str) -> Html {
     let new = html! { @if context.may(Right::Draft) { (ui::link_button(NEW, "New campaign", "primary")) } };
     html! {
         (Header::new("Campaigns").description(description).actions(new))

@@ -2,7 +2,7 @@
 
 use crate::formatting::{format_count, percent};
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Maximum labels on the horizontal axis, so that they fit on a phone.
 const LABELS_MAX: usize = 5;
@@ -26,7 +26,7 @@ pub struct Annotation {
 }
 
 /// A column chart. Callers should also show the values in a table, for screen readers.
-pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Markup {
+pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Html {
     annotated_columns(title, points, &[], format)
 }
 
@@ -36,7 +36,7 @@ pub fn annotated_columns(
     points: &[Point],
     annotations: &[Annotation],
     format: &dyn Fn(f64) -> String,
-) -> Markup {
+) -> Html {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
     let values = values.chain(annotations.iter().filter_map(|annotation| annotation.previous));
     let ticks = ticks(values.fold([0.0, 0.0], |[low, high], value| [value.min(low), value.max(high)]));
@@ -82,7 +82,7 @@ pub fn annotated_columns(
 }
 
 /// A scatter plot of labelled `[x, y]` percentages, with the diagonal on which both are equal.
-pub fn scatter([x_label, y_label]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup {
+pub fn scatter([x_label, y_label]: [&str; 2], dots: &[(String, [f64; 2])]) -> Html {
     let ticks = ticks([0.0, dots.iter().flat_map(|dot| dot.1).fold(0.0, f64::max)]);
     let top = ticks[ticks.len() - 1];
     let x = |value: f64| to_percentage(value / top);
@@ -108,7 +108,7 @@ pub fn scatter([x_label, y_label]: [&str; 2], dots: &[(String, [f64; 2])]) -> Ma
 }
 
 /// A confidence interval around a line at zero, with a dot at the estimate. `class` colours it.
-pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
+pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Html {
     let extent = low.abs().max(high.abs()).max(f64::MIN_POSITIVE);
     let x = |value: f64| to_percentage(0.5 + 0.46 * value / extent);
     html! {
@@ -121,7 +121,7 @@ pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
 }
 
 /// A bar for each step, with its share of the first.
-pub fn funnel(steps: &[(&str, u64)]) -> Markup {
+pub fn funnel(steps: &[(&str, u64)]) -> Html {
     let row = |(index, (label, count)): (usize, &(&str, u64))| {
         let first = Some(steps[0]).filter(|(_, total)| index > 0 && total >= count && *total > 0);
         let share = first.map(|(name, total)| {

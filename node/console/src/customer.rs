@@ -25,7 +25,7 @@ use crate::ui::{self, Header, Tone};
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join4;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::customer::CustomerAnswer;
 use node_api::dry_run::LookQuestion;
 use node_api::explanation::ExplanationAnswer;
@@ -185,7 +185,7 @@ fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Head
         let is_at_risk = ["at_risk", "leaving", "left"].contains(&stage);
         ui::badge(&id_label(stage), if is_at_risk { Tone::Warn } else { Tone::Neutral })
     };
-    let ids: Markup = html! {
+    let ids: Html = html! {
         "ID " bdi { (customer.customer) } @for alias in &customer.aliases { " · " bdi { (alias) } }
     };
     let header = Header::new(title).badge(stage.map(badge).unwrap_or_default()).description(ids);

@@ -6,21 +6,21 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::{customer, ui};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::delivery::{JourneyMessages, RunExplanation};
 use node_api::origin::MessageTotals;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
 
 /// Queued and unsent messages by reason; empty if everything was sent.
-pub fn unsent_card(messages: &MessageTotals) -> Markup {
+pub fn unsent_card(messages: &MessageTotals) -> Html {
     let bar = |(reason, count): (String, u64)| (capitalize(&reason), count as f64, format_count(count));
     let bars = Vec::from_iter(messages.unsent_reasons().into_iter().map(bar));
     html! { @if !bars.is_empty() { (ui::card("Messages waiting or not sent", ui::bars(&bars))) } }
 }
 
 /// Looks up what a run did with one customer.
-pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
+pub async fn customer_lookup(context: &PageContext, run: &str) -> Html {
     if !context.may(Right::SeeCustomer) {
         return html! {};
     }
@@ -69,7 +69,7 @@ pub async fn load_journey_messages(
 }
 
 /// The messages of each step of a journey, and its missed entries.
-pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiError>) -> Markup {
+pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiError>) -> Html {
     let JourneyMessages { steps, missed, .. } = match result {
         Ok(response) => response,
         Err(error) => return error_notice("The number of messages", error),

@@ -9,7 +9,7 @@ use crate::numbers;
 use actix_web::web::Query;
 use bytes::Bytes;
 pub use field::Field;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook::MistakeAnswer;
 pub use node_tables::ids::unique_slug;
 use std::cell::RefCell;
@@ -186,7 +186,7 @@ impl Form {
     }
 
     /// The summary of all errors, for the top of the form.
-    pub fn errors(&self) -> Markup {
+    pub fn errors(&self) -> Html {
         let mut errors = self.errors.borrow().clone();
         errors.dedup_by(|next, previous| next.1 == previous.1);
         html! {
@@ -205,7 +205,7 @@ impl Form {
     }
 
     /// The other fields as hidden inputs. A name in `except` that ends in `*` is a prefix.
-    pub fn hidden(&self, except: &[&str]) -> Markup {
+    pub fn hidden(&self, except: &[&str]) -> Html {
         let is_excluded = |name: &str| {
             let matches = |pattern: &&str| {
                 pattern.strip_suffix('*').map_or(*pattern == name, |prefix| name.starts_with(prefix))

@@ -1,8 +1,8 @@
 //! Formats times, amounts and names, using the playbook's labels and the tenant's time zone.
 
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
-use maud::{Markup, html};
+use jiff::{Timestamp, ZonedDateTime};
+use maud::{Html, html};
 use node_api::time::Time;
 use playbook::Playbook;
 use playbook::locale::shown_decimals;
@@ -19,7 +19,7 @@ const ACRONYMS: [&str; 13] =
 /// Formats API values relative to a fixed current time.
 #[derive(Clone)]
 pub struct Formatter {
-    now: Zoned,
+    now: ZonedDateTime,
     playbook: Option<Arc<Playbook>>,
 }
 
@@ -27,7 +27,8 @@ impl Formatter {
     /// `now_ms` is the current time in milliseconds since 1970.
     pub fn new(now_ms: i64, playbook: Option<Arc<Playbook>>) -> Self {
         let zone = playbook.as_ref().map_or(TimeZone::UTC, |playbook| playbook.tenant.zone.clone());
-        let now = Timestamp::from_millisecond(now_ms).unwrap_or(Timestamp::UNIX_EPOCH).to_zoned(zone);
+        let now =
+            Timestamp::from_millisecond(now_ms).unwrap_or(Timestamp::UNIX_EPOCH).to_zoned_datetime(zone);
         Formatter { now, playbook }
     }
 
@@ -36,23 +37,23 @@ impl Formatter {
         self.playbook.as_deref()
     }
 
-    pub fn now(&self) -> &Zoned {
+    pub fn now(&self) -> &ZonedDateTime {
         &self.now
     }
 
     /// Formats a timestamp briefly: the time for today, the date for other days. The tooltip has the exact value.
-    pub fn timestamp(&self, at: impl Into<Option<Time>>) -> Markup {
+    pub fn timestamp(&self, at: impl Into<Option<Time>>) -> Html {
         self.format_timestamp(at.into(), "%H:%M")
     }
 
     /// Like [`Self::timestamp`], with seconds, for events in quick succession.
-    pub fn timestamp_with_seconds(&self, at: impl Into<Option<Time>>) -> Markup {
+    pub fn timestamp_with_seconds(&self, at: impl Into<Option<Time>>) -> Html {
         self.format_timestamp(at.into(), "%H:%M:%S")
     }
 
-    fn format_timestamp(&self, at: Option<Time>, today_format: &str) -> Markup {
+    fn format_timestamp(&self, at: Option<Time>, today_format: &str) -> Html {
         let Some(Time(at)) = at else { return html! {} };
-        let at = at.to_jiff().to_zoned(self.now.time_zone().clone());
+        let at = at.to_jiff().to_zoned_datetime(self.now.time_zone().clone());
         let pattern = match (at.date() == self.now.date(), at.year() == self.now.year()) {
             (true, _) => today_format,
             (false, true) => "%-d %b, %H:%M",
@@ -95,7 +96,7 @@ impl Formatter {
         title.filter(|title| !title.is_empty()).map_or_else(|| self.offer(id), str::to_owned)
     }
 
-    pub fn value(&self, value: &Json) -> Markup {
+    pub fn value(&self, value: &Json) -> Html {
         match value {
             Json::Null => html! { "unknown" },
             Json::Bool(flag) => html! { (if *flag { "yes" } else { "no" }) },
@@ -207,7 +208,7 @@ pub fn capitalize(text: &str) -> String {
 }
 
 /// Renders text in backticks as `<code>`.
-pub fn with_code_spans(text: &str) -> Markup {
+pub fn with_code_spans(text: &str) -> Html {
     html! { @for (index, part) in text.split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 

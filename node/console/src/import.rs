@@ -15,11 +15,12 @@ use crate::playbook::change::{self, Change};
 use crate::ui::{self, Header, Tone};
 use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use actix_web::{HttpResponse, web};
+use aws_lc_rs::digest::{SHA256, digest};
 use columns::{Columns, NewAttribute};
 use delivery::Delivery;
 use dry_run::DryRun;
 use kept::Kept;
-use maud::{Markup, html};
+use maud::{Html, html};
 use meanings::Meanings;
 use node_api::import::ImportAnswer;
 use node_tables::cell_values::bare_id;
@@ -32,7 +33,6 @@ use node_tables::proposal::consents::ConsentColumn;
 use node_tables::table_layout::TableRecord;
 use node_web::access::rights::Right;
 use playbook::Playbook;
-use ring::digest::{SHA256, digest};
 use std::collections::HashSet;
 
 pub const PATH: &str = "/console/import";
@@ -51,12 +51,12 @@ const KINDS: [(RowKind, &str, &str, Right); 3] = [
 ];
 
 /// The link to the page, for those who may use it.
-pub fn link(context: &PageContext) -> Markup {
+pub fn link(context: &PageContext) -> Html {
     html! { @if require(context).is_ok() { (ui::link_button(PATH, "Upload customers", "")) } }
 }
 
 /// The file upload form, which is the first step.
-pub fn file_card(context: &PageContext, form: &Form) -> Markup {
+pub fn file_card(context: &PageContext, form: &Form) -> Html {
     let kinds = KINDS.into_iter().filter(|kind| context.may(kind.3)).map(|kind| (kind.1, kind.2));
     html! {
         form.card.narrow method="post" action=(PATH) enctype="multipart/form-data" {
@@ -219,7 +219,7 @@ async fn guess(upload: &Upload, schema: &TableSchema, form: &Form) -> ProposedMa
     guess.await.unwrap_or(by_names)
 }
 
-fn kept_notice(context: &PageContext, upload: &Upload, consents: &[ProposedMapping]) -> Markup {
+fn kept_notice(context: &PageContext, upload: &Upload, consents: &[ProposedMapping]) -> Html {
     let columns =
         consents.iter().filter_map(|mapping| Some(upload.columns()[mapping.column_of("state")?].as_str()));
     let columns = Vec::from_iter(columns).join(", ");
@@ -298,7 +298,7 @@ async fn check_consents(
     columns: &Columns,
     consents: &[ProposedMapping],
     form: &Form,
-) -> (Markup, Vec<(RowKind, String)>) {
+) -> (Html, Vec<(RowKind, String)>) {
     let schema = subject(context, &Form::from_pairs(&[("kind", "consents")]), &[]);
     let mut mappings =
         Vec::from_iter(columns.created.is_empty().then(|| (columns.mapping.kind(), columns.mapping_text())));
@@ -317,7 +317,7 @@ async fn check_consents(
     )
 }
 
-fn meanings_card(kind: RowKind, meanings: &[Meanings], form: &Form) -> Markup {
+fn meanings_card(kind: RowKind, meanings: &[Meanings], form: &Form) -> Html {
     let fields = html! {
         div.fields {
             @for meanings in meanings { (meanings.fields(form)) }
@@ -450,7 +450,7 @@ async fn alias_table(
     .await
 }
 
-pub fn result(name: &str, report: &ImportAnswer) -> Markup {
+pub fn result(name: &str, report: &ImportAnswer) -> Html {
     let is_clean =
         report.rejected_count == 0 && report.older_than_stored == 0 && report.applied + report.unchanged > 0;
     let text = html! {
@@ -473,7 +473,7 @@ pub fn result(name: &str, report: &ImportAnswer) -> Markup {
     ui::notice(if is_clean { Tone::Good } else { Tone::Warn }, text)
 }
 
-fn page(context: &PageContext, form: &Form, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, body: &Html) -> HttpResponse {
     let title = if kind_of(form).0 == RowKind::Purchases { "Upload purchases" } else { "Upload customers" };
     let header = Header::new(title).back("Setup", "/console/setup");
     context.form_page(title, MenuItem::Customers, &html! { (header) (form.errors()) (body) }, form)

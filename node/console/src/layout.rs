@@ -9,7 +9,7 @@ use crate::{assets, banner, search, tour};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderValue, LOCATION};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -76,7 +76,7 @@ pub fn start_path(context: &PageContext) -> Option<String> {
 }
 
 /// Renders a whole page. The menu is omitted in embedded pages and for users who have not signed in.
-pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Markup) -> Markup {
+pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Html) -> Html {
     let is_embedded = context.request.path().starts_with("/console/frame/");
     let is_signing_in = context.request.path().starts_with("/console/sign-in");
     let banner = banner::section(context);
@@ -113,11 +113,11 @@ pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Markup
 }
 
 /// The product's name and logo.
-pub fn brand() -> Markup {
+pub fn brand() -> Html {
     html! { a.brand href=(CONSOLE_PREFIX) { img src=(assets::url("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
 }
 
-fn document(title: &str, has_menu: bool, frame: &Markup, body: &Markup) -> Markup {
+fn document(title: &str, has_menu: bool, frame: &Html, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -134,10 +134,10 @@ fn document(title: &str, has_menu: bool, frame: &Markup, body: &Markup) -> Marku
 }
 
 /// Wraps a page in an HTML response.
-pub fn response(page: &Markup) -> HttpResponse {
+pub fn response(page: &Html) -> HttpResponse {
     HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")))
-        .body(page.0.clone())
+        .body(page.clone().into_string())
 }
 
 /// A 303 redirect.
@@ -146,7 +146,7 @@ pub fn redirect_to(path: &str) -> HttpResponse {
 }
 
 /// The notice that replaces a section whose API call failed.
-pub fn error_notice(subject: &str, error: &ApiError) -> Markup {
+pub fn error_notice(subject: &str, error: &ApiError) -> Html {
     if error.is_forbidden() {
         return html! { p.quiet { (subject) " can't be shown: your role may not see it." } };
     }

@@ -15,7 +15,7 @@ use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join5;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::load::ClusterLoadAnswer;
 use node_api::node_status::ClusterAnswer;
 use node_web::access::rights::Right;
@@ -35,7 +35,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// Renders an operations page with its tabs.
-fn page(context: &PageContext, tab: &str, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, tab: &str, body: &Html) -> HttpResponse {
     let mut tabs = vec![("Overview", PATH)];
     tabs.extend(context.may(Right::Metrics).then_some(("Live events", "/console/operations/events")));
     tabs.extend(
@@ -85,7 +85,7 @@ async fn read<T: DeserializeOwned>(
     if context.may(right) { Some(context.api.get(path).await) } else { None }
 }
 
-fn section<T>(subject: &str, result: &Option<Result<T, ApiError>>, show: impl Fn(&T) -> Markup) -> Markup {
+fn section<T>(subject: &str, result: &Option<Result<T, ApiError>>, show: impl Fn(&T) -> Html) -> Html {
     match result {
         Some(Ok(response)) => show(response),
         Some(Err(error)) => error_notice(subject, error),
@@ -93,7 +93,7 @@ fn section<T>(subject: &str, result: &Option<Result<T, ApiError>>, show: impl Fn
     }
 }
 
-fn health(cluster: &ClusterAnswer) -> Markup {
+fn health(cluster: &ClusterAnswer) -> Html {
     let mut problems = Vec::new();
     if !cluster.ready {
         problems

@@ -14,7 +14,8 @@ use actix_web::error::InternalError;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, SET_COOKIE};
 use actix_web::{FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use aws_lc_rs::hmac;
+use maud::{Html, html};
 use node_api::url::encode;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -24,7 +25,6 @@ use node_web::error::Problem;
 use node_web::page_session::{CONSOLE_PREFIX, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
-use ring::hmac;
 use std::cell::Cell;
 use std::future::{Ready, ready};
 use std::rc::Rc;
@@ -98,7 +98,7 @@ impl PageContext {
     }
 
     /// Renders `body` in the page layout, below any message left by [`Self::redirect_with_notice`].
-    pub fn page(&self, title: &str, menu_item: MenuItem, body: &Markup) -> HttpResponse {
+    pub fn page(&self, title: &str, menu_item: MenuItem, body: &Html) -> HttpResponse {
         let message = self.notice();
         let body = html! {
             @if let Some(message) = &message { (ui::notice(Tone::Good, message)) }
@@ -112,7 +112,7 @@ impl PageContext {
     }
 
     /// Like [`Self::page`], but with status 422 if the form has errors.
-    pub fn form_page(&self, title: &str, menu_item: MenuItem, body: &Markup, form: &Form) -> HttpResponse {
+    pub fn form_page(&self, title: &str, menu_item: MenuItem, body: &Html, form: &Form) -> HttpResponse {
         let mut response = self.page(title, menu_item, body);
         if !form.is_valid() {
             *response.status_mut() = StatusCode::UNPROCESSABLE_ENTITY;
@@ -184,7 +184,7 @@ impl PageContext {
     }
 
     /// Responds with a page or fragment, or with a CSV file if the user requested a table's download.
-    pub fn respond(&self, page: &Markup) -> HttpResponse {
+    pub fn respond(&self, page: &Html) -> HttpResponse {
         if let Some((name, csv)) = self.csv.take() {
             return HttpResponse::Ok()
                 .content_type("text/csv; charset=utf-8")
@@ -228,7 +228,7 @@ impl PageContext {
     }
 
     /// A form of one button, which posts `fields`.
-    pub fn button(&self, action: &str, label: &str, class: &str, fields: &[(&str, &str)]) -> Markup {
+    pub fn button(&self, action: &str, label: &str, class: &str, fields: &[(&str, &str)]) -> Html {
         html! {
             form.inline method="post" action=(action) {
                 (self.form_fields())
@@ -244,7 +244,7 @@ impl PageContext {
     }
 
     /// The hidden fields that every form needs: the CSRF token and an idempotency key.
-    pub fn form_fields(&self) -> Markup {
+    pub fn form_fields(&self) -> Html {
         let idempotency_key = new_secret().unwrap_or_default();
         html! {
             input type="hidden" name=(TOKEN_FIELD) value=(self.csrf_token);

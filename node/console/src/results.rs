@@ -32,7 +32,7 @@ use crate::formatting::format_decimal;
 use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::web;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{KpisAnswer, KpisQuery, ResultsAnswer, ResultsQuery};
 use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -72,7 +72,7 @@ pub fn report_path(kind: &str, id: &str) -> String {
 }
 
 /// The header shared by the report pages. Tab links preserve the selected period.
-fn reports_header(context: &PageContext, tab: &str) -> Markup {
+fn reports_header(context: &PageContext, tab: &str) -> Html {
     let query = Period::query(context);
     let links = TABS.map(|label| match label {
         "Programme" => format!("{CONSOLE_PREFIX}/reports{query}"),

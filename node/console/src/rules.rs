@@ -15,7 +15,7 @@ use crate::form::Form;
 use crate::page_context::PageContext;
 use crate::playbook::partner;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::ReachBody;
 use node_web::access::rights::Right;
 use playbook::Rule;
@@ -34,7 +34,7 @@ pub fn sentence(context: &PageContext, rule: &str) -> String {
 }
 
 /// The rule as a sentence, with its code collapsed below.
-pub fn describe(context: &PageContext, rule: &str) -> Markup {
+pub fn describe(context: &PageContext, rule: &str) -> Html {
     html! {
         bdi { (sentence(context, rule)) }
         @if is_rule(rule) {
@@ -145,12 +145,12 @@ impl RuleField {
     }
 
     /// The builder and the rule's sentence.
-    pub fn show(&self, context: &PageContext, legend: &str) -> Markup {
+    pub fn show(&self, context: &PageContext, legend: &str) -> Html {
         self.with_summary(context, legend, "summary", &self.summary(context))
     }
 
     /// The builder with a live reach estimate. The script loads the estimate later, so only the "Update" button waits for the sample.
-    pub async fn show_with_reach(&self, context: &PageContext, legend: &str) -> Markup {
+    pub async fn show_with_reach(&self, context: &PageContext, legend: &str) -> Html {
         if !context.may(Right::Count) && !context.may(Right::Propose) {
             return self.show(context, legend);
         }
@@ -158,13 +158,7 @@ impl RuleField {
         self.with_summary(context, legend, "reach", &summary)
     }
 
-    fn with_summary(
-        &self,
-        context: &PageContext,
-        legend: &str,
-        fragment_name: &str,
-        summary: &Markup,
-    ) -> Markup {
+    fn with_summary(&self, context: &PageContext, legend: &str, fragment_name: &str, summary: &Html) -> Html {
         html! {
             div.rule data-rule=(self.name) {
                 (view::builder(context, self, legend))
@@ -173,7 +167,7 @@ impl RuleField {
         }
     }
 
-    fn summary(&self, context: &PageContext) -> Markup {
+    fn summary(&self, context: &PageContext) -> Html {
         html! {
             @match &self.rule {
                 Ok(rule) => p.rule-sentence {
@@ -184,7 +178,7 @@ impl RuleField {
         }
     }
 
-    async fn reach(&self, context: &PageContext) -> Markup {
+    async fn reach(&self, context: &PageContext) -> Html {
         let Ok(segment) = self.rule() else { return self.summary(context) };
         let estimate = match context.caller.partner() {
             Some(_) => partner::audience(context, segment.as_deref()).await,

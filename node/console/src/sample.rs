@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::formatting::format_count;
 use crate::page_context::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::sample::{SampleQuery, SampleStatus};
 use node_web::sample::Sampler;
 use std::time::Duration;
@@ -70,7 +70,7 @@ pub fn requested_search(context: &PageContext) -> SampleQuery {
 
 /// Says that a sample has too few of `whom`, and links to a longer search at `path`. A script follows that link, and replaces the elements
 /// with `data-sample`.
-pub fn search_note(status: SampleStatus, whom: &str, path: Option<&str>) -> Markup {
+pub fn search_note(status: SampleStatus, whom: &str, path: Option<&str>) -> Html {
     html! {
         @if let Some(bound) = status.at_most {
             p.quiet role="status" {

@@ -8,7 +8,7 @@ use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header};
 use crate::{audience, campaigns, customer};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
@@ -25,7 +25,7 @@ struct Hit {
 }
 
 /// The search box of the menu.
-pub fn field(context: &PageContext) -> Markup {
+pub fn field(context: &PageContext) -> Html {
     html! {
         @if context.may(Right::SeePlaybooks) {
             form.search action={ (CONSOLE_PREFIX) "/search" } role="search" aria-label="Whole console" {
@@ -128,7 +128,7 @@ fn matching<'a>(
     hits
 }
 
-fn list(hits: &[Hit]) -> Markup {
+fn list(hits: &[Hit]) -> Html {
     html! {
         ul.plain {
             @for hit in hits.iter().take(LISTED_MAX) {

@@ -9,7 +9,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
@@ -73,7 +73,7 @@ fn required_right(section: &str) -> Right {
     }
 }
 
-fn general(playbook: &Playbook) -> Markup {
+fn general(playbook: &Playbook) -> Html {
     let properties = [
         ("Time zone", html! { (playbook.tenant.zone.iana_name().unwrap_or("UTC")) }),
         ("Currency", html! { (playbook.tenant.currency) }),

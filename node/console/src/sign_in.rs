@@ -7,7 +7,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::limits::elide_middle;
 use node_api::url::encode;
 use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, describe_error};
@@ -191,7 +191,7 @@ async fn start_session(context: &PageContext, session: Session, return_path: &st
     }
 }
 
-fn form(context: &PageContext, return_path: &str, error: Option<&str>) -> Markup {
+fn form(context: &PageContext, return_path: &str, error: Option<&str>) -> Html {
     let body = html! {
         div.sign-in {
             (layout::brand())

@@ -115,7 +115,7 @@ async fn finish(context: PageContext, response: HttpResponse) -> Result<HttpResp
     };
     let (head, body) = response.into_parts();
     let body = actix_web::body::to_bytes(body).await.map_err(ErrorInternalServerError)?;
-    let is_page = body.starts_with(maud::DOCTYPE.0.as_bytes()) && body.len() <= PAGE_BYTES_MAX;
+    let is_page = body.starts_with(maud::DOCTYPE.into_string().as_bytes()) && body.len() <= PAGE_BYTES_MAX;
     let is_stored = (is_page || head.status().is_redirection()) && store(&context, &id, &head, &body).await;
     if let Some(key) = key.filter(|_| !is_stored || head.status().as_u16() >= 400) {
         // Release the claim so that a failed submission can be retried. If the release fails too, the claim expires.

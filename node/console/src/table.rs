@@ -11,7 +11,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::http::Method;
 pub use cell::Cell;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::{encode, with_query};
 use node_tables::cells::csv_line;
 use serde_json::Value as Json;
@@ -44,11 +44,11 @@ struct Grid<'a> {
     /// The positions of the columns that only the CSV file has.
     hidden: Vec<usize>,
     status: Option<RowFn<'a, &'static str>>,
-    actions: Option<RowFn<'a, Markup>>,
+    actions: Option<RowFn<'a, Html>>,
     search: Option<String>,
     key: Option<RowFn<'a, String>>,
     title: Option<String>,
-    empty: Option<Markup>,
+    empty: Option<Html>,
     hides_download: bool,
 }
 
@@ -95,7 +95,7 @@ impl<'a, T> Table<'a, T> {
     }
 
     /// Links and buttons for a row's menu.
-    pub fn actions(mut self, actions: impl Fn(&T) -> Markup + 'a) -> Self {
+    pub fn actions(mut self, actions: impl Fn(&T) -> Html + 'a) -> Self {
         let rows = self.rows;
         self.grid.actions = Some(Box::new(move |index| actions(&rows[index])));
         self
@@ -120,7 +120,7 @@ impl<'a, T> Table<'a, T> {
     }
 
     /// Sets the placeholder for a table without any rows.
-    pub fn empty(mut self, empty: Markup) -> Self {
+    pub fn empty(mut self, empty: Html) -> Self {
         self.grid.empty = Some(empty);
         self
     }
@@ -132,13 +132,13 @@ impl<'a, T> Table<'a, T> {
     }
 
     /// Renders the table as a card.
-    pub fn render(self, context: &PageContext) -> Markup {
+    pub fn render(self, context: &PageContext) -> Html {
         self.grid.render(context)
     }
 }
 
 /// Wraps the tables with these ids in a collapsed section, which stays open while one is sorted or paged.
-pub fn collapsible(context: &PageContext, ids: &[&str], label: &str, table: &Markup) -> Markup {
+pub fn collapsible(context: &PageContext, ids: &[&str], label: &str, table: &Html) -> Html {
     let is_in_use = context
         .query()
         .pairs()
@@ -184,7 +184,7 @@ impl View<'_> {
 }
 
 impl Grid<'_> {
-    fn render(&self, context: &PageContext) -> Markup {
+    fn render(&self, context: &PageContext) -> Html {
         let path = (context.request.method() == Method::GET).then(|| context.request.path());
         let view = View { id: &self.id, query: context.query(), path };
         let (mut rows, statuses) = self.filter(view.get("q"), view.get("status"));
@@ -290,7 +290,7 @@ impl Grid<'_> {
         }
     }
 
-    fn toolbar(&self, view: &View<'_>, statuses: &[(&str, u64)]) -> Markup {
+    fn toolbar(&self, view: &View<'_>, statuses: &[(&str, u64)]) -> Html {
         let selected = view.get("status");
         let path = view.path.filter(|_| self.row_count > 0);
         let unarchived_count: u64 = statuses
@@ -328,7 +328,7 @@ impl Grid<'_> {
         }
     }
 
-    fn body(&self, view: &View<'_>, rows: &[usize]) -> Markup {
+    fn body(&self, view: &View<'_>, rows: &[usize]) -> Html {
         let cells: Vec<Vec<Cell>> = rows.iter().map(|index| self.cells(*index)).collect();
         // An empty column is most often a numeric one.
         let is_numeric = |column: usize| {
@@ -359,7 +359,7 @@ impl Grid<'_> {
                                 }
                                 @if let Some(actions) = self.actions.as_ref().map(|actions| actions(*index)) {
                                     td.row-actions {
-                                        @if !actions.0.is_empty() {
+                                        @if !ui::is_empty(&actions) {
                                             details.menu { summary aria-label="Actions" { "⋯" } div.items { (actions) } }
                                         }
                                     }

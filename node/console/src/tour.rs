@@ -5,7 +5,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Resource, Tour};
 use node_web::access::rights::Right;
 
@@ -17,7 +17,7 @@ pub async fn embedded_page(context: PageContext, name: web::Path<String>) -> Res
 
     Ok(match pages.and_then(|pages| pages.get(&name, &|parameter| query.text(parameter).to_owned())) {
         Some(Resource::Page { title, html }) => {
-            context.page(title, MenuItem::Home, &PreEscaped(html.to_owned()))
+            context.page(title, MenuItem::Home, &Html::from_already_escaped(html.to_owned()))
         }
         Some(Resource::File { content_type, body }) => {
             HttpResponse::Ok().content_type(content_type).body(body)
@@ -27,7 +27,7 @@ pub async fn embedded_page(context: PageContext, name: web::Path<String>) -> Res
 }
 
 /// The list of stops, for Home.
-pub fn overview(context: &PageContext) -> Markup {
+pub fn overview(context: &PageContext) -> Html {
     let tour = context.core.embedding.tour();
     if tour.stops.is_empty() {
         return html! {};
@@ -42,7 +42,7 @@ pub fn overview(context: &PageContext) -> Markup {
 }
 
 /// What the tour has to say about the requested page.
-pub fn page_guide(context: &PageContext) -> Markup {
+pub fn page_guide(context: &PageContext) -> Html {
     let tour = context.core.embedding.tour();
     let notes = tour.notes.iter().filter(|note| note.path == context.request.path());
 
@@ -52,7 +52,7 @@ pub fn page_guide(context: &PageContext) -> Markup {
     }
 }
 
-fn current_stop(context: &PageContext, tour: &Tour) -> Markup {
+fn current_stop(context: &PageContext, tour: &Tour) -> Html {
     let requested = context.request.uri().path_and_query().map(|target| target.as_str());
     let Some(index) = tour.stops.iter().position(|stop| stop.link.split('#').next() == requested) else {
         return html! {};
@@ -68,11 +68,11 @@ fn current_stop(context: &PageContext, tour: &Tour) -> Markup {
     }
 }
 
-fn note(note: &PageNote) -> Markup {
+fn note(note: &PageNote) -> Html {
     ui::card(&note.title, html! { p { (note.text) } @for note_table in &note.tables { (table(note_table)) } })
 }
 
-fn table(table: &NoteTable) -> Markup {
+fn table(table: &NoteTable) -> Html {
     html! {
         div.scroll.note-table tabindex="0" { table {
             thead { tr { @for (index, column) in table.columns.iter().enumerate() { th.number[index > 0] scope="col" { (column) } } } }
@@ -81,7 +81,7 @@ fn table(table: &NoteTable) -> Markup {
     }
 }
 
-fn row(row: &NoteRow) -> Markup {
+fn row(row: &NoteRow) -> Html {
     let Some((name, figures)) = row.cells.split_first() else { return html! {} };
 
     html! {

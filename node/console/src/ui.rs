@@ -1,7 +1,7 @@
 //! The components that pages are made of. `assets/console.css` styles them; forms and tables have modules of their own.
 
 use crate::layout::MenuItem;
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html, html_lazy};
 
 playbook::string_enum! {
     /// The semantic colour of a component. The accompanying text always conveys the same meaning.
@@ -18,15 +18,15 @@ playbook::string_enum! {
 /// The top of a page: its title, its status and its main actions.
 #[derive(Default)]
 pub struct Header {
-    title: Markup,
-    back: Markup,
-    badge: Markup,
-    description: Markup,
-    actions: Markup,
+    title: Html,
+    back: Html,
+    badge: Html,
+    description: Html,
+    actions: Html,
 }
 
 impl Header {
-    pub fn new(title: impl Render) -> Header {
+    pub fn new(title: impl ToHtml) -> Header {
         Header { title: html! { (title) }, ..Header::default() }
     }
 
@@ -40,28 +40,28 @@ impl Header {
         self.back(&format!("{item:?}"), &item.path())
     }
 
-    pub fn badge(self, badge: impl Render) -> Header {
+    pub fn badge(self, badge: impl ToHtml) -> Header {
         Header { badge: html! { (badge) }, ..self }
     }
 
     /// A line below the title.
-    pub fn description(self, description: impl Render) -> Header {
+    pub fn description(self, description: impl ToHtml) -> Header {
         Header { description: html! { div.about { (description) } }, ..self }
     }
 
-    pub fn actions(self, actions: impl Render) -> Header {
+    pub fn actions(self, actions: impl ToHtml) -> Header {
         Header { actions: html! { div.actions { (actions) } }, ..self }
     }
 }
 
-impl Render for Header {
-    fn render(&self) -> Markup {
-        html! {
+impl ToHtml for Header {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html_lazy! {
             header.page-header {
                 div { (self.back) div.title { h1 { bdi { (self.title) } } (self.badge) } (self.description) }
                 (self.actions)
             }
-        }
+        });
     }
 }
 
@@ -69,7 +69,7 @@ impl Render for Header {
 pub struct Confirm<'a> {
     pub title: &'a str,
     /// Describes the consequences.
-    pub body: Markup,
+    pub body: Html,
     pub button: &'a str,
     /// [`Tone::Bad`] makes the button red.
     pub tone: Tone,
@@ -79,49 +79,53 @@ pub struct Confirm<'a> {
 
 impl<'a> Confirm<'a> {
     /// For an action that can't be undone.
-    pub fn danger(title: &'a str, body: Markup, button: &'a str, back: &'a str) -> Self {
+    pub fn danger(title: &'a str, body: Html, button: &'a str, back: &'a str) -> Self {
         Confirm { title, body, button, tone: Tone::Bad, back }
     }
 }
 
+pub fn is_empty(html: &Html) -> bool {
+    html.clone().into_string().is_empty()
+}
+
 /// An empty title leaves the heading out.
-pub fn card(title: &str, body: impl Render) -> Markup {
+pub fn card(title: &str, body: impl ToHtml) -> Html {
     html! { section.card { @if !title.is_empty() { h2 { (title) } } (body) } }
 }
 
-pub fn card_with(title: &str, actions: impl Render, body: impl Render) -> Markup {
+pub fn card_with(title: &str, actions: impl ToHtml, body: impl ToHtml) -> Html {
     html! { section.card { div.card-head { h2 { (title) } div.actions { (actions) } } (body) } }
 }
 
 /// A key figure, as a tile of `div.figures`.
-pub fn figure(label: &str, value: impl Render, note: impl Render) -> Markup {
+pub fn figure(label: &str, value: impl ToHtml, note: impl ToHtml) -> Html {
     html! { div.figure { span.label { (label) } strong { (value) } div.note { (note) } } }
 }
 
 /// How a figure compares with an earlier one.
-pub fn change(text: &str, tone: Tone) -> Markup {
+pub fn change(text: &str, tone: Tone) -> Html {
     html! { span.change.(tone.as_str()) { (text) } }
 }
 
-pub fn badge(text: &str, tone: Tone) -> Markup {
+pub fn badge(text: &str, tone: Tone) -> Html {
     html! { span.badge.(tone.as_str()) { (text) } }
 }
 
-pub fn notice(tone: Tone, body: impl Render) -> Markup {
+pub fn notice(tone: Tone, body: impl ToHtml) -> Html {
     html! { div.notice.(tone.as_str()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
 }
 
 /// The placeholder for an empty list.
-pub fn empty(title: &str, text: &str, action: impl Render) -> Markup {
+pub fn empty(title: &str, text: &str, action: impl ToHtml) -> Html {
     html! { div.empty { strong { (title) } p { (text) } (action) } }
 }
 
-pub fn link_button(href: &str, label: &str, class: &str) -> Markup {
+pub fn link_button(href: &str, label: &str, class: &str) -> Html {
     html! { a.button.(class) href=(href) { (label) } }
 }
 
 /// Navigation tabs, each given as label and URL.
-pub fn tabs(items: &[(impl AsRef<str>, impl AsRef<str>)], current: &str) -> Markup {
+pub fn tabs(items: &[(impl AsRef<str>, impl AsRef<str>)], current: &str) -> Html {
     html! {
         nav.tabs aria-label="Sections" {
             @for (label, href) in items {
@@ -132,7 +136,7 @@ pub fn tabs(items: &[(impl AsRef<str>, impl AsRef<str>)], current: &str) -> Mark
 }
 
 /// The steps of a wizard. `current` counts from 0.
-pub fn stepper(labels: &[&str], current: usize) -> Markup {
+pub fn stepper(labels: &[&str], current: usize) -> Html {
     html! {
         ol.stepper {
             @for (index, label) in labels.iter().enumerate() {
@@ -143,13 +147,13 @@ pub fn stepper(labels: &[&str], current: usize) -> Markup {
 }
 
 /// A progress bar. The label is only for screen readers.
-pub fn progress(label: &str, done: f64, total: f64) -> Markup {
+pub fn progress(label: &str, done: f64, total: f64) -> Html {
     let share = if total > 0.0 { (done / total).clamp(0.0, 1.0) } else { 0.0 };
     html! { progress max="1" value=(format!("{share:.4}")) aria-label=(label) {} }
 }
 
 /// Bars scaled to the largest, each given as label, value, and the value as it is shown.
-pub fn bars(rows: &[(String, f64, String)]) -> Markup {
+pub fn bars(rows: &[(String, f64, String)]) -> Html {
     let largest = rows.iter().map(|row| row.1).fold(0.0, f64::max);
     html! {
         ul.bars {
@@ -161,11 +165,11 @@ pub fn bars(rows: &[(String, f64, String)]) -> Markup {
 }
 
 /// Labelled values.
-pub fn properties(rows: &[(&str, Markup)]) -> Markup {
+pub fn properties(rows: &[(&str, Html)]) -> Html {
     html! { dl.facts { @for (label, value) in rows { div { dt { (label) } dd { (value) } } } } }
 }
 
 /// A drop-down of links and buttons that needs no script.
-pub fn menu(label: &str, items: impl Render) -> Markup {
+pub fn menu(label: &str, items: impl ToHtml) -> Html {
     html! { details.menu { summary.button { (label) } div.items { (items) } } }
 }

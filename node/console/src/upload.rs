@@ -8,7 +8,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::read::{ZlibDecoder, ZlibEncoder};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::export::Export;
@@ -81,7 +81,7 @@ impl Upload {
     }
 
     /// The first rows, and the hidden fields that carry the file.
-    pub fn preview(&self) -> Markup {
+    pub fn preview(&self) -> Html {
         let rows = html! {
             input type="hidden" name=(self.field) value=(self.name);
             input type="hidden" name=(contents_field(self.field)) value=(self.packed);

@@ -7,7 +7,7 @@ use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Tone};
 use crate::{audience, campaigns, results};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::causes::by_cause;
 use node_api::uses::{
     Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, OFFER_STARTS, UsedSection, UsesAnswer,
@@ -31,14 +31,14 @@ pub(crate) async fn load(
 }
 
 /// Empty if nothing uses the item.
-pub(crate) async fn card(context: &PageContext, section: UsedSection, id: &str) -> Markup {
+pub(crate) async fn card(context: &PageContext, section: UsedSection, id: &str) -> Html {
     match load(context, section, Some(id)).await {
         Ok(uses) => html! { @if let Some(uses) = uses.get(id) { (ui::card("Used by", list(uses))) } },
         Err(error) => ui::card("Used by", error_notice("The list", &error)),
     }
 }
 
-pub(crate) fn list(uses: &ItemUses) -> Markup {
+pub(crate) fn list(uses: &ItemUses) -> Html {
     let others = uses.count.saturating_sub(SHOWN_MAX as u64);
     html! {
         ul.plain {
@@ -51,7 +51,7 @@ pub(crate) fn list(uses: &ItemUses) -> Markup {
 }
 
 /// Warnings about the items that a change would break, shown at the top of a review.
-pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
+pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Html {
     // The review shows these beside the changed item.
     let breakages = breakages.iter().filter(|breakage| breakage.code != LARGE_PRICE_CHANGE);
     let (side_effects, breakages): (Vec<_>, Vec<_>) = by_cause(breakages)
@@ -81,7 +81,7 @@ fn without_id(breakage: &Breakage) -> &str {
     rest.unwrap_or(&breakage.text)
 }
 
-fn link(kind: &str, id: &str, title: &str) -> Markup {
+fn link(kind: &str, id: &str, title: &str) -> Html {
     let path = match kind {
         "campaign" => campaigns::path(id),
         "journey" => journey_path(id),

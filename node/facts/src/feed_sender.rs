@@ -21,7 +21,6 @@ use node_web::file_erasure::FILE_WRITE_LOCK;
 use parking_lot::Mutex;
 use playbook::base::timestamp::Timestamp;
 use playbook::{Destination, Feed};
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -104,7 +103,7 @@ impl FeedSender<'_> {
         }
     }
 
-    async fn send_from_stored(&self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
+    async fn send_from_stored(&self, backoff: &mut Backoff) -> Result<!, Interruption> {
         let replays = self.replays.load(Ordering::Acquire);
         let (state, revision) = feed_state::read(&*self.core.store, &self.feed.id, self.log).await?;
         let mut run = FeedRun {
@@ -184,7 +183,7 @@ struct FeedRun<'a> {
 }
 
 impl FeedRun<'_> {
-    async fn send_loop(&mut self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
+    async fn send_loop(&mut self, backoff: &mut Backoff) -> Result<!, Interruption> {
         self.seek_to_stored_position()?;
         let mut erasure_passes = 0;
         loop {
@@ -379,7 +378,7 @@ impl FeedRun<'_> {
     }
 
     /// Marks the feed as stopped, and waits until an operator sets its position.
-    async fn stop_until_replayed(&mut self, error: String) -> Result<Infallible, Interruption> {
+    async fn stop_until_replayed(&mut self, error: String) -> Result<!, Interruption> {
         self.record_failure(error, true).await?;
         loop {
             self.wait(STATE_POLL_INTERVAL).await?;

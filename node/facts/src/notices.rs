@@ -6,6 +6,8 @@
 use crate::delivery::{DeliveryOutcome, FactLine};
 use crate::feed_sender::FeedSender;
 use crate::hubs::{self, Hub};
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use aws_lc_rs::digest::{SHA256, digest};
 use node_runtime::random::random;
 use node_runtime::store::kv::{Document, unreadable};
 use node_runtime::store::secret_key::SecretKey;
@@ -13,8 +15,6 @@ use node_web::Core;
 use node_web::personal_rows::{RowWrites, decode, encode};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use storage::{Row, RowRange, StoreError};

@@ -11,6 +11,7 @@ mod apply;
 
 use actix_web::{HttpRequest, web};
 use apply::CallApplier;
+use aws_lc_rs::digest::SHA256;
 use bytes::Bytes;
 use call::{Call, Sender, Translator};
 use node_api::segment::{SegmentAnswer, SegmentCall, SegmentEnvelope, repair_json};
@@ -22,7 +23,6 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use node_web::routes::JsonObject;
 use node_web::{Core, path_parameter};
-use ring::digest::SHA256;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
@@ -129,7 +129,7 @@ struct SharedFields {
 
 /// The calls of a body, each as JSON text.
 fn split(body: &Bytes, kind: &'static str, calls_max: usize) -> Result<(Vec<Bytes>, SharedFields), Problem> {
-    let digest = hex::encode(&ring::digest::digest(&SHA256, body).as_ref()[..16]);
+    let digest = hex::encode(&aws_lc_rs::digest::digest(&SHA256, body).as_ref()[..16]);
     let body = Bytes::from(repair_json(body));
     let envelope = SegmentEnvelope::parse(&body)?;
     if kind != "batch" {

@@ -116,7 +116,7 @@ fn write_line(file: &File, body: &[u8]) -> io::Result<()> {
 
 /// A full disk or a power cut may have left half a line: the next one must not continue it.
 fn ends_within_a_line(file: &File) -> io::Result<bool> {
-    let mut last = [b'\n'];
+    let mut last = *b"\n";
     if let Some(offset) = file.metadata()?.len().checked_sub(1) {
         file.read_exact_at(&mut last, offset)?;
     }

@@ -4,10 +4,10 @@
 //! A secret that consists of several keys of the form `whsec_BASE64`, with whitespace between them, is in rotation. Standard Webhooks
 //! then has a signature for each, and our own scheme uses the first.
 
+use aws_lc_rs::hmac::{Context, HMAC_SHA256, Key, Tag};
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
-use ring::hmac::{Context, HMAC_SHA256, Key, Tag};
-use ring::rand::SystemRandom;
-use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
@@ -26,7 +26,7 @@ pub fn sign_rs256(key_pem: &str, message: &[u8]) -> Option<Vec<u8>> {
     let der = PrivateKeyDer::from_pem_slice(key_pem.as_bytes()).ok()?;
     let key =
         RsaKeyPair::from_pkcs8(der.secret_der()).or_else(|_| RsaKeyPair::from_der(der.secret_der())).ok()?;
-    let mut signature = vec![0; key.public().modulus_len()];
+    let mut signature = vec![0; key.public_modulus_len()];
     key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature).ok()?;
     Some(signature)
 }

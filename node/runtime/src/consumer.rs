@@ -220,7 +220,8 @@ impl Consumer {
         store: &dyn Store,
         turns_max: usize,
     ) -> Result<Option<Vec<StoredFacts>>, StoreError> {
-        Ok(Some(self.read(store, turns_max).await?).filter(|_| !self.has_gap))
+        let turns = self.read(store, turns_max).await?;
+        Ok((!self.has_gap).then_some(turns))
     }
 
     async fn read(&mut self, store: &dyn Store, turns_max: usize) -> Result<Vec<StoredFacts>, StoreError> {

@@ -1,6 +1,6 @@
 //! Random numbers.
 
-use ring::rand::{SecureRandom, SystemRandom};
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use std::hash::{BuildHasher, RandomState};
 
 /// Cryptographically secure bytes.

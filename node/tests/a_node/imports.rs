@@ -354,7 +354,7 @@ fn files_that_an_earlier_release_applied_stay_applied() {
     let setup = start(1, "");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     for (name, bytes) in [("r20310308", b"ann;1;\n".to_vec()), ("r2.gz", gzip(b"ann;2;\n"))] {
-        let hash = ring::digest::digest(&ring::digest::SHA256, &bytes);
+        let hash = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &bytes);
         let key = format!("folder file recharges {}", hex::encode(&hash.as_ref()[..16]));
         let stored = json!({"name": name, "rows": 1, "rejected": 0, "rejects_bytes": 0, "is_done": true});
         runtime

@@ -3,12 +3,12 @@
 use crate::client::Reply;
 use crate::fixture::Setup;
 use actors::serving::options::Clock;
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node::harness::{Site, test_options};
 use node::{AccessMode, Environment, NodeOptions};
 use node_web::request::percent_decoded;
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -51,7 +51,7 @@ impl Provider {
         let random = SystemRandom::new();
         let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
-        let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
+        let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref()).unwrap();
         let provider = Arc::new(Provider {
             shape,
             issuer,

@@ -1,8 +1,8 @@
 //! What somebody can do with the key from a page's source, and what not.
 
 use crate::segment::{ADMIN, IngestNode, with_consent};
+use aws_lc_rs::hmac;
 use node::ROUTES;
-use ring::hmac;
 use serde_json::{Value as Json, json};
 use tests::harness::wait_until;
 

@@ -13,8 +13,8 @@ use crate::sealed_row::SealedRow;
 use actix_web::dev::{RequestHead, ServiceResponse};
 use actix_web::http::header::{COOKIE, HeaderMap, SET_COOKIE};
 use actix_web::{HttpMessage, HttpRequest};
+use aws_lc_rs::hmac;
 use node_api::url::encode;
-use ring::hmac;
 use storage::StoreError;
 use tracing::info;
 

@@ -5,10 +5,10 @@
 
 use crate::Core;
 use crate::error::Problem;
+use aws_lc_rs::digest::SHA256;
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use node_runtime::store::kv::unreadable;
 use playbook::base::customer_id::CustomerId;
-use ring::digest::SHA256;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use storage::row_store::{REFERENCE_PREFIX, reference_key};
@@ -156,7 +156,7 @@ async fn delete_targets(core: &Core, rows: &[Row]) -> Result<(), StoreError> {
 
 /// Hashes personal data for use in a key or partition name, since those survive deletion in tombstones.
 pub fn digest(text: &str) -> String {
-    hex::encode(&ring::digest::digest(&SHA256, text.as_bytes()).as_ref()[..16])
+    hex::encode(&aws_lc_rs::digest::digest(&SHA256, text.as_bytes()).as_ref()[..16])
 }
 
 /// Encodes a row's value as JSON.

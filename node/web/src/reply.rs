@@ -10,7 +10,6 @@ use bytes::Bytes;
 use engine::turn::Reply;
 use futures_util::stream;
 use serde::Serialize;
-use std::convert::Infallible;
 use std::marker::PhantomData;
 
 /// The customer's shard.
@@ -107,7 +106,7 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
         }
         // An empty stream, so that the declared length stays that of the omitted body.
         head.no_chunking(true);
-        BoxBody::new(BodyStream::new(stream::empty::<Result<Bytes, Infallible>>()))
+        BoxBody::new(BodyStream::new(stream::empty::<Result<Bytes, !>>()))
     })
 }
 

@@ -1,8 +1,8 @@
 //! Data that the console keeps for one browser, where all nodes can read it. It is encrypted with a key that only that browser has.
 
 use crate::Core;
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
-use ring::hmac::Tag;
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::hmac::Tag;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;

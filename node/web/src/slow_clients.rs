@@ -80,7 +80,7 @@ impl BufferReservation {
             let additional = bytes - self.bytes;
             let limit = self.budget.limit_for(bytes);
             let add_if_fits = |used: usize| used.checked_add(additional).filter(|used| *used <= limit);
-            let result = self.budget.used.fetch_update(Ordering::AcqRel, Ordering::Acquire, add_if_fits);
+            let result = self.budget.used.try_update(Ordering::AcqRel, Ordering::Acquire, add_if_fits);
             result.map_err(|_| self.budget.overloaded())?;
             self.bytes = bytes;
         }

@@ -54,7 +54,7 @@ impl Flushes {
 
     /// Takes an error of a statement that may flush: a write or a checkpoint.
     pub fn observe_sqlite(&self, error: &rusqlite::Error) {
-        let code = error.sqlite_error().map(|error| error.extended_code);
+        let code = error.sqlite_error().map(|error| error.extended_code.get());
         if matches!(code, Some(ffi::SQLITE_IOERR_FSYNC | ffi::SQLITE_IOERR_DIR_FSYNC)) {
             self.record_failure(error);
         }

@@ -446,7 +446,7 @@ fn try_commit(
 
 /// Whether writing to the log failed. The commit record comes last, so the transaction was certainly not applied.
 fn is_incomplete_write(error: &rusqlite::Error) -> bool {
-    let code = error.sqlite_error().map(|error| error.extended_code);
+    let code = error.sqlite_error().map(|error| error.extended_code.get());
     matches!(code, Some(ffi::SQLITE_FULL | ffi::SQLITE_IOERR_WRITE))
 }
 

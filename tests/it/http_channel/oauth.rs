@@ -3,8 +3,8 @@
 use super::system::System;
 use super::{AWKWARD, add, contact_state, deliver, home, recipe, response_with};
 use crate::harness::until;
+use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use ring::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::process::Command;

@@ -93,8 +93,8 @@ impl<'a> RuleVocabulary<'a> {
         match field {
             "purpose" => Some(&self.vocabulary.purposes),
             "owner" => Some(&self.vocabulary.owners),
-            "channel" => Some(&self.vocabulary.channels).filter(|_| declares_channels),
-            "provider" => Some(&self.providers).filter(|_| declares_channels),
+            "channel" => declares_channels.then_some(&self.vocabulary.channels),
+            "provider" => declares_channels.then_some(&self.providers),
             "direction" => Some(&self.directions),
             "kind" => Some(&self.kinds),
             "offer" => Some(self.offers.get_or_init(|| {

@@ -41,7 +41,7 @@ fn day_bound(text: &str, bound: DayBound, zone: &TimeZone) -> Option<Timestamp> 
         DayBound::Start => date,
         DayBound::End => date.tomorrow().ok()?,
     };
-    Some(Timestamp::from(date.to_zoned(zone.clone()).ok()?.timestamp()))
+    Some(Timestamp::from(date.to_zoned_datetime(zone.clone()).ok()?.timestamp()))
 }
 
 /// Parses exactly the format `2026-01-31`.

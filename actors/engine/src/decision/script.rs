@@ -45,7 +45,7 @@ pub fn reasons(
     let id = |term| subject(term).map(Subject::id);
     let by_strength = |(a, x): (_, f64), (b, y): (_, f64)| y.total_cmp(&x).then_with(|| id(a).cmp(&id(b)));
 
-    let mut strongest = SmallVec::<[(Subject<'_>, f64); REASONS_MAX]>::new();
+    let mut strongest = SmallVec::<(Subject<'_>, f64), REASONS_MAX>::new();
     while strongest.len() < REASONS_MAX
         && let Some(ix) =
             (0..contributions.len()).min_by(|a, b| by_strength(contributions[*a], contributions[*b]))
@@ -191,7 +191,7 @@ pub fn script(
         let tag = cx.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| localiser.can_describe(tag))?;
         Some(Cow::Owned(localiser.reason(tag, cx.inputs.tag(tag.number))))
     };
-    let reason_texts: SmallVec<[Cow<'_, str>; REASONS_MAX]> = if localiser.needs_translation() {
+    let reason_texts: SmallVec<Cow<'_, str>, REASONS_MAX> = if localiser.needs_translation() {
         reasons.iter().filter_map(translated).collect()
     } else {
         reasons.iter().map(|reason| Cow::Borrowed(&*reason.text)).collect()

@@ -96,6 +96,7 @@ fn outcome_data(row: &ImportedPurchase, amount: Option<f64>) -> Value {
 /// A row without a time counts at the end of its day. At midnight, it would precede that day's messages.
 fn attributed_at(row: &ImportedPurchase, playbook: &Playbook) -> Timestamp {
     let date = Report::new(ReportKind::Import, row.at, None, playbook).bare_date();
-    let next_day = date.and_then(|date| date.tomorrow().ok()?.to_zoned(playbook.tenant.zone.clone()).ok());
+    let next_day =
+        date.and_then(|date| date.tomorrow().ok()?.to_zoned_datetime(playbook.tenant.zone.clone()).ok());
     next_day.map_or(row.at, |start| Timestamp::from(start.timestamp()).plus_ms(-1))
 }

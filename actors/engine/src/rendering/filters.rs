@@ -77,9 +77,9 @@ fn apply(filter: Filter<'_>, value: &Operand, localiser: &Localiser<'_>) -> Opti
             let locale = localiser.locale();
             let format = format.unwrap_or(locale.date);
             let local = if has_only_directives(format, &[DAY_DIRECTIVES]) {
-                time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?
+                time.day.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok()?
             } else {
-                time.at.to_jiff().to_zoned(localiser.zone())
+                time.at.to_jiff().to_zoned_datetime(localiser.zone())
             };
             Operand::text(locale.format_date(&local, format)?)
         }

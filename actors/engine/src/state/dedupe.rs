@@ -33,10 +33,10 @@ type AnsweredRequest = (u64, String, Timestamp);
 #[derive(Clone, Debug, Default)]
 struct RecentHashes {
     /// (hour since 1970, number of hashes), in order of first use.
-    hours: SmallVec<[(i64, usize); 2]>,
+    hours: SmallVec<(i64, usize), 2>,
     /// Older hashes, borrowed from the snapshot so that adding one does not copy up to 32 KB.
     stored: Option<SectionBytes>,
-    added: SmallVec<[HashBytes; 4]>,
+    added: SmallVec<HashBytes, 4>,
 }
 
 type HashBytes = [u8; 8];
@@ -269,10 +269,10 @@ const ID_MASK: u64 = !(u32::MAX as u64);
 
 /// Parts are length-prefixed, so that the encoding is unambiguous.
 fn hash_parts(parts: &[&str]) -> u64 {
-    let mut bytes = SmallVec::<[u8; 256]>::new();
+    let mut bytes = SmallVec::<u8, 256>::new();
     for part in parts {
-        bytes.extend_from_slice(&(part.len() as u64).to_le_bytes());
-        bytes.extend_from_slice(part.as_bytes());
+        bytes.extend(&(part.len() as u64).to_le_bytes());
+        bytes.extend(part.as_bytes());
     }
     xxh3_64(&bytes)
 }

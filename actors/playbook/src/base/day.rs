@@ -13,7 +13,7 @@ impl Day {
     /// The local date of `at` in `zone`.
     #[inline]
     pub fn from_timestamp(at: Timestamp, zone: &TimeZone) -> Self {
-        Day(at.to_jiff().to_zoned(zone.clone()).date())
+        Day(at.to_jiff().to_zoned_datetime(zone.clone()).date())
     }
 
     /// Reads `2026-01-31`, or the date of a time: `2026-01-31T09:00:00Z`.
@@ -37,7 +37,7 @@ impl Day {
     /// The first instant of this day in `zone`.
     pub fn start(self, zone: &TimeZone) -> Timestamp {
         self.0
-            .to_zoned(zone.clone())
+            .to_zoned_datetime(zone.clone())
             .map_or(Timestamp::MAX, |start| Timestamp::from_ms(start.timestamp().as_millisecond()))
     }
 

@@ -6,7 +6,7 @@
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
-type Indices = SmallVec<[usize; 32]>;
+type Indices = SmallVec<usize, 32>;
 
 /// Stable sorts with the same results as those of slices.
 pub trait SharedSort<T> {

@@ -60,7 +60,7 @@ impl Timestamp {
     pub fn parse_in(text: &str, zone: &jiff::tz::TimeZone) -> Option<Self> {
         Timestamp::parse(text).or_else(|| {
             let local: jiff::civil::DateTime = text.parse().ok()?;
-            Some(local.to_zoned(zone.clone()).ok()?.timestamp().into())
+            Some(local.to_zoned_datetime(zone.clone()).ok()?.timestamp().into())
         })
     }
 

@@ -97,7 +97,7 @@ pub fn parse_date(text: &str) -> Option<Date> {
 }
 
 pub(super) fn start_of_day(date: Date, zone: &TimeZone) -> Option<Timestamp> {
-    Some(date.to_zoned(zone.clone()).ok()?.timestamp().into())
+    Some(date.to_zoned_datetime(zone.clone()).ok()?.timestamp().into())
 }
 
 /// 0 on the day itself. 29 February counts as the 28th in other years.

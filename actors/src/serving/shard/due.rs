@@ -100,7 +100,7 @@ impl Shard {
         let mut immediate = Vec::new();
         let mut deferred = Vec::new();
         let to_row =
-            |timer| Some(row(self.id.0, &call.customer, timer)).filter(|_| changes.to_insert != Some(timer));
+            |timer| (changes.to_insert != Some(timer)).then(|| row(self.id.0, &call.customer, timer));
         for &timer in &changes.to_remove {
             match *call.command {
                 Command::Timer(at) if at == timer.at => {

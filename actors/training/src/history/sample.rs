@@ -66,7 +66,7 @@ pub struct HistorySample {
 
 pub(super) struct SampledCustomer {
     /// The days of each product, sorted by its number.
-    pub purchases: Vec<(u32, SmallVec<[i32; 4]>)>,
+    pub purchases: Vec<(u32, SmallVec<i32, 4>)>,
     /// By column.
     pub bins: Vec<u8>,
     pub eligible: Option<Bits>,
@@ -167,7 +167,7 @@ impl HistorySample {
                 self.products.push(Name::clone(product));
                 self.products.len() as u32 - 1
             });
-            purchases.push((number, SmallVec::from_slice(days)));
+            purchases.push((number, SmallVec::from(&days[..])));
         }
         self.purchase_count += purchases.len();
         purchases.sort_unstable_by_key(|(product, _)| *product);

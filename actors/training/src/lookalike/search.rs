@@ -23,7 +23,7 @@ pub(super) struct Criteria {
 /// A conjunction of conditions, counted on the uncovered customers.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
-    pub literals: SmallVec<[Literal; CONDITIONS_MAX]>,
+    pub literals: SmallVec<Literal, CONDITIONS_MAX>,
     pub count: SeedCount,
     pub score: f64,
 }

@@ -5,7 +5,7 @@
 
 use super::features::Feature;
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Prior standard deviations of an effect, in log-odds.
 const SCALES: [f64; 3] = [0.15, 0.45, 1.35];
@@ -19,7 +19,7 @@ const PRIOR_PSEUDO_COUNT: f64 = 6.0;
 const LOG_FACTOR_MAX: f64 = 200.0;
 
 /// One value per bin.
-pub(super) type ByBin = SmallVec<[f64; 10]>;
+pub(super) type ByBin = SmallVec<f64, 10>;
 
 #[derive(Clone, Copy)]
 enum Shape {
@@ -117,7 +117,7 @@ impl Prior {
 
     /// The pool's mean is left free throughout, so an effect explains only differences among its rows.
     fn slab(&self, feature: &Feature, Histogram { gradient, curvature }: &Histogram) -> Slab {
-        let zeros: ByBin = smallvec![0.0; gradient.len()];
+        let zeros: ByBin = std::iter::repeat_n(0.0, gradient.len()).collect();
         let bins = 0..gradient.len();
         let mut slab =
             Slab { log_scale: f64::MIN, counts: Prior::default(), sum: zeros.clone(), squares: zeros };
@@ -144,7 +144,7 @@ impl Prior {
             }
         };
         if is_possible[Shape::Trend as usize] {
-            add_direction(Shape::Trend, shapes[Shape::Trend as usize], ByBin::from_slice(&feature.trend));
+            add_direction(Shape::Trend, shapes[Shape::Trend as usize], ByBin::from(&feature.trend[..]));
         }
         for (from, to) in &feature.splits {
             // A step of 2 varies as much as a trend, if it splits the rows evenly.

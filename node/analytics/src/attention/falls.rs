@@ -95,7 +95,7 @@ impl Weeks {
         for (offer, source, counts) in day.all() {
             let counts = if source.is_regular() { *counts } else { ActivityCounts::default() };
             let funnel = to_funnel(&counts);
-            let offer = Some((Kind::Offer, offer)).filter(|_| !offer.is_empty());
+            let offer = (!offer.is_empty()).then_some((Kind::Offer, offer));
 
             for (kind, id) in offer.into_iter().chain(source.journey().map(|id| (Kind::Journey, id))) {
                 let empty = || Series { impressions: [0; DAYS], sales: [0; DAYS], is_present: [false; DAYS] };

@@ -65,7 +65,8 @@ impl Revenue {
     fn population(self, customers: usize, rng: &mut SplitMix64) -> Vec<Customer> {
         let customer = |_| {
             let level = normal(rng);
-            let earlier = Some(self.draw(level, rng)).filter(|_| !rng.random_bool(MISSING_SHARE));
+            let earlier = self.draw(level, rng);
+            let earlier = (!rng.random_bool(MISSING_SHARE)).then_some(earlier);
             Customer { level, earlier, revenue: self.draw(level, rng), day: rng.below(DAYS as u64) as usize }
         };
         (0..customers).map(customer).collect()

@@ -13,7 +13,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
 use learning::binary_features::CUSTOMERS_MIN;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::audience::AudienceAnswer;
 use node_api::discovery::{DiscoveredGroupAnswer, DiscoveryAnswer, DiscoveryRequest};
 use node_api::url::encode;
@@ -52,7 +52,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 }
 
 /// The card "Whom it suits" of an offer's page. Sampling takes up to ten seconds, so the card is filled after the page has loaded.
-pub fn offer_card(context: &PageContext, offer: &Offer) -> Markup {
+pub fn offer_card(context: &PageContext, offer: &Offer) -> Html {
     let query = format!("?offer={}", encode(&offer.id));
     html! {
         @if context.may(Right::Count) && has_buyers(offer) {
@@ -119,7 +119,7 @@ async fn discover(context: &PageContext, request: &DiscoveryRequest) -> Result<D
     }
 }
 
-fn target_form(context: &PageContext, query: &Form) -> Markup {
+fn target_form(context: &PageContext, query: &Form) -> Html {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
 
     let listed = playbook.offers.iter().filter(|offer| has_buyers(offer)).take(OFFERS_MAX);
@@ -149,7 +149,7 @@ fn groups(
     request: &DiscoveryRequest,
     response: &DiscoveryAnswer,
     audiences: &[AudienceAnswer],
-) -> Markup {
+) -> Html {
     let offer = request.offer.as_deref().map(|id| context.formatter.offer(id));
     let rate_label = if offer.is_some() { "Bought it" } else { "Underserved" };
     let name = offer.as_ref().map_or("Underserved".to_owned(), |title| format!("Likely buyers of {title}"));
@@ -209,7 +209,7 @@ fn groups(
 }
 
 /// An unused audience changes no decision, so it is published at once where that is permitted. Everybody else gets the review.
-fn save_buttons(context: &PageContext, title: &str, rule: &str) -> Markup {
+fn save_buttons(context: &PageContext, title: &str, rule: &str) -> Html {
     let needs_approval = context.formatter.playbook().is_some_and(|playbook| playbook.approvals > 0);
     let may_publish = context.may(Right::Publish) && !needs_approval && working_draft::get(context).is_none();
     let editor = format!("{CONSOLE_PREFIX}/audiences/new");

@@ -11,7 +11,7 @@ use crate::playbook::change::{self, Change};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -153,7 +153,7 @@ async fn page(
     id: Option<&str>,
     form: &Form,
     rule: &RuleField,
-    base: Markup,
+    base: Html,
 ) -> HttpResponse {
     let new = format!("{CONSOLE_PREFIX}/audiences/new");
     let is_list = form.text("kind") == "list";
@@ -206,7 +206,7 @@ async fn page(
 }
 
 /// The fields that parameterise the live reach estimate. They are not saved.
-fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
+fn reach_fields(playbook: &Playbook, form: &Form) -> Html {
     let channels = plan::channels(playbook).into_iter().rev().map(|name| (name, capitalize(&channel(name))));
     let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX + 1);
     let mut offers: Vec<(&str, &str)> = offers.map(|offer| (&*offer.id, &*offer.title)).collect();

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::sample::{SampleCoverage, requested_search, scan, search_note};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
 use node_api::code_labels::reason;
@@ -181,7 +181,7 @@ pub(super) async fn size(context: &PageContext, id: &str) -> Result<String, ApiE
 }
 
 /// The [`panel`] of a new sample, or an error notice.
-pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
+pub async fn section(context: &PageContext, request: &ReachBody) -> Html {
     match estimate(context, request).await {
         Ok(sample) => {
             let path =
@@ -202,7 +202,7 @@ pub(super) async fn fragment(context: PageContext) -> Result<HttpResponse, ApiEr
 }
 
 /// Renders the matching and reachable counts, and the reasons for exclusion.
-pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
+pub fn panel(context: &PageContext, sample: &Sample) -> Html {
     let Sample { totals, coverage, list_size, .. } = sample;
     let figure = |label: &str, observed: u64, total: u64, base_label: &str, remarks: Vec<String>| {
         let share = (total > 0)
@@ -234,7 +234,7 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
 }
 
 /// Renders the reasons for exclusion, and describes the sample.
-pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
+pub fn exclusions(context: &PageContext, sample: &Sample) -> Html {
     let Sample { totals, status, coverage, rule, .. } = sample;
     let excluded = totals.excluded();
     let mut reasons = Vec::from_iter(&excluded);

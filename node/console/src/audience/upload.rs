@@ -9,7 +9,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::url::encode;
 use node_tables::TableError;
@@ -36,7 +36,7 @@ struct IdFile {
     unreadable: Vec<(u64, String)>,
 }
 
-pub(super) fn card(context: &PageContext, id: &str, form: &Form) -> Markup {
+pub(super) fn card(context: &PageContext, id: &str, form: &Form) -> Html {
     if !context.may(Right::LoadAudiences) {
         return ui::card(
             "Members",
@@ -134,7 +134,7 @@ async fn load(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Re
     Box::pin(page(context, id, form, &outcome)).await
 }
 
-async fn apply(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Result<Markup, ApiError> {
+async fn apply(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Result<Html, ApiError> {
     let mode = form.text("mode");
     let route = format!("/v1/audiences/{}", encode(id));
     let load = match mode {

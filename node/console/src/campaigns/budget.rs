@@ -10,7 +10,7 @@ use crate::playbook::active_playbook;
 use crate::ui::{self, Header};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_web::access::rights::Right;
 use playbook::Playbook;
@@ -20,7 +20,7 @@ pub(super) const PARTS: &str = "message part";
 
 /// The budget fields: in money if the channel has a price, otherwise in message parts. A budget that was set in the other unit stays
 /// visible.
-pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Markup {
+pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Html {
     let price = price(playbook, body);
     let currency = &playbook.tenant.currency;
     let unit = unit(Some(playbook), body.channel.as_deref());

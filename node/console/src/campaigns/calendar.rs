@@ -14,7 +14,7 @@ use actix_web::HttpResponse;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, ToSpan};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use playbook::Timestamp;
 use playbook::contact_rules::CalendarEntry;
@@ -98,13 +98,13 @@ fn round_days(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) ->
         .then(|| run.round_at.0.plus_ms(-i64::from(run.round > 1 && run.progress == Some(0.0))));
     let start = run.start.unwrap_or(run.round_at).0;
     let end = run.end.map(|end| end.0.plus_ms(-1));
-    let starts = start.to_jiff().to_zoned(zone.clone()).datetime().series(step).take(ROUNDS_MAX);
+    let starts = start.to_jiff().to_zoned_datetime(zone.clone()).datetime().series(step).take(ROUNDS_MAX);
     let limit = ended.into_iter().chain(end).min().map(|at| zone.to_datetime(at.to_jiff()));
     let starts = starts.take_while(|at| at.date() <= last && limit.is_none_or(|limit| *at <= limit));
     starts.map(|at| at.date()).filter(|day| *day >= first.max(date(run.created_at.0, zone))).collect()
 }
 
-fn table(context: &PageContext, periods: &[CalendarEntry]) -> Markup {
+fn table(context: &PageContext, periods: &[CalendarEntry]) -> Html {
     let zone = context.formatter.now().time_zone();
     let day = |day: &Date| Cell::markup(day, html! { (day.strftime("%-d %b %Y").to_string()) });
     let overlaps = |period: &CalendarEntry| {

@@ -10,7 +10,7 @@ use crate::results::goal::ListResults;
 use crate::results::recent;
 use crate::ui;
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 
 /// `GET /console/campaigns/compare?first=RUN&second=RUN`
@@ -45,7 +45,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     Ok(context.page("Compare campaigns", MenuItem::Campaigns, &body))
 }
 
-type Column = Vec<(&'static str, Markup)>;
+type Column = Vec<(&'static str, Html)>;
 
 async fn column(context: &PageContext, run: &CampaignAnswer, results: &ListResults) -> Column {
     let figures =
@@ -78,9 +78,9 @@ async fn column(context: &PageContext, run: &CampaignAnswer, results: &ListResul
     rows
 }
 
-fn table(runs: [&CampaignAnswer; 2], columns: &[Column; 2], results: &ListResults) -> Markup {
+fn table(runs: [&CampaignAnswer; 2], columns: &[Column; 2], results: &ListResults) -> Html {
     let value = |column: &Column, label: &str| {
-        column.iter().find(|row| row.0 == label && !row.1.0.is_empty()).map(|row| row.1.clone())
+        column.iter().find(|row| row.0 == label && !ui::is_empty(&row.1)).map(|row| row.1.clone())
     };
     let only_second = columns[1].iter().filter(|row| columns[0].iter().all(|other| other.0 != row.0));
     let labels = columns[0].iter().chain(only_second).map(|row| row.0);
@@ -102,7 +102,7 @@ fn table(runs: [&CampaignAnswer; 2], columns: &[Column; 2], results: &ListResult
 }
 
 /// Compares the rates of a common goal, or else of acceptances. Names a leader only if the two intervals do not overlap.
-fn conclusion(runs: [&CampaignAnswer; 2], results: &ListResults) -> Markup {
+fn conclusion(runs: [&CampaignAnswer; 2], results: &ListResults) -> Html {
     let acceptances = runs.map(|run| run.messages.acceptance_rate().filter(|_| !run.legacy));
     let (first, second, lead, tie) = match (runs.map(|run| results.share(&run.run)), acceptances) {
         ([Some((goal, first)), Some((other_goal, second))], _) if goal == other_goal => {

@@ -17,7 +17,7 @@ use crate::playbook::message;
 use crate::{numbers, ui};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign_draft::message_draft_id;
 use node_api::draft::{DraftAnswer, DraftEdit, DraftsAnswer};
 use node_api::message_test::MessagePreview;
@@ -182,7 +182,7 @@ impl Editor {
         }
     }
 
-    async fn preview(&self, wizard: &Wizard<'_>, form: &Form) -> Markup {
+    async fn preview(&self, wizard: &Wizard<'_>, form: &Form) -> Html {
         // Errors are shown when the form is submitted, not while it is being filled in.
         let edit = self.edit(wizard, &form.clone());
         let messages = if is_empty(&edit) {

@@ -9,7 +9,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{Confirm, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign_draft::{CampaignDraft, CampaignDrafts};
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -50,7 +50,7 @@ pub(super) fn api_path(id: &str) -> String {
     format!("/v1/campaign-drafts/{}", encode(id))
 }
 
-pub(super) fn table(context: &PageContext, drafts: &[CampaignDraft]) -> Markup {
+pub(super) fn table(context: &PageContext, drafts: &[CampaignDraft]) -> Html {
     Table::new("drafts", drafts)
         .title("Drafts")
         .column("Draft", |draft| {

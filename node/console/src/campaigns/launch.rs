@@ -10,7 +10,7 @@ use crate::formatting::pluralize;
 use crate::ui;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignQuery;
 use node_api::campaign_draft::ApprovalQuery;
 use node_api::draft::PublishQuery;
@@ -73,7 +73,7 @@ impl Approvals {
     }
 }
 
-pub(super) fn buttons(wizard: &Wizard<'_>, form: &Form, reviewed: &Reviewed) -> Markup {
+pub(super) fn buttons(wizard: &Wizard<'_>, form: &Form, reviewed: &Reviewed) -> Html {
     let context = wizard.context;
     let action = drafts::step_path(&wizard.id, REVIEW);
     let [campaign, message] = [Approvals::for_campaign(wizard), Approvals::for_message(wizard)];

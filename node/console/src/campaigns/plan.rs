@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::policy::holdout::MarketingAction;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;
 use node_api::time::Time;
@@ -204,7 +204,7 @@ pub fn holdouts<'a>(body: &CampaignBody, playbook: &'a Playbook, now: Timestamp)
     playbook.holdouts.iter().filter(|holdout| holdout.buckets > 0 && covers(holdout)).collect()
 }
 
-pub fn describe_holdouts(holdouts: &[&Holdout], campaign_share: Option<f64>) -> Markup {
+pub fn describe_holdouts(holdouts: &[&Holdout], campaign_share: Option<f64>) -> Html {
     html! {
         @for holdout in holdouts {
             div {
@@ -340,10 +340,10 @@ pub fn describe_content(context: &PageContext, body: &CampaignBody) -> String {
 }
 
 /// Describes a request as labelled rows. The review shows exactly the request that it then sends.
-pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
+pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str, Html)> {
     let zone = context.formatter.now().time_zone();
     let time = |text: &String| {
-        let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());
+        let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned_datetime(zone.clone());
         Some(at.strftime("%A, %-d %B %Y, %H:%M %Z").to_string())
     };
     let days = body.days.iter().flatten().map(|day| capitalize(day));

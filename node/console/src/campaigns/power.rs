@@ -1,7 +1,7 @@
 //! Estimates in a campaign's review how large an effect its control group can detect.
 
 use crate::formatting::{format_count, format_decimal};
-use maud::{Markup, html};
+use maud::{Html, html};
 use playbook::statistics::difference::planned_detectable_effect;
 
 /// The audience's own rate is unknown beforehand, so the estimate covers the usual range.
@@ -10,7 +10,7 @@ const BASELINE_PERCENTS: [f64; 3] = [1.0, 5.0, 20.0];
 const USUAL_EFFECT_MAX: f64 = 0.1;
 
 /// A note on one round that contacts `treated` customers. It is empty without a control group.
-pub(super) fn note(treated: f64, control_share: Option<f64>) -> Markup {
+pub(super) fn note(treated: f64, control_share: Option<f64>) -> Html {
     let Some(share) = control_share.filter(|share| *share > 0.0 && treated > 0.0) else { return html! {} };
     let sizes = [treated, treated * share / (1.0 - share)].map(|size| size.round() as u64);
     let rises = BASELINE_PERCENTS.into_iter().filter_map(|baseline| {
@@ -35,12 +35,12 @@ mod tests {
 
     #[test]
     fn the_note_depends_on_the_size_of_the_control_group() {
-        assert!(note(90_000.0, Some(0.1)).0.contains("from 5 to 6."));
-        assert!(note(9.0, Some(0.1)).0.contains("cannot detect"));
+        assert!(note(90_000.0, Some(0.1)).into_string().contains("from 5 to 6."));
+        assert!(note(9.0, Some(0.1)).into_string().contains("cannot detect"));
         assert_eq!(
-            [200.0, 90_000.0].map(|size| note(size, Some(0.1)).0.contains("too small")),
+            [200.0, 90_000.0].map(|size| note(size, Some(0.1)).into_string().contains("too small")),
             [true, false]
         );
-        assert!(note(90_000.0, None).0.is_empty());
+        assert!(crate::ui::is_empty(&note(90_000.0, None)));
     }
 }

@@ -19,7 +19,7 @@ use crate::playbook::{journey_path, launch_check, message, offer_path};
 use crate::sample::{SampleCoverage, requested_search, search_note};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::{CampaignBody, ReachPage};
 use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery, ORIGINAL_LANGUAGE};
 use node_api::message_test::MessagePreview;
@@ -44,7 +44,10 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     let summary = summary(wizard, body);
     let version = check.as_ref().map(|check| check.version.clone()).unwrap_or_default();
     let reviewed = Reviewed {
-        digest: digest(&json!([version, summary.0, own_message.map(|draft| &draft.edits)]).to_string()),
+        digest: digest(
+            &json!([version, summary.clone().into_string(), own_message.map(|draft| &draft.edits)])
+                .to_string(),
+        ),
         version,
         is_blocked: mixed_draft.is_some() || check.as_ref().map_or(true, LaunchCheck::is_blocked),
     };
@@ -93,14 +96,14 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     Ok(wizard.page(form, &page))
 }
 
-fn summary(wizard: &Wizard<'_>, body: &CampaignBody) -> Markup {
+fn summary(wizard: &Wizard<'_>, body: &CampaignBody) -> Html {
     let mut rows = plan::settings(wizard.context, body);
     rows.retain(|(label, _)| *label != "Start" || !wizard.has_started());
     ui::properties(&rows)
 }
 
 /// The card with the texts of the campaign's offers, and the controls for testing the first.
-async fn messages(wizard: &Wizard<'_>, form: &Form) -> Result<Markup, ApiError> {
+async fn messages(wizard: &Wizard<'_>, form: &Form) -> Result<Html, ApiError> {
     let context = wizard.context;
     let body = &wizard.plan.body;
     let preview = |offer: &Name| MessagePreview {
@@ -162,7 +165,7 @@ async fn to_sample(
 }
 
 /// Who would get which text at which address, and why the others would get nothing.
-fn recipients(context: &PageContext, playbook: &Playbook, sample: &Sample, check: &LaunchCheck) -> Markup {
+fn recipients(context: &PageContext, playbook: &Playbook, sample: &Sample, check: &LaunchCheck) -> Html {
     let label = |language: Option<&str>| match language.filter(|code| *code != ORIGINAL_LANGUAGE) {
         Some(code) => language_name(code).to_owned(),
         None => {
@@ -209,7 +212,7 @@ fn forecast(
     plan: &Plan,
     sample: &Sample,
     starts_at: Option<Time>,
-) -> Markup {
+) -> Html {
     let totals = &sample.totals;
     let body = &plan.body;
     let note = sample

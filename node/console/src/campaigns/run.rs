@@ -13,7 +13,7 @@ use crate::results::{recent, trend};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::code_labels::reason;
 use node_api::url::encode;
@@ -105,7 +105,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
 }
 
 /// How far the current round has come, or when the next one starts.
-fn progress(context: &PageContext, run: &CampaignAnswer) -> Markup {
+fn progress(context: &PageContext, run: &CampaignAnswer) -> Html {
     let is_open = run.state != "ended";
     let done = run.progress.unwrap_or(0.0);
     html! {
@@ -123,7 +123,7 @@ fn progress(context: &PageContext, run: &CampaignAnswer) -> Markup {
     }
 }
 
-fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waiting: u64) -> Markup {
+fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waiting: u64) -> Html {
     let counts = &run.counts;
     let budget = run.budget.map(|budget| {
         html! {
@@ -141,11 +141,11 @@ fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waitin
     totals.tiles(context, plan::goal(context, &plan::to_body(run)).as_ref(), sent_note, budget)
 }
 
-fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {
+fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Html {
     html! { @if context.may(Right::Publish) { (context.button(&path(&run.run), label, class, &[("do", verb)])) } }
 }
 
-fn actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
+fn actions(context: &PageContext, run: &CampaignAnswer) -> Html {
     let is_open = run.state != "ended";
     let may_have_unsent = run.counts.deferred > 0 || run.waiting > 0;
     html! {
@@ -165,7 +165,7 @@ fn actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
     }
 }
 
-pub(super) fn list_actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
+pub(super) fn list_actions(context: &PageContext, run: &CampaignAnswer) -> Html {
     html! {
         @if context.may(Right::Draft) { (ui::link_button(&format!("{NEW}?from={}", encode(&run.run)), "Duplicate", "")) }
         @if run.counts.asked > 0 { (ui::link_button(&format!("{COMPARE}?first={}", encode(&run.run)), "Compare", "")) }

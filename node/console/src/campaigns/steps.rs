@@ -10,7 +10,7 @@ use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use crate::ui;
 use compiler::compile::DAYS;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignBody;
 use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
@@ -28,7 +28,7 @@ pub(super) fn options(
     choices
 }
 
-pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &RuleField) -> Markup {
+pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &RuleField) -> Html {
     let audiences = options("All customers", form.text("audience"), audience::choices(context).into_iter());
     let conditions = rule.show_with_reach(context, "Further conditions").await;
     let fields = html! {
@@ -43,7 +43,7 @@ pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &Rul
     ui::card("Who is it for?", fields)
 }
 
-pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
+pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Html {
     let context = wizard.context;
     let playbook = wizard.playbook;
     let channels = plan::channels(playbook);
@@ -94,7 +94,7 @@ pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
     ui::card("What do they get?", fields)
 }
 
-pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
+pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Html {
     let zone = playbook.tenant.zone.iana_name().unwrap_or("UTC");
     let start_hint = format!("{zone} time. Leave it empty to start at launch.");
     let intervals = ["day", "7 days", "14 days", "month", "3 months"]
@@ -126,7 +126,7 @@ pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Ma
     }
 }
 
-pub(super) fn control_step(context: &PageContext, form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
+pub(super) fn control_step(context: &PageContext, form: &Form, playbook: &Playbook, plan: &Plan) -> Html {
     let now = (context.core.clock)();
     let mut shares = vec![0.0, 0.05, 0.1, 0.2, plan.body.control_share.unwrap_or(0.0)];
     shares.sort_by(f64::total_cmp);

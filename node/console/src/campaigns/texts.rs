@@ -7,7 +7,7 @@ use crate::playbook::message::{error_detail, render_previews};
 use crate::playbook::offer_path;
 use crate::results::report_path;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::message_test::{MessagePreview, MessagePreviewAnswer};
 use node_api::origin::PlaybookUse;
@@ -23,7 +23,7 @@ use std::cmp::Reverse;
 const OFFERS_MAX: usize = 3;
 
 /// A card for each of the run's first offers.
-pub(super) async fn cards(context: &PageContext, run: &CampaignAnswer) -> Markup {
+pub(super) async fn cards(context: &PageContext, run: &CampaignAnswer) -> Html {
     let mut cards = Vec::new();
     for offer in run.offers.iter().flatten().take(OFFERS_MAX) {
         cards.push(card(context, run, offer).await);
@@ -37,7 +37,7 @@ pub(super) async fn cards(context: &PageContext, run: &CampaignAnswer) -> Markup
 }
 
 /// The texts of the latest messages, and those of the first and of the next ones if they differ.
-async fn card(context: &PageContext, run: &CampaignAnswer, offer: &Name) -> Markup {
+async fn card(context: &PageContext, run: &CampaignAnswer, offer: &Name) -> Html {
     let last = run.messages.last_decision.as_ref().filter(|_| run.messages.sent > 0);
     let link = html! { a href=(offer_path(offer)) { bdi { (context.formatter.offer(offer)) } } };
     let title = if last.is_some() { "Message sent" } else { "Message" };
@@ -75,13 +75,13 @@ async fn card(context: &PageContext, run: &CampaignAnswer, offer: &Name) -> Mark
     ui::card_with(title, link, body)
 }
 
-fn render(context: &PageContext, texts: &[Text]) -> Markup {
+fn render(context: &PageContext, texts: &[Text]) -> Html {
     html! { @for text in texts { (text.heading) (render_previews(context, &text.preview)) } }
 }
 
 /// The offer's own text, or a variant of it.
 struct Text {
-    heading: Markup,
+    heading: Html,
     preview: MessagePreviewAnswer,
 }
 

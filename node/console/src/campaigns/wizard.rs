@@ -10,7 +10,7 @@ use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody};
 use node_api::campaign_draft::CampaignDraft;
 use node_api::draft::DraftAnswer;
@@ -78,7 +78,7 @@ pub(super) async fn submit(
 }
 
 impl<'a> Wizard<'a> {
-    pub fn page(&self, form: &Form, body: &Markup) -> HttpResponse {
+    pub fn page(&self, form: &Form, body: &Html) -> HttpResponse {
         let title = if self.plan.is_change { "Edit campaign" } else { "New campaign" };
         let mut header = Header::new(title).back("Campaigns", LIST);
         if let Some(name) = &self.plan.body.title {
@@ -143,11 +143,11 @@ impl<'a> Wizard<'a> {
     }
 
     /// The hidden fields of a step's form, and the button that Enter presses.
-    pub fn form_start(&self) -> Markup {
+    pub fn form_start(&self) -> Html {
         html! { button hidden name="go" value="next" {} (self.context.form_fields()) }
     }
 
-    pub fn step_buttons(&self) -> Markup {
+    pub fn step_buttons(&self) -> Html {
         html! {
             div.actions {
                 @if self.step > 0 { button name="go" value="back" { "Back" } }

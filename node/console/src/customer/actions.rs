@@ -11,7 +11,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::customer::{CustomerAnswer, ReceiptAnswer};
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
@@ -225,6 +225,6 @@ pub(super) fn button(
     label: &str,
     class: &str,
     fields: &[(&str, &str)],
-) -> Markup {
+) -> Html {
     context.button(&call::page_url(context), label, class, &[&[("do", action)][..], fields].concat())
 }

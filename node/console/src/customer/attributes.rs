@@ -3,7 +3,7 @@
 use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::customer::{CustomerAnswer, TagAnswer};
 use node_api::explanation::ExplanationAnswer;
 use std::collections::BTreeMap;
@@ -18,11 +18,7 @@ const TELLING_MAX: usize = 6;
 type Named<'a> = (String, &'a TagAnswer);
 
 /// The attributes that add most to the propensities of the listed offers.
-pub(super) fn telling(
-    context: &PageContext,
-    customer: &CustomerAnswer,
-    preview: &ExplanationAnswer,
-) -> Markup {
+pub(super) fn telling(context: &PageContext, customer: &CustomerAnswer, preview: &ExplanationAnswer) -> Html {
     let mut contributions = BTreeMap::<&str, f64>::new();
     for reason in preview.decision.items.iter().flat_map(|item| &item.reasons) {
         if let Some(tag) = &reason.tag {
@@ -43,7 +39,7 @@ pub(super) fn telling(
 }
 
 /// Every tag with its value, under its group.
-pub(super) fn all(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) fn all(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
 
     let mut groups: BTreeMap<&str, Vec<Named<'_>>> = BTreeMap::new();
@@ -70,13 +66,13 @@ pub(super) fn all(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     }
 }
 
-fn list(context: &PageContext, tags: &[Named<'_>]) -> Markup {
+fn list(context: &PageContext, tags: &[Named<'_>]) -> Html {
     html! {
         dl { @for (name, tag) in tags { div { dt { bdi { (capitalize(name)) } } dd title=(provenance(tag)) { (value(context, tag)) } } } }
     }
 }
 
-fn value(context: &PageContext, tag: &TagAnswer) -> Markup {
+fn value(context: &PageContext, tag: &TagAnswer) -> Html {
     html! {
         @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (context.formatter.value(&tag.value)) }
         @if tag.stale { span.quiet { " (out of date)" } }

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::call::CallBody;
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -38,11 +38,11 @@ fn url(context: &PageContext, reason: Option<&str>) -> String {
 }
 
 /// Keeps the reason in a form that is sent by `GET`.
-pub(super) fn hidden_field(context: &PageContext) -> Markup {
+pub(super) fn hidden_field(context: &PageContext) -> Html {
     html! { @if let Some(reason) = chosen(context) { input type="hidden" name=(FIELD) value=(reason.id); } }
 }
 
-pub(super) fn buttons(context: &PageContext) -> Markup {
+pub(super) fn buttons(context: &PageContext) -> Html {
     let reasons = context.formatter.playbook().map_or(&[][..], |playbook| &playbook.call_reasons);
     let chosen = chosen(context);
     let body = html! {

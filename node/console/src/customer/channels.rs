@@ -9,7 +9,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use engine::state::sending::trace::summarize_content;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
 use node_web::access::rights::Right;
 
@@ -26,7 +26,7 @@ fn is_open(context: &PageContext) -> bool {
     is_available(context) && context.query().has(CHANNELS)
 }
 
-pub(super) fn link(context: &PageContext) -> Markup {
+pub(super) fn link(context: &PageContext) -> Html {
     html! {
         @if is_available(context) && !is_open(context) {
             (ui::link_button(&format!("?{CHANNELS}=1"), "Compare channels", ""))
@@ -34,7 +34,7 @@ pub(super) fn link(context: &PageContext) -> Markup {
     }
 }
 
-pub(super) async fn section(context: &PageContext) -> Markup {
+pub(super) async fn section(context: &PageContext) -> Html {
     if !is_open(context) {
         return html! {};
     }
@@ -67,7 +67,7 @@ async fn decide_in_each_channel(context: &PageContext) -> Result<Vec<DecisionAns
     Ok(decisions)
 }
 
-fn table(context: &PageContext, decisions: &[DecisionAnswer]) -> Markup {
+fn table(context: &PageContext, decisions: &[DecisionAnswer]) -> Html {
     let name = |decision: &DecisionAnswer| {
         let use_of_channel = if decision.direction == "inbound" { "On a visit" } else { "If sent now" };
         Cell::text(capitalize(&channel(&decision.channel))).note(use_of_channel)
@@ -98,7 +98,7 @@ fn offer(context: &PageContext, decision: &DecisionAnswer) -> Cell {
 }
 
 /// Names the earlier presentation that the channels repeat.
-fn origin(context: &PageContext, decisions: &[DecisionAnswer]) -> Markup {
+fn origin(context: &PageContext, decisions: &[DecisionAnswer]) -> Html {
     let presented = decisions
         .iter()
         .find_map(|decision| Some((decision.items.first()?, decision.lineage.as_ref()?.told.as_ref()?)));

@@ -4,7 +4,7 @@ use crate::formatting::{capitalize, channel, humanize, id_label};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use engine::state::sending::trace::summarize_content;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::response_label;
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::DecisionAnswer;
@@ -22,7 +22,7 @@ pub(super) async fn section(
     context: &PageContext,
     customer: &CustomerAnswer,
     decisions: &[DecisionAnswer],
-) -> Markup {
+) -> Html {
     let log = context.api.get::<DeliveriesPage>(&customer_path(&customer.customer, "/deliveries")).await;
     let deliveries = log.as_ref().map_or(&[][..], |page| &page.deliveries[..]);
     let belongs_to = |delivery: &DeliveryAnswer, contact: &ContactAnswer| {
@@ -79,7 +79,7 @@ pub(super) async fn section(
     }
 }
 
-fn entry(context: &PageContext, at: Time, channel_id: Option<&Name>, result: &str, body: &Markup) -> Markup {
+fn entry(context: &PageContext, at: Time, channel_id: Option<&Name>, result: &str, body: &Html) -> Html {
     html! {
         li {
             span.quiet { (context.formatter.timestamp(at)) }
@@ -92,7 +92,7 @@ fn entry(context: &PageContext, at: Time, channel_id: Option<&Name>, result: &st
 }
 
 /// A contact's title, and the journey's own text or else the offer's content at decision time.
-fn contact_content(context: &PageContext, contact: &ContactAnswer, decisions: &[DecisionAnswer]) -> Markup {
+fn contact_content(context: &PageContext, contact: &ContactAnswer, decisions: &[DecisionAnswer]) -> Html {
     let item = decisions
         .iter()
         .flat_map(|decision| &decision.items)

@@ -5,7 +5,7 @@ use super::plans;
 use crate::formatting::{capitalize, channel, percent};
 use crate::page_context::PageContext;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::reason;
 use node_api::customer::CustomerAnswer;
 use node_api::decision::{DecisionAnswer, ItemAnswer, WithheldAnswer};
@@ -18,8 +18,8 @@ pub(super) fn section(
     context: &PageContext,
     preview: &ExplanationAnswer,
     customer: &CustomerAnswer,
-    pauses: &Markup,
-) -> Markup {
+    pauses: &Html,
+) -> Html {
     let items = &preview.decision.items;
     let alternatives = items.get(1..).unwrap_or_default();
     let alternative = |item: &ItemAnswer| {
@@ -64,7 +64,7 @@ pub(super) fn main_reason(decision: &DecisionAnswer) -> Option<String> {
     decision.withheld.iter().max_by_key(weight).map(|withheld| reason(&withheld.code))
 }
 
-fn no_offer(context: &PageContext, preview: &ExplanationAnswer, pauses: &Markup) -> Markup {
+fn no_offer(context: &PageContext, preview: &ExplanationAnswer, pauses: &Html) -> Html {
     html! {
         p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason(&preview.decision) { " Main reason: " (main_reason) "." } }
         (pauses)
@@ -74,7 +74,7 @@ fn no_offer(context: &PageContext, preview: &ExplanationAnswer, pauses: &Markup)
     }
 }
 
-fn price(context: &PageContext, item: &ItemAnswer) -> Markup {
+fn price(context: &PageContext, item: &ItemAnswer) -> Html {
     html! { @if let Some(price) = item.price.filter(|price| *price != 0.0) { span.price { (context.formatter.money(price)) } } }
 }
 
@@ -84,7 +84,7 @@ fn offer(
     customer: &CustomerAnswer,
     item: &ItemAnswer,
     is_first: bool,
-) -> Markup {
+) -> Html {
     let quoted = item.price.map(|price| price.to_string()).unwrap_or_default();
     let offer_fields = [("offer", &*item.offer)];
     let priced_fields = [("offer", &*item.offer), ("price", &*quoted)];
@@ -140,7 +140,7 @@ fn reasons(
     preview: &ExplanationAnswer,
     customer: &CustomerAnswer,
     item: &ItemAnswer,
-) -> Markup {
+) -> Html {
     let formatter = &context.formatter;
     let id = &item.offer;
     let selling_points = preview.speaks_for.get(id).map_or(&[][..], Vec::as_slice);

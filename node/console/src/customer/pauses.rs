@@ -4,14 +4,14 @@ use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::rules;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
 use std::collections::BTreeSet;
 
 const PAUSED: &str = "paused";
 
 /// Empty unless the page's dry run has no offer, and a pause has withheld some.
-pub(super) async fn list(context: &PageContext, dry_run_path: &str, preview: &ExplanationAnswer) -> Markup {
+pub(super) async fn list(context: &PageContext, dry_run_path: &str, preview: &ExplanationAnswer) -> Html {
     let decision = &preview.decision;
     if !decision.items.is_empty() || !decision.withheld.iter().any(|withheld| &*withheld.code == PAUSED) {
         return html! {};
@@ -28,7 +28,7 @@ pub(super) async fn list(context: &PageContext, dry_run_path: &str, preview: &Ex
     }
 }
 
-fn render(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+fn render(context: &PageContext, preview: &ExplanationAnswer) -> Html {
     let pauses = BTreeSet::from_iter(preview.candidates.iter().filter_map(pause_of));
     html! {
         @for (id, rule) in pauses {

@@ -5,14 +5,14 @@ use crate::formatting::format_number;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::plan::{PlanAnswer, RatesAnswer};
 use node_web::access::rights::Right;
 
 const TITLE: &str = "Personal price plan";
 
 /// The plans that billing rates by; nothing if there is none.
-pub(super) async fn section(context: &PageContext) -> Markup {
+pub(super) async fn section(context: &PageContext) -> Html {
     let Some(path) = api_path(context, "/plans").ok().filter(|_| context.may(Right::Rate)) else {
         return html! {};
     };
@@ -40,7 +40,7 @@ pub(super) async fn section(context: &PageContext) -> Markup {
 }
 
 /// Describes the plan that an offer carries.
-pub(super) fn offered(context: &PageContext, plan: &PlanAnswer) -> Markup {
+pub(super) fn offered(context: &PageContext, plan: &PlanAnswer) -> Html {
     html! { (TITLE) ": " (terms(context, plan)) ", valid until " (context.formatter.timestamp(plan.valid_to)) }
 }
 

@@ -10,7 +10,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::header::CONTENT_DISPOSITION;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::consent::{ConsentAnswer, ConsentWord, ConsentsAnswer};
 use node_api::customer::CustomerAnswer;
 use node_api::export_text;
@@ -21,7 +21,7 @@ use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
 /// Renders a row per purpose. Marketing, and any purpose whose channels differ, also gets a row per channel.
-pub(super) async fn consents(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) async fn consents(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let response =
         match context.api.get::<ConsentsAnswer>(&customer_path(&customer.customer, "/consents")).await {
             Ok(response) => response,
@@ -34,7 +34,7 @@ pub(super) async fn consents(context: &PageContext, customer: &CustomerAnswer) -
             @let permitted = channels.values().filter(|is_permitted| **is_permitted).count();
             @let is_mixed = (1..channels.len()).contains(&permitted);
             ul.plain.consents {
-                (consent(context, &response.consents, purpose, ANY_CHANNEL, Some(permitted > 0).filter(|_| !is_mixed)))
+                (consent(context, &response.consents, purpose, ANY_CHANNEL, (!is_mixed).then_some(permitted > 0)))
                 @for (id, is_permitted) in channels {
                     @if **id != *ANY_CHANNEL && (is_mixed || **purpose == *"marketing") {
                         (consent(context, &response.consents, purpose, id, Some(*is_permitted)))
@@ -53,7 +53,7 @@ fn consent(
     purpose: &str,
     channel_id: &str,
     is_permitted: Option<bool>,
-) -> Markup {
+) -> Html {
     let applies = |record: &&ConsentAnswer| {
         *record.purpose == *purpose && [channel_id, ANY_CHANNEL].contains(&&*record.channel)
     };
@@ -88,7 +88,7 @@ fn consent(
 }
 
 /// The card for data access and erasure requests.
-pub(super) async fn personal_data(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) async fn personal_data(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let id = &customer.customer;
     let open = context.api.get::<ErasureRequestsAnswer>(&customer_path(id, "/erasure-request")).await;
     let request = open.as_ref().ok().and_then(|open| open.requests.first());
@@ -129,7 +129,7 @@ pub(super) async fn download(context: PageContext) -> Result<HttpResponse, ApiEr
 }
 
 /// The open erasure requests, for users who may erase.
-pub(super) async fn requests(context: &PageContext) -> Markup {
+pub(super) async fn requests(context: &PageContext) -> Html {
     if !context.may(Right::Erase) {
         return html! {};
     }

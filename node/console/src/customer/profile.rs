@@ -3,7 +3,7 @@
 use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::customer::CustomerAnswer;
 use node_api::purchase::HoldingAnswer;
 use node_api::time::Time;
@@ -17,7 +17,7 @@ const COMPLAINT_TAGS: [&str; 1] = ["open_complaints"];
 
 /// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has, and is left out if the
 /// playbook declares none of them.
-pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let formatter = &context.formatter;
     let tag = |ids: &[&'static str]| {
         let fresh_value =
@@ -38,8 +38,11 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
         .and_then(|(id, value)| Some((formatter.money(value.as_f64()?), capitalize(&formatter.tag(id)))));
     let end = text(&END_TAGS).map(|text| {
         let Some(at) = Timestamp::parse(text) else { return (text.to_owned(), String::new()) };
-        let day =
-            at.to_jiff().to_zoned(formatter.now().time_zone().clone()).strftime("%-d %b %Y").to_string();
+        let day = at
+            .to_jiff()
+            .to_zoned_datetime(formatter.now().time_zone().clone())
+            .strftime("%-d %b %Y")
+            .to_string();
         (day, capitalize(&formatter.relative_time(Time(at))))
     });
     let declared = |ids: &[&str]| ids.iter().find_map(|id| formatter.playbook()?.tag(id));
@@ -65,7 +68,7 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
 }
 
 /// The customer's products and orders.
-pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let products = &customer.products;
     let orders = &customer.orders;
     let now = Time(context.formatter.now().timestamp().into());
@@ -100,7 +103,7 @@ pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnsw
     ui::card("Products and orders", body)
 }
 
-fn holding_item(context: &PageContext, holding: &HoldingAnswer) -> Markup {
+fn holding_item(context: &PageContext, holding: &HoldingAnswer) -> Html {
     let date = |text: &Option<String>| {
         Some(text.as_ref()?.parse::<jiff::civil::Date>().ok()?.strftime("%-d %b %Y").to_string())
     };

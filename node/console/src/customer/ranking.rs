@@ -8,7 +8,7 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::{arm, basis, reason};
 use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
@@ -28,7 +28,7 @@ pub(super) fn is_open(context: &PageContext) -> bool {
     is_available(context) && context.query().has(WHOLE)
 }
 
-pub(super) fn link(context: &PageContext) -> Markup {
+pub(super) fn link(context: &PageContext) -> Html {
     html! {
         @if is_available(context) && !is_open(context) {
             (ui::link_button(&format!("?{WHOLE}=1"), "Show the whole decision", ""))
@@ -41,7 +41,7 @@ pub(super) async fn section(
     context: &PageContext,
     preview: Option<&ExplanationAnswer>,
     latest: Option<&DecisionAnswer>,
-) -> Markup {
+) -> Html {
     match (preview, latest) {
         _ if !is_open(context) => html! {},
         (Some(preview), _) => explain(context, preview),
@@ -60,7 +60,7 @@ async fn replay(context: &PageContext, decision: &DecisionAnswer) -> Result<Expl
     context.api.get(&api_path(context, &format!("/decisions/{}", encode(&decision.decision_id)))?).await
 }
 
-fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Html {
     let decision = &preview.decision;
     let formula = if decision.items.iter().any(|item| item.effect.is_some()) {
         "Priority is the effect, or else propensity × value, times context weight and boost."
@@ -80,7 +80,7 @@ fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     }
 }
 
-fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
+fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Html {
     let items = &preview.decision.items;
     let offer = |item: &ItemAnswer| {
         let reasons = preview.speaks_for.get(&item.offer).into_iter().flatten();
@@ -118,7 +118,7 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
         .render(context)
 }
 
-fn exclusions(candidates: &[CandidateAnswer]) -> Markup {
+fn exclusions(candidates: &[CandidateAnswer]) -> Html {
     // Candidates that were removed at the first stage come last.
     let mut counts: Vec<(&str, u64)> = Vec::new();
     for candidate in candidates.iter().rev().filter(|candidate| candidate.stage != "shown") {

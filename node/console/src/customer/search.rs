@@ -10,7 +10,7 @@ use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::try_join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::customer::CustomerAnswer;
 use node_api::identity::MatchesAnswer;
 use node_api::scan::{SegmentPage, SegmentQuery};
@@ -78,7 +78,7 @@ pub(super) fn page_url(context: &PageContext, id: &str) -> String {
 }
 
 /// The first customers of a scan, for a user who may list them.
-async fn examples(context: &PageContext) -> Markup {
+async fn examples(context: &PageContext) -> Html {
     if !context.may(Right::List) {
         return html! {};
     }
@@ -92,7 +92,7 @@ async fn examples(context: &PageContext) -> Markup {
     html! { @if !ids.is_empty() { (ui::card("Some of your customers", links)) } }
 }
 
-fn search(context: &PageContext, form: &Form) -> Markup {
+fn search(context: &PageContext, form: &Form) -> Html {
     let field = form.field("id", "Phone number, e-mail address or customer ID");
     html! {
         (Header::new("Customers").description("Find a caller to see their best offer, history and consent.").actions(import::link(context)))

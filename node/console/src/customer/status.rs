@@ -4,7 +4,7 @@ use super::actions::button;
 use crate::formatting::{Formatter, capitalize, channel, humanize, id_label, pluralize};
 use crate::page_context::PageContext;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::response_label;
 use node_api::customer::{CustomerAnswer, RefusalAnswer};
 use node_api::explanation::{CapAnswer, ExplanationAnswer};
@@ -18,7 +18,7 @@ pub(super) fn upcoming(
     context: &PageContext,
     customer: &CustomerAnswer,
     preview: Option<&ExplanationAnswer>,
-) -> Markup {
+) -> Html {
     let formatter = &context.formatter;
     let outbox = &customer.outbox;
     let journeys = &customer.journeys;
@@ -56,7 +56,7 @@ pub(super) fn upcoming(
 }
 
 /// Pins, blocks, and the suppressions that follow from the customer's responses.
-pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Markup {
+pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Html {
     let formatter = &context.formatter;
     let overrides = &customer.overrides;
     let refusals = &customer.refusals;
@@ -105,7 +105,7 @@ fn describe_suppression(formatter: &Formatter, suppression: &RefusalAnswer) -> S
 }
 
 /// The frequency caps that the customer has begun to use.
-pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
+pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Html {
     let row = |cap: &CapAnswer| {
         let name = id_label(&cap.id);
         html! {

@@ -6,7 +6,7 @@ use crate::formatting::{capitalize, channel};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::rules;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::reason;
 use node_api::decision::DirectionWord;
 use node_api::dry_run::LookQuestion;
@@ -18,7 +18,7 @@ use playbook::{Name, Playbook};
 const SUGGESTIONS_MAX: usize = 500;
 
 /// Renders the form, and the explanation for the offer entered.
-pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup {
+pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Html {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let query = context.query();
     let search = query.text("why_not");
@@ -75,11 +75,7 @@ fn find(playbook: &Playbook, search: &str) -> Option<Name> {
     exact.or_else(partial).map(|offer| Name::clone(&offer.id))
 }
 
-fn render_candidate(
-    context: &PageContext,
-    candidate: &CandidateAnswer,
-    preview: &ExplanationAnswer,
-) -> Markup {
+fn render_candidate(context: &PageContext, candidate: &CandidateAnswer, preview: &ExplanationAnswer) -> Html {
     let placeholder =
         candidate.actual.as_deref().and_then(|actual| actual.split(' ').next()).unwrap_or_default();
     let text_needs_tag = candidate.code == "no_text"

@@ -2,7 +2,7 @@
 
 use super::Form;
 use crate::formatting::with_code_spans;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A builder for a form input. A final method such as `text` or `select` renders it.
 #[derive(Clone, Copy)]
@@ -43,26 +43,26 @@ impl<'a> Field<'a> {
         Field { is_required: true, ..self }
     }
 
-    pub fn text(self) -> Markup {
+    pub fn text(self) -> Html {
         self.single_line("text", None)
     }
 
     /// A text input for an offer's id, where a drop-down list would be too long. A script suggests offers by their names.
-    pub fn offer_id(self) -> Markup {
+    pub fn offer_id(self) -> Html {
         let placeholder = self.placeholder.or(Some("Type to search"));
         Field { placeholder, suggests_offers: true, ..self }.text()
     }
 
     /// A text input, because browsers drop or misread decimal commas in `type="number"`.
-    pub fn number(self) -> Markup {
+    pub fn number(self) -> Html {
         self.single_line("text", Some("decimal"))
     }
 
-    pub fn input(self, kind: &str) -> Markup {
+    pub fn input(self, kind: &str) -> Html {
         self.single_line(kind, None)
     }
 
-    pub fn textarea(self, rows: u32) -> Markup {
+    pub fn textarea(self, rows: u32) -> Html {
         self.labelled(&html! {
             textarea id=(self.id()) name=(self.name) rows=(rows) dir="auto"
                 placeholder=[self.placeholder] required[self.is_required]
@@ -74,19 +74,19 @@ impl<'a> Field<'a> {
     }
 
     /// Each option is a value and its label.
-    pub fn select(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Markup {
+    pub fn select(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Html {
         self.drop_down(&strings(options))
     }
 
-    pub fn radios(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Markup {
+    pub fn radios(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Html {
         self.group("radio", &strings(options))
     }
 
-    pub fn checkboxes(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Markup {
+    pub fn checkboxes(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Html {
         self.group("checkbox", &strings(options))
     }
 
-    pub fn checkbox(self) -> Markup {
+    pub fn checkbox(self) -> Html {
         html! {
             div.field {
                 label.choice {
@@ -99,7 +99,7 @@ impl<'a> Field<'a> {
         }
     }
 
-    fn single_line(self, kind: &str, mode: Option<&str>) -> Markup {
+    fn single_line(self, kind: &str, mode: Option<&str>) -> Html {
         let value = (!["password", "file"].contains(&kind)).then(|| self.form.text(self.name));
         self.labelled(&html! {
             input id=(self.id()) type=(kind) name=(self.name) value=[value] inputmode=[mode] dir="auto" data-offers[self.suggests_offers]
@@ -109,7 +109,7 @@ impl<'a> Field<'a> {
         })
     }
 
-    fn drop_down(self, options: &[(String, String)]) -> Markup {
+    fn drop_down(self, options: &[(String, String)]) -> Html {
         let chosen = self.form.text(self.name);
         self.labelled(&html! {
             select id=(self.id()) name=(self.name) required[self.is_required] aria-invalid=[self.invalid()]
@@ -119,7 +119,7 @@ impl<'a> Field<'a> {
         })
     }
 
-    fn group(self, kind: &str, options: &[(String, String)]) -> Markup {
+    fn group(self, kind: &str, options: &[(String, String)]) -> Html {
         let chosen = self.form.all(self.name);
         html! {
             fieldset.field id=(self.id()) aria-describedby=[self.notes_id()] {
@@ -135,11 +135,11 @@ impl<'a> Field<'a> {
         }
     }
 
-    fn labelled(self, control: &Markup) -> Markup {
+    fn labelled(self, control: &Html) -> Html {
         html! { div.field { label for=(self.id()) { (self.label) } div.control { (control) } (self.notes()) } }
     }
 
-    fn notes(self) -> Markup {
+    fn notes(self) -> Html {
         html! {
             @if let Some(id) = self.notes_id() {
                 div id=(id) {

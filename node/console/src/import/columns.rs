@@ -5,7 +5,7 @@ use crate::formatting::{capitalize, humanize};
 use crate::page_context::PageContext;
 use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind, name_key};
@@ -208,7 +208,7 @@ pub(super) fn read(
     Columns { mapping, aliases: customer.zip(aliases), created }
 }
 
-pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &Form) -> Markup {
+pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &Form) -> Html {
     let is_tags = subject.kind == RowKind::Tags;
     let mut fixed = vec![("", "Choose…"), (CUSTOMER, "Customer ID"), (SKIP, "Skip this column")];
     if is_tags && context.may(Right::Draft) {

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::playbook::change::is_submitted;
 use crate::ui::{self, Tone};
 use crate::upload::Upload;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::import::ImportAnswer;
 use node_api::url::encode;
 use node_runtime::random;
@@ -40,12 +40,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// What the guards find under each mapping, and whether they would stop any. Other errors are left to the import itself.
-    pub async fn judge(
-        &self,
-        upload: &Upload,
-        mappings: &[(RowKind, String)],
-        form: &Form,
-    ) -> (Markup, bool) {
+    pub async fn judge(&self, upload: &Upload, mappings: &[(RowKind, String)], form: &Form) -> (Html, bool) {
         let mut findings = Vec::new();
         for (kind, mapping) in mappings.iter().filter(|(kind, _)| *kind != RowKind::Purchases) {
             match self.post(upload, *kind, mapping, "dry_run=true").await {

@@ -3,7 +3,7 @@
 use crate::formatting::{capitalize, format_count, pluralize, with_code_spans};
 use crate::ui::{self, Tone};
 use crate::upload::Upload;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{is_opt_out, is_readable};
@@ -68,7 +68,7 @@ impl DryRun {
         (self.grant_count + self.opt_out_count + self.unreadable_count > 0).then_some(text)
     }
 
-    pub(super) fn card(&self, mapping: &str) -> Markup {
+    pub(super) fn card(&self, mapping: &str) -> Html {
         let body = html! {
             p {
                 "Nothing is imported yet. " (pluralize(self.ready_count, "row")) " can be read, and " (format_count(self.rejected_count)) " cannot."

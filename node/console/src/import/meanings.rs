@@ -1,7 +1,7 @@
 //! Asks what the values of a status column mean: for a consent, an order, or the sale of a product.
 
 use crate::form::Form;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
 use node_tables::proposal::{ProposedMapping, SKIP};
@@ -57,7 +57,7 @@ impl Meanings {
         (0..self.cells.len()).for_each(|number| _ = form.required(&self.field(number)));
     }
 
-    pub fn fields(&self, form: &Form) -> Markup {
+    pub fn fields(&self, form: &Form) -> Html {
         let choices = match self.kind {
             RowKind::Purchases => OF_ORDERS,
             RowKind::Products => OF_PRODUCTS,

@@ -4,7 +4,7 @@ use crate::formatting::capitalize;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use maud::Markup;
+use maud::Html;
 use node_api::audit::{AuditEntry, AuditPage};
 
 /// Labels for operations whose ids are not self-explanatory.
@@ -37,7 +37,7 @@ const OPERATION_LABELS: &[(&str, &str)] = &[
     ("revokeToken", "Revoked a token"),
 ];
 
-pub fn table(context: &PageContext, audit: &AuditPage) -> Markup {
+pub fn table(context: &PageContext, audit: &AuditPage) -> Html {
     Table::new("changes", &audit.entries)
         .title("Recent changes")
         .column("Change", describe)

@@ -7,7 +7,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::recent_event::{RecentEventsAnswer, RecentEventsQuery};
 use node_api::remedies;
 use node_web::access::rights::Right;
@@ -44,7 +44,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     Ok(super::page(&context, "Live events", &body))
 }
 
-fn tables(context: &PageContext, response: &RecentEventsAnswer) -> Markup {
+fn tables(context: &PageContext, response: &RecentEventsAnswer) -> Html {
     let mut codes: Vec<(&str, u64)> =
         response.refused.iter().map(|(code, count)| (&**code, *count)).collect();
     codes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));

@@ -7,7 +7,7 @@ use crate::sample::{requested_search, scan};
 use crate::table::{Cell, Table};
 use crate::{customer, ui};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignsAnswer;
 use node_api::code_labels::waiting;
 use node_api::sample::SEARCH_SECONDS;
@@ -79,7 +79,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
 }
 
 /// Says how far an incomplete count has got, and links to a longer one if there is any.
-fn progress(context: &PageContext, scanned: u64, scan_time: Duration) -> Markup {
+fn progress(context: &PageContext, scanned: u64, scan_time: Duration) -> Html {
     let next_seconds =
         SEARCH_SECONDS.into_iter().find(|seconds| seconds.unsigned_abs() > 2 * scan_time.as_secs());
     let text = html! {
@@ -92,7 +92,7 @@ fn progress(context: &PageContext, scanned: u64, scan_time: Duration) -> Markup 
     ui::notice(ui::Tone::Warn, text)
 }
 
-pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Markup {
+pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Html {
     let active: Vec<_> = campaigns.campaigns.iter().filter(|run| run.state != "ended").collect();
     Table::new("campaigns", &active)
         .without_download()

@@ -4,12 +4,12 @@ use crate::formatting::{capitalize, channel, format_count, id_label};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::cluster::{MemberAnswer, MemberHealthAnswer};
 use node_api::load::ClusterLoadAnswer;
 use node_api::node_status::ClusterAnswer;
 
-pub fn show(context: &PageContext, cluster: &ClusterAnswer, load: Option<&ClusterLoadAnswer>) -> Markup {
+pub fn show(context: &PageContext, cluster: &ClusterAnswer, load: Option<&ClusterLoadAnswer>) -> Html {
     let members = &cluster.agreed.members;
     let gateways = &cluster.gateways;
     let serving = members.iter().filter(|member| !member.down && member.health.is_none());

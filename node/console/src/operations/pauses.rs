@@ -9,7 +9,7 @@ use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::hold::{HoldBody, HoldsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -60,7 +60,7 @@ pub fn journey_hold(context: &PageContext, id: &str) -> Option<Hold> {
 }
 
 /// A button that pauses or resumes a journey, and then returns to its page.
-pub fn journey_button(context: &PageContext, id: &str) -> Markup {
+pub fn journey_button(context: &PageContext, id: &str) -> Html {
     match journey_hold(context, id) {
         Some(hold) if context.may(Right::Release) => context.button(
             "/console/operations/resume",
@@ -76,13 +76,13 @@ pub fn journey_button(context: &PageContext, id: &str) -> Markup {
 }
 
 /// The link that stops an offer, for those who may.
-pub fn stop_button(context: &PageContext, offer: &str) -> Markup {
+pub fn stop_button(context: &PageContext, offer: &str) -> Html {
     let may_stop = context.may(Right::Stop) && context.core.node.holds().stop_of(offer).is_none();
     html! { @if may_stop { (ui::link_button(&format!("{PATH}?offer={}", encode(offer)), "Stop", "")) } }
 }
 
 /// The stop and the pause of an offer, each with the way to resume.
-pub fn offer_notices(context: &PageContext, offer: &str) -> Markup {
+pub fn offer_notices(context: &PageContext, offer: &str) -> Html {
     let holds = context.core.node.holds();
     let own = holds
         .iter()
@@ -104,7 +104,7 @@ pub fn offer_notices(context: &PageContext, offer: &str) -> Markup {
 }
 
 /// The pauses in effect.
-pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Markup {
+pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Html {
     html! {
         @if holds.holds.is_empty() && !context.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
         @for hold in &holds.holds {

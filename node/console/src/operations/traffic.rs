@@ -5,11 +5,11 @@ use crate::formatting::{capitalize, channel, format_number};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::time::Time;
 use node_web::traffic::{INTERVAL_S, Interval};
 
-pub fn charts(context: &PageContext) -> Markup {
+pub fn charts(context: &PageContext) -> Html {
     let intervals = context.core.traffic.intervals();
     let card = |title: &str, unit: &str, value: fn(&Interval) -> f64| {
         let point = |(index, interval): (usize, &Interval)| {
@@ -38,7 +38,7 @@ pub fn charts(context: &PageContext) -> Markup {
     }
 }
 
-pub fn decisions(context: &PageContext) -> Markup {
+pub fn decisions(context: &PageContext) -> Html {
     let decisions = context.core.traffic.decisions();
     let formatter = &context.formatter;
     let table = Table::new("decisions", &decisions)

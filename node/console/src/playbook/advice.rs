@@ -4,7 +4,7 @@ use super::inputs::placement_label;
 use crate::formatting::{capitalize, format_duration, id_label};
 use crate::ui::{self, Tone};
 use compiler::compile::duration_ms;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::causes::by_cause;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemChange;
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 const IS_MARKETING: &str = "c.purpose == 'marketing'";
 
 /// Lists the warnings that concern a changed item. One that repeats for several texts appears once, with their channels.
-pub(super) fn warnings(diagnostics: &[MistakeAnswer], changes: &[ItemChange]) -> Markup {
+pub(super) fn warnings(diagnostics: &[MistakeAnswer], changes: &[ItemChange]) -> Html {
     let changed =
         BTreeSet::from_iter(changes.iter().map(|change| format!("{}/{}", change.section, change.id)));
     let relevant =
@@ -51,7 +51,7 @@ pub(super) fn warnings(diagnostics: &[MistakeAnswer], changes: &[ItemChange]) ->
 }
 
 /// Warns of each new or changed cap that customers can't reach, because an unchanged one stops them first.
-pub(super) fn stricter_caps(playbook: &Playbook, items: &[ItemChange]) -> Markup {
+pub(super) fn stricter_caps(playbook: &Playbook, items: &[ItemChange]) -> Html {
     let changes = || items.iter().filter(|change| change.section == "caps");
     let unchanged = || playbook.caps.iter().filter(|cap| changes().all(|change| *change.id != *cap.id));
     let overridden = changes().filter_map(|change| {

@@ -14,7 +14,7 @@ use crate::ui::{self, Header, Tone};
 use crate::used_by;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::draft::{DraftAnswer, DraftState};
 use node_api::playbook::{ChangesAnswer, ChangesQuery};
 use node_api::playbook_edit::{EDITS_MAX, ItemEdit};
@@ -360,7 +360,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     Ok(context.form_page(&version.title(), menu_item, &body, form))
 }
 
-fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Markup) -> Markup {
+fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Html) -> Html {
     let entry = &version.entry;
     let user = context.caller.name();
     let has_agreed = entry.handed_in_by.as_deref() == Some(user)

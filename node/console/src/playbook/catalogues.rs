@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::upload::{Upload, run_blocking};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::encode;
 use node_playbooks::files::product_tables::refresh::Refresh;
 use node_playbooks::files::product_tables::{
@@ -148,7 +148,7 @@ fn note_new_columns(Kept { mut mapping, new_columns, .. }: Kept, export: &Export
     mapping
 }
 
-fn changes(context: &PageContext, refresh: &Refresh) -> Markup {
+fn changes(context: &PageContext, refresh: &Refresh) -> Html {
     let repriced = Table::new("prices", &refresh.repriced[..refresh.repriced.len().min(SHOWN_MAX)])
         .title("Largest price changes")
         .column("Offer", |change| Cell::text(context.formatter.offer(&change.id)))
@@ -197,7 +197,7 @@ fn list_page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErro
     Ok(page(context, form, &body))
 }
 
-fn page(context: &PageContext, form: &Form, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, body: &Html) -> HttpResponse {
     let header = Header::new(TITLE).back("Offers", &MenuItem::Offers.path());
     context.form_page(TITLE, MenuItem::Offers, &html! { (header) (form.errors()) (body) }, form)
 }

@@ -15,7 +15,7 @@ use crate::ui::{self, Header};
 use crate::used_by;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState};
 use node_api::playbook::{PlaybookAnswer, PlaybookFile, PlaybookFilesAnswer, PlaybookUpload};
 use node_api::playbook_edit::{
@@ -109,7 +109,7 @@ fn version_to_edit(context: &PageContext) -> String {
 }
 
 /// A hidden field with the base version. Every form that changes the playbook needs it, so that it can't overwrite concurrent changes.
-pub(crate) fn base_field(context: &PageContext, form: Option<&Form>) -> Markup {
+pub(crate) fn base_field(context: &PageContext, form: Option<&Form>) -> Html {
     html! { input type="hidden" name=(BASE) value=(base(context, form)); }
 }
 

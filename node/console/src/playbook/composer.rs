@@ -11,7 +11,7 @@ use super::general::company_layout;
 use super::inputs::{self, Input, Kind};
 use crate::form::Form;
 use crate::formatting::{capitalize, id_label};
-use maud::{Markup, html};
+use maud::{Html, html};
 use playbook::Playbook;
 use playbook::text_message::{BASIC, EXTENDED};
 use serde_json::Value as Json;
@@ -132,7 +132,7 @@ impl Composer {
         text.or(self.inputs.first()).map_or("", |input| input.name.as_str())
     }
 
-    pub(crate) fn show(&self, form: &Form) -> Markup {
+    pub(crate) fn show(&self, form: &Form) -> Html {
         let is_mail = self.format.is_some();
         let (layout, mut texts): (Vec<&Input>, Vec<&Input>) =
             self.inputs.iter().partition(|input| is_mail && LAYOUT_KEYS.contains(&key(input)));

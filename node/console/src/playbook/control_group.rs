@@ -6,7 +6,7 @@ use crate::form::Form;
 use crate::numbers;
 use crate::page_context::PageContext;
 use engine::measurement::own_control::ControlGroup;
-use maud::Markup;
+use maud::Html;
 use node_api::playbook_edit::ItemEdit;
 use playbook::Playbook;
 use serde_json::json;
@@ -24,7 +24,7 @@ pub(super) fn prefill(group: ControlGroup<'_>, playbook: &Playbook, form: &mut F
     }
 }
 
-pub(super) fn field(form: &Form, hint: &str) -> Markup {
+pub(super) fn field(form: &Form, hint: &str) -> Html {
     form.field(FIELD, "Control group size").unit("%").placeholder("None").hint(hint).number()
 }
 

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use compiler::compile::with_builtin_layout;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use node_api::value::{plain_text, to_json};
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
@@ -66,7 +66,7 @@ pub(super) async fn empty_frame(images: web::Path<String>) -> HttpResponse {
 }
 
 /// Renders a message preview. Fields that the device does not display are listed below it.
-pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images: RemoteImages) -> Markup {
+pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images: RemoteImages) -> Html {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let sender = match playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref()) {
         Some(Destination::Smpp(smpp)) => &*smpp.sender,
@@ -83,7 +83,7 @@ pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images:
     let picture = |url: Option<String>| {
         html! {
             @if let Some(url) = url {
-                (frame("Image", &html! { body style="margin:0" { img src=(url) alt="" style="display:block;width:100%;height:100vh;object-fit:cover"; } }.0, images))
+                (frame("Image", &html! { body style="margin:0" { img src=(url) alt="" style="display:block;width:100%;height:100vh;object-fit:cover"; } }.into_string(), images))
             }
         }
     };
@@ -132,14 +132,14 @@ pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images:
 }
 
 /// Like [`show`], for an unrendered template. A mail's layout is not available here, so the built-in one is used.
-pub(crate) fn show_source(context: &PageContext, channel: &str, content: &Json) -> Markup {
+pub(crate) fn show_source(context: &PageContext, channel: &str, content: &Json) -> Html {
     let mail =
         content.get("layout").and_then(|_| with_builtin_layout(&node_api::strict::value(content).ok()?));
     show(context, channel, mail.as_ref().map(to_json).as_ref().unwrap_or(content), RemoteImages::Loaded)
 }
 
 /// The HTML mails of an item that are new or changed, for reviewers.
-pub(super) fn changed_mails(context: &PageContext, before: &Json, after: &Json) -> Markup {
+pub(super) fn changed_mails(context: &PageContext, before: &Json, after: &Json) -> Html {
     if before == after {
         return html! {};
     }
@@ -157,7 +157,7 @@ pub(super) fn changed_mails(context: &PageContext, before: &Json, after: &Json) 
     }
 }
 
-fn frame(title: &str, markup: &str, images: RemoteImages) -> Markup {
+fn frame(title: &str, markup: &str, images: RemoteImages) -> Html {
     let source = format!("{CONSOLE_PREFIX}/preview-frame/{images:?}").to_lowercase();
     html! { div.viewport.js-only { iframe title=(title) sandbox="allow-same-origin" src=(source) data-html=(markup) {} } }
 }

@@ -12,7 +12,7 @@ use crate::ui::{self, Confirm, Header, Tone};
 use crate::used_by;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::draft::{DraftAnswer, DraftState, DraftsAnswer, PublishQuery};
 use node_api::playbook::ChangesAnswer;
 use node_api::playbook_edit::{ItemChange, ItemEdit};
@@ -225,7 +225,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     Ok(context.form_page(&draft.name, MenuItem::Drafts, &body, form))
 }
 
-fn notices(context: &PageContext, draft: &DraftAnswer) -> Markup {
+fn notices(context: &PageContext, draft: &DraftAnswer) -> Html {
     html! {
         @if !draft.conflicts.is_empty() {
             (ui::notice(Tone::Warn, html! {
@@ -248,7 +248,7 @@ fn notices(context: &PageContext, draft: &DraftAnswer) -> Markup {
     }
 }
 
-fn entry(context: &PageContext, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Markup {
+fn entry(context: &PageContext, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Html {
     let ItemEdit { section, id, item, .. } = edit;
     let button = |label: &str, action: &str| {
         context.button(
@@ -282,7 +282,7 @@ fn decision(
     form: &Form,
     items: &[ItemChange],
     launch: &Checked,
-) -> Markup {
+) -> Html {
     let has_agreed =
         draft.authors.iter().chain(&draft.approved_by).any(|name| **name == *context.caller.name());
     let approves = draft.approvals_missing > 0 && !has_agreed;

@@ -10,7 +10,7 @@ use crate::formatting::capitalize;
 use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
 use node_api::value::plain_text;
@@ -20,17 +20,17 @@ use playbook::Timestamp;
 use serde_json::Value as Json;
 
 /// The button that creates a setting, for users who may draft.
-pub(crate) fn new_link(context: &PageContext, section: &str, class: &str) -> Markup {
+pub(crate) fn new_link(context: &PageContext, section: &str, class: &str) -> Html {
     html! { @if context.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
 }
 
 /// The link to an item's editor, for those who may use it.
-pub(crate) fn link(context: &PageContext, section: &str, id: &str) -> Markup {
+pub(crate) fn link(context: &PageContext, section: &str, id: &str) -> Html {
     html! { @if context.may(Right::Draft) { a href={ (CONSOLE_PREFIX) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
 }
 
 /// Duplicate and Archive, for the menu of an offer or a journey.
-pub(super) fn actions(context: &PageContext, section: &str, id: &str, is_archived: bool) -> Markup {
+pub(super) fn actions(context: &PageContext, section: &str, id: &str, is_archived: bool) -> Html {
     let (action, label) = if is_archived { ("restore", "Restore") } else { ("archive", "Archive") };
     html! {
         a href={ (CONSOLE_PREFIX) "/" (section) "/new?from=" (encode(id)) } { "Duplicate" }

@@ -2,12 +2,12 @@
 
 use crate::formatting::{pluralize, with_code_spans};
 use crate::page_context::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::causes::by_cause;
 use node_api::preflight::PreflightAnswer;
 
 /// Empty if this playbook had no such preflight.
-pub(super) async fn section(context: &PageContext, playbook: &str) -> Markup {
+pub(super) async fn section(context: &PageContext, playbook: &str) -> Html {
     let last = context.api.get::<PreflightAnswer>("/v1/playbooks/preflight?activation=true").await;
     let Some(preflight) = last.ok().filter(|preflight| playbook.starts_with(&*preflight.playbook)) else {
         return html! {};

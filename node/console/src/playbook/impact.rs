@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::sample::{SampleCoverage, requested_search, search_note};
 use crate::ui;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::impact::{ImpactAnswer, ImpactQuestion};
 use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
 use node_api::url::{encode, with_query};
@@ -19,12 +19,12 @@ const TITLE: &str = "Who is affected";
 /// With more offers than this, an estimate takes seconds, so it is filled in after the page has loaded.
 const INLINE_OFFERS_MAX: usize = 2_000;
 
-pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Markup {
+pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Html {
     ui::card(TITLE, with_search(context, impact, None))
 }
 
 /// The section for a stored version, compared with the active one.
-pub(super) async fn of_version(context: &PageContext, id: &str) -> Markup {
+pub(super) async fn of_version(context: &PageContext, id: &str) -> Html {
     if context.formatter.playbook().is_none_or(|playbook| playbook.offers.len() <= INLINE_OFFERS_MAX) {
         return estimate(context, id)
             .await
@@ -61,7 +61,7 @@ fn fragment_path(id: &str) -> String {
 }
 
 /// Only the sample for a stored version can be extended.
-fn with_search(context: &PageContext, impact: &ImpactAnswer, version: Option<&str>) -> Markup {
+fn with_search(context: &PageContext, impact: &ImpactAnswer, version: Option<&str>) -> Html {
     let note = search_note(
         impact.sample,
         "customers of the smallest of these groups",
@@ -70,7 +70,7 @@ fn with_search(context: &PageContext, impact: &ImpactAnswer, version: Option<&st
     html! { div data-sample="impact" { (describe(context, impact)) (note) } }
 }
 
-fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
+fn describe(context: &PageContext, impact: &ImpactAnswer) -> Html {
     let coverage = SampleCoverage { scanned: impact.walked, share: impact.share };
     let offers = &impact.offers;
     let steps = &impact.steps;

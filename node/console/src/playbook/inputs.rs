@@ -6,7 +6,7 @@ use super::journeys::duration;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, humanize, id_label};
 use crate::numbers;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::value::plain_text;
 use serde_json::{Value as Json, json};
 
@@ -100,7 +100,7 @@ impl Input {
             .collect()
     }
 
-    pub(super) fn render(&self, form: &Form) -> Markup {
+    pub(super) fn render(&self, form: &Form) -> Html {
         let mut field = form.field(&self.name, &self.label);
         if !self.hint.is_empty() {
             field = field.hint(&self.hint);

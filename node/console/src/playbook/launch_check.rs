@@ -7,7 +7,7 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::sample::SampleCoverage;
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign_check::{EditsCheck, EditsCheckBody, JourneyReach, LaunchFinding};
 use node_api::code_labels::reason;
 use node_api::playbook_edit::{EditAction, ItemEdit};
@@ -35,7 +35,7 @@ impl Checked {
         matches!(&self.0, Some(Ok(check)) if check.findings.iter().any(|finding| finding.blocks))
     }
 
-    pub(super) fn render(&self, context: &PageContext) -> Markup {
+    pub(super) fn render(&self, context: &PageContext) -> Html {
         let check = match &self.0 {
             None => return html! {},
             Some(Err(error)) => return error_notice("The launch check", error),
@@ -71,7 +71,7 @@ fn is_launch(edit: &ItemEdit) -> bool {
         && (edit.section == "journeys" || edit.section == "offers" && places_order)
 }
 
-fn reach(journey: &JourneyReach, coverage: SampleCoverage) -> Markup {
+fn reach(journey: &JourneyReach, coverage: SampleCoverage) -> Html {
     let bar = |label: String, count: u64| (label, count as f64, coverage.format_short_estimate(count));
     let mut bars = vec![bar("Could get it".to_owned(), journey.reachable)];
     bars.extend(journey.excluded.iter().map(|(code, count)| bar(capitalize(&reason(code)), *count)));
@@ -86,7 +86,7 @@ pub(crate) fn finding(
     context: &PageContext,
     finding: &LaunchFinding,
     message_editor: impl Fn(&str) -> Option<String>,
-) -> Markup {
+) -> Html {
     let channel_editor = |id: &str, traffic: &str| {
         if context.formatter.playbook().is_some_and(|playbook| playbook.channels.contains_key(id)) {
             format!("{CONSOLE_PREFIX}/settings/edit/channels/{}", encode(id))

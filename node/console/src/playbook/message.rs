@@ -8,7 +8,7 @@ use crate::formatting::{capitalize, format_decimal, pluralize};
 use crate::page_context::PageContext;
 use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
 };
@@ -19,7 +19,7 @@ use playbook::fields::TARGET;
 use playbook::locale::shown_decimals;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
-pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Markup {
+pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Html {
     let form = form.cloned().unwrap_or_default();
     let (recipient_picker, recipient_form) = Box::pin(test_recipients::picker(context, &form)).await;
     request.customer = recipient_form.optional("preview_customer").or(request.customer);
@@ -74,17 +74,17 @@ pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut reques
                 }
                 button name="do" value="test" formnovalidate { "Send test message" }
             }
-            @if !result.0.is_empty() { div.test-result tabindex="-1" autofocus { (result) } }
+            @if !ui::is_empty(&result) { div.test-result tabindex="-1" autofocus { (result) } }
         }
     }
 }
 
-pub(crate) fn render_previews(context: &PageContext, response: &MessagePreviewAnswer) -> Markup {
+pub(crate) fn render_previews(context: &PageContext, response: &MessagePreviewAnswer) -> Html {
     previews(context, response, RemoteImages::Loaded, None)
 }
 
 /// One message as its device shows it: that of `channel`, or else the first.
-pub(crate) async fn in_channel(context: &PageContext, request: &MessagePreview, channel: &str) -> Markup {
+pub(crate) async fn in_channel(context: &PageContext, request: &MessagePreview, channel: &str) -> Html {
     match context.api.post::<MessagePreviewAnswer>("/v1/message-previews", request).await {
         Ok(MessagePreviewAnswer { messages, .. }) => {
             let message = messages.iter().find(|message| *message.channel == *channel).or(messages.first());
@@ -100,7 +100,7 @@ fn previews(
     response: &MessagePreviewAnswer,
     images: RemoteImages,
     testable_offer: Option<&str>,
-) -> Markup {
+) -> Html {
     let body = |message: &PreviewedMessage| {
         // Without a target the offer is not made at all, so its text needs no fallback.
         let missing = Vec::from_iter(message.missing.iter().filter(|name| *name != TARGET));
@@ -145,12 +145,12 @@ fn previews(
 }
 
 /// A link to a new experiment on the text of an offer or of a `JOURNEY/STEP`.
-pub(super) fn variant_link(key: &str, channel: &str) -> Markup {
+pub(super) fn variant_link(key: &str, channel: &str) -> Html {
     html! { a.small href={ (CONSOLE_PREFIX) "/experiments/new?offer=" (encode(key)) "&channel=" (encode(channel)) } { "Add variant" } }
 }
 
 /// One entry of `div.previews`.
-pub(crate) fn entry(channel: &str, language: Option<&str>, body: &Markup) -> Markup {
+pub(crate) fn entry(channel: &str, language: Option<&str>, body: &Html) -> Html {
     let language = language.map(language_name);
     html! {
         div.message data-channel=(channel) data-language=(language.unwrap_or_default()) {
@@ -174,7 +174,7 @@ async fn send_test(
     form: &Form,
     request: &MessagePreview,
     message: &PreviewedMessage,
-) -> Markup {
+) -> Html {
     let to = form.text("test_to");
     if to.is_empty() {
         return ui::notice(Tone::Bad, "Choose who gets the test message.");

@@ -18,7 +18,7 @@ use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use engine::measurement::own_control::ControlGroup;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{PARTNER_KEYS, PartnerOffer};
@@ -273,7 +273,7 @@ impl<'a> Editor<'a> {
         }
     }
 
-    async fn preview(&self, form: &Form) -> Markup {
+    async fn preview(&self, form: &Form) -> Html {
         // Errors are shown when the form is submitted, not while it is being filled in.
         let draft = form.clone();
         let has_changes = self.is_new || form.has(form::TOKEN_FIELD);
@@ -352,7 +352,7 @@ impl<'a> Editor<'a> {
         context.form_page(&title, MenuItem::Offers, &body, form)
     }
 
-    fn messages(&self, form: &Form) -> Markup {
+    fn messages(&self, form: &Form) -> Html {
         let selected_channels = form.all("channels");
         let body = html! {
             p.hint {

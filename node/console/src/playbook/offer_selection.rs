@@ -9,7 +9,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::Tone;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_playbooks::files::edits::end_offers;
 use node_tables::ids::unique_slug;
@@ -54,7 +54,7 @@ impl<'a> Selection<'a> {
         self.fields.iter().all(|(name, value)| field(offer, name).is_none_or(|actual| actual == *value))
     }
 
-    pub fn render(&self, context: &PageContext, playbook: &Playbook) -> Markup {
+    pub fn render(&self, context: &PageContext, playbook: &Playbook) -> Html {
         let filters = Vec::from_iter(
             FILTERS.into_iter().filter_map(|(name, label)| self.filter_field(playbook, name, label)),
         );
@@ -83,7 +83,7 @@ impl<'a> Selection<'a> {
     }
 
     /// `None` if it would not narrow the list.
-    fn filter_field(&self, playbook: &Playbook, name: &str, label: &str) -> Option<Markup> {
+    fn filter_field(&self, playbook: &Playbook, name: &str, label: &str) -> Option<Html> {
         let mut counts = BTreeMap::<&str, u64>::new();
         for offer in &playbook.offers {
             if let Some(value) = field(offer, name).filter(|value| !value.is_empty() && **value != *offer.id)

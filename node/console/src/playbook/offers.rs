@@ -19,7 +19,7 @@ use crate::ui::{self, Header, Tone};
 use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use engine::measurement::own_control::ControlGroup;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::MessagePreview;
 use node_api::time::Time;
 use node_api::uses::UsedSection;
@@ -218,7 +218,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     Ok(context.page(&offer.title, MenuItem::Offers, &body))
 }
 
-fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_responses: bool) -> Markup {
+fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_responses: bool) -> Html {
     let time_or = |at: Option<_>, fallback: &str| {
         at.map_or_else(|| html! { (fallback) }, |at| context.formatter.timestamp(Time(at)))
     };

@@ -12,7 +12,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{
     AudienceAnswer, AudienceQuery, OfferProposalBody, PartnerLeadsAnswer, PartnerOffer, PartnerOffersAnswer,
@@ -160,7 +160,7 @@ pub(super) fn combined_rule(item: &Json) -> Option<String> {
 }
 
 /// The number of customers that a rule matches, at the precision that the partner is allowed to see.
-pub(crate) async fn audience(context: &PageContext, rule: Option<&str>) -> Markup {
+pub(crate) async fn audience(context: &PageContext, rule: Option<&str>) -> Html {
     let query = AudienceQuery { matches: rule.unwrap_or("true").to_owned() };
     let (size, note) =
         match context.api.query::<AudienceAnswer>(&api_path(context, "/audience"), &query).await {
@@ -177,7 +177,7 @@ pub(crate) async fn audience(context: &PageContext, rule: Option<&str>) -> Marku
 }
 
 /// An offer's texts, with their placeholders unfilled.
-pub(super) fn messages(context: &PageContext, item: &Json) -> Markup {
+pub(super) fn messages(context: &PageContext, item: &Json) -> Html {
     html! {
         div.previews {
             @for owner in std::iter::once(item).chain(item["variants"].as_array().into_iter().flatten()) {

@@ -9,7 +9,7 @@ use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemChange;
 use node_api::uses::Breakage;
 use node_api::value::plain_text;
@@ -100,7 +100,7 @@ fn price(item: Option<&Json>) -> f64 {
 }
 
 /// Renders the warnings about caps and prices. `fix` appears below the list of texts that still contain an old price.
-pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl maud::Render) -> Markup {
+pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl maud::ToHtml) -> Html {
     html! {
         @if let Some(playbook) = context.formatter.playbook() { (super::advice::stricter_caps(playbook, items)) }
         @for change in items {
@@ -130,7 +130,7 @@ pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl ma
 pub(super) const ACCEPT_BREAKS: &str = "accept_breaks";
 
 /// The boxes that have to be ticked if there are price warnings or lost protections.
-pub(super) fn acknowledgement(items: &[ItemChange], breaks: &[Breakage]) -> Markup {
+pub(super) fn acknowledgement(items: &[ItemChange], breaks: &[Breakage]) -> Html {
     let has_warnings = items.iter().any(|item| item.is_large_price_change || !item.old_price_in.is_empty());
     html! {
         @if has_warnings {
@@ -142,7 +142,7 @@ pub(super) fn acknowledgement(items: &[ItemChange], breaks: &[Breakage]) -> Mark
     }
 }
 
-pub(super) fn changes(context: &PageContext, items: &[ItemChange]) -> Markup {
+pub(super) fn changes(context: &PageContext, items: &[ItemChange]) -> Html {
     let mut items = Vec::from_iter(items);
     // Holdouts and segments go last, because they only accompany an offer or an audience.
     items.sort_by_key(|change| ["holdouts", "segments"].contains(&change.section.as_str()));
@@ -180,7 +180,7 @@ fn changed_members(maps: [&Json; 2]) -> impl Iterator<Item = (&str, [&Json; 2])>
     keys.into_iter().map(move |key| (key, maps.map(|map| &map[key]))).filter(|(_, [old, new])| old != new)
 }
 
-pub(super) fn patch(patch: &str) -> Markup {
+pub(super) fn patch(patch: &str) -> Html {
     html! {
         @if (1..=PATCH_BYTES_MAX).contains(&patch.len()) {
             details.card { summary { "Changes to the playbook's files" } pre dir="ltr" { (patch) } }
@@ -222,7 +222,7 @@ fn rows(context: &PageContext, section: &str, before_after: [&Json; 2]) -> Vec<R
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn table(context: &PageContext, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Markup {
+fn table(context: &PageContext, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Html {
     let rows = rows(context, section, before_after);
     let (verb, sides): (_, &[(&str, usize)]) = match before_after.map(Json::is_null) {
         [true, _] => ("New", &[("Value", 1)]),

@@ -9,7 +9,7 @@ use crate::ui::{self, Header, Tone};
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use actix_web::{HttpResponse, web};
 use futures_util::future::try_join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook::{ChangesAnswer, PlaybookEntry, PlaybooksAnswer, ScheduledAnswer, ScheduledEntry};
 use node_api::time::Time;
 use node_api::url::encode;
@@ -59,7 +59,7 @@ impl Version {
     }
 
     /// A notice of the scheduled activation, if any, with the reason if it can't take place.
-    pub(super) fn schedule_notice(&self, context: &PageContext) -> Markup {
+    pub(super) fn schedule_notice(&self, context: &PageContext) -> Html {
         let Some(schedule) = &self.schedule else { return html! {} };
         let can_activate = schedule.error.is_none() && schedule.overwrites.is_empty();
         let text = html! {

@@ -5,7 +5,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::dev::ServiceRequest;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
 use node_playbooks::Playbooks;
@@ -67,7 +67,7 @@ pub(super) fn touches(edits: &[ItemEdit], section: &str, id: &str) -> bool {
     edits.iter().any(|edit| edit.section == section && edit.id == id)
 }
 
-pub(crate) fn banner(context: &PageContext) -> Markup {
+pub(crate) fn banner(context: &PageContext) -> Html {
     let Some(draft) = get(context) else { return html! {} };
     let path = drafts::path(&draft.id);
     let text = html! {

@@ -10,7 +10,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use jiff::ToSpan;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{KpiAnswer, KpiOutcomeAnswer, KpisAnswer};
 use playbook::base::origin::Programme;
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub(super) fn buckets(
 }
 
 /// The revenue of each day from `from` to `to`, or without any the acceptances.
-pub(super) fn trend(context: &PageContext, days: &[KpiAnswer], [from, to]: [&str; 2]) -> Markup {
+pub(super) fn trend(context: &PageContext, days: &[KpiAnswer], [from, to]: [&str; 2]) -> Html {
     let outcomes = revenue::outcomes(context);
     let has_revenue = days.iter().any(|day| revenue::total(&outcomes, day) != 0.0);
     let title = if has_revenue { "Revenue by day" } else { "Accepted by day" };
@@ -70,7 +70,7 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext)
         .optional_count("Failed orders", |row| row.failed_orders)
 }
 
-pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Markup {
+pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Html {
     let table = Table::new("days", days)
         .title("By day")
         .column("Day", |day| Cell::markup(&day.id, html! { (format_day(&day.id, "%a %-d %b")) }))
@@ -81,7 +81,7 @@ pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Markup {
         .render(context)
 }
 
-pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) -> Markup {
+pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) -> Html {
     channels.retain(is_active);
     let name = |row: &KpiAnswer| Cell::text(capitalize(&channel(&row.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
@@ -89,7 +89,7 @@ pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) ->
 }
 
 /// Sums the figures by origin into one row for each journey and campaign. Empty if there is none.
-pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Markup {
+pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Html {
     let mut sums = BTreeMap::<(&str, &str), Figures>::new();
     for row in origins.iter().filter(|row| is_active(row)) {
         let key = match Programme::from_origin_key(&row.id) {
@@ -120,12 +120,12 @@ fn is_active(row: &KpiAnswer) -> bool {
     row.offered + row.sent + row.clicked + row.accepted + row.rejected + row.unsubscribed > 0
 }
 
-pub(super) fn empty_state() -> Markup {
+pub(super) fn empty_state() -> Html {
     ui::empty("Nothing in this period", "Figures appear a few seconds after the first decision.", "")
 }
 
 /// The outcomes of all customers, the control group included. A survey has a score and no total.
-pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Markup {
+pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Html {
     if total.outcomes.is_empty() {
         return html! {};
     }
@@ -146,7 +146,7 @@ pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Markup {
         .render(context)
 }
 
-pub(super) fn drifts(context: &PageContext, kpis: &KpisAnswer) -> Markup {
+pub(super) fn drifts(context: &PageContext, kpis: &KpisAnswer) -> Html {
     let list = html! {
         strong { "Rates that changed in the last week" }
         ul.plain {

@@ -9,7 +9,7 @@ use crate::table::{Cell, Table};
 use crate::ui;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::attention::{AttentionAnswer, AttentionItem, STOPPED, WORSE};
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -17,7 +17,7 @@ use node_web::access::rights::Right;
 const PATH: &str = "/console/attention";
 
 /// Empty if there is no problem.
-pub(super) async fn section(context: &PageContext) -> Markup {
+pub(super) async fn section(context: &PageContext) -> Html {
     if context.formatter.playbook().is_none() {
         return html! {};
     }
@@ -32,7 +32,7 @@ pub(super) async fn section(context: &PageContext) -> Markup {
         .column("Programme", |item| subject_cell(context, item))
         .column("Problem", |item| Cell::text(capitalize(&item.problem(format_count))))
         .column("Next step", |item| Cell::markup("", action(context, item)))
-        .shown_if_any(|item| !action(context, item).0.is_empty())
+        .shown_if_any(|item| !ui::is_empty(&action(context, item)))
         .render(context)
 }
 
@@ -53,7 +53,7 @@ pub(crate) async fn settle_import(
     Ok(context.redirect_with_notice("/console", notice))
 }
 
-fn action(context: &PageContext, item: &AttentionItem) -> Markup {
+fn action(context: &PageContext, item: &AttentionItem) -> Html {
     if let Some(import) = &item.import {
         let button = |verb, label| context.button(PATH, label, "small", &[("do", verb), ("id", &item.id)]);
         return html! {

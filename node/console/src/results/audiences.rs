@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui;
 use actix_web::HttpResponse;
 use engine::state::measurement::results::OPTIMISED;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -28,7 +28,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 }
 
 /// An audience is counted by the segment of the same id.
-async fn table(context: &PageContext, period: &Period) -> Result<Markup, ApiError> {
+async fn table(context: &PageContext, period: &Period) -> Result<Html, ApiError> {
     let activity = load_kpis(context, period, "segment").await?;
     let report = programme_report(context, period).await?;
     let segments = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use engine::state::measurement::results::{OPTIMISED, UNCOMPARED};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use node_api::origin::MessageTotals;
 use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
 use playbook::channels::Destination;
@@ -103,9 +103,9 @@ impl Figures {
         &self,
         context: &PageContext,
         goal: Option<&Goal>,
-        sent_note: impl Render,
-        budget: Option<Markup>,
-    ) -> Markup {
+        sent_note: impl ToHtml,
+        budget: Option<Html>,
+    ) -> Html {
         let is_goal = goal == Some(&Goal::Accepted);
         let rate_note = html! { @if let Some(rate) = self.rate { "Acceptance rate " (percent(rate)) } };
         let accepted = ui::figure(
@@ -162,7 +162,7 @@ pub fn columns<'a, T>(
 }
 
 /// A card with the funnel of the messages that were sent by `channel`. Empty if nothing is known beyond their sending.
-pub fn funnel(context: &PageContext, channel: &str, messages: &MessageTotals) -> Markup {
+pub fn funnel(context: &PageContext, channel: &str, messages: &MessageTotals) -> Html {
     let playbook = context.formatter.playbook();
     let adapter = playbook.and_then(|playbook| playbook.adapter(channel));
     let mut stages = reported_stages(adapter.and_then(|adapter| adapter.destination.as_ref()), messages);

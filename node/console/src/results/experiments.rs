@@ -17,7 +17,7 @@ use crate::playbook::message;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_api::report::{GroupAnswer, ResultWord, ResultsAnswer};
@@ -98,7 +98,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     Ok(context.page("Experiments", MenuItem::Experiments, &body))
 }
 
-fn actions(context: &PageContext, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
+fn actions(context: &PageContext, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Html {
     let path = report_path("experiment", &experiment.id);
     let id = encode(&experiment.id);
     html! { @if context.may(Right::Draft) {
@@ -206,7 +206,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
 }
 
 /// A tab for each phase, if there are several, and the dates of the reported one.
-fn phase_tabs(context: &PageContext, report: &ResultsAnswer) -> Markup {
+fn phase_tabs(context: &PageContext, report: &ResultsAnswer) -> Html {
     let selected = report.phases.iter().find(|phase| Some(phase.phase) == report.phase);
     let Some(selected) = selected.filter(|_| report.phases.len() > 1) else { return html! {} };
     let name = |number: u32| format!("Phase {number}");
@@ -230,7 +230,7 @@ fn adopt_button(
     report: &ResultsAnswer,
     variant: &str,
     [text, class]: [&str; 2],
-) -> Markup {
+) -> Html {
     let is_done = !is_running(context, experiment, Some(report))
         && experiment.arms.iter().any(|arm| *arm.id == *variant && is_in_use(context, arm));
     let action = report_path("experiment", &experiment.id) + "/winner";
@@ -252,7 +252,7 @@ fn days_needed(lifts: &[Lift<'_>], is_running: bool, has_winner: bool) -> (Strin
     }
 }
 
-fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
+fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Html {
     let is_running = is_running(context, experiment, Some(report));
     let (headline, _, winner) = conclusion(report, is_running);
     let breaches = breaches(report);
@@ -302,7 +302,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
     ui::card_with("Result", action, body)
 }
 
-async fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
+async fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Html {
     let share = experiment.ramp_buckets as f64 / BUCKETS as f64;
     let audience_rule = experiment.segment.as_ref().map_or("", |rule| rule.text());
     let stop = STOP_RULES.iter().find(|rule| rule.0 == experiment.stop).map_or("", |rule| rule.2);
@@ -341,7 +341,7 @@ async fn setup_card(context: &PageContext, experiment: &Experiment, report: &Res
     ui::card("Setup", body)
 }
 
-async fn arm_previews(context: &PageContext, experiment: &Experiment, arm: &ExperimentArm) -> Markup {
+async fn arm_previews(context: &PageContext, experiment: &Experiment, arm: &ExperimentArm) -> Html {
     let mut previews = Vec::new();
     for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
         let channel_id = tested_text::channel(context, text.key, text.channel);
@@ -360,7 +360,7 @@ async fn arm_previews(context: &PageContext, experiment: &Experiment, arm: &Expe
     html! { @for preview in previews { (preview) } }
 }
 
-fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
+fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Html {
     let segment_lifts =
         |(id, groups)| success_metric_lifts(report, groups).into_iter().map(move |lift| (id, lift));
     let rows = Vec::from_iter(

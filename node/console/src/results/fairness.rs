@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
 use node_api::preflight::{PreflightAnswer, TagGroupsAnswer};
 use node_web::access::rights::Right;
@@ -87,7 +87,7 @@ async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErr
     Ok(context.form_page("Reports", MenuItem::Reports, &body, form))
 }
 
-fn disparities(context: &PageContext, tag: &TagGroupsAnswer) -> Markup {
+fn disparities(context: &PageContext, tag: &TagGroupsAnswer) -> Html {
     let group = |value: &str, share: f64| Cell::number(share, rate(share)).note(value);
     Table::new(&format!("by-{}", tag.tag), &tag.disparities)
         .title(&format!("By {}", context.formatter.tag(&tag.tag)))

@@ -16,7 +16,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use engine::state::measurement::results::OPTIMISED;
 use futures_util::{StreamExt, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{GoalAnswer, GoalKind, GroupAnswer, ResultWord, ShareAnswer};
 use node_web::access::rights::Right;
 use playbook::Playbook;
@@ -140,9 +140,9 @@ impl ListResults {
 #[derive(Default)]
 pub struct PageResults {
     /// The goal's card, for the top of the page.
-    pub headline: Markup,
+    pub headline: Html,
     /// The uplift, and the link to the full report.
-    pub details: Markup,
+    pub details: Html,
 }
 
 impl PageResults {
@@ -161,7 +161,7 @@ impl PageResults {
         let link = ui::link_button(&report_path(kind, id), "Full report", "small");
         let headline = headline(context, &uplift, &link);
         let details =
-            html! { (uplift.section(context)) @if headline.0.is_empty() { p.report-link { (link) } } };
+            html! { (uplift.section(context)) @if ui::is_empty(&headline) { p.report-link { (link) } } };
         PageResults { headline, details }
     }
 }
@@ -181,7 +181,7 @@ pub fn choices<'a>(
 }
 
 /// The goal's card. Empty for acceptances, which lead the tiles instead.
-pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Markup) -> Markup {
+pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Html) -> Html {
     let Some(reached) = Reached::from_uplift(uplift) else { return html! {} };
     let side = |title: &str, tally: Tally, revenue: Option<f64>| {
         html! {
@@ -256,7 +256,7 @@ impl<'a> Reached<'a> {
     }
 
     /// What a goal of imported purchases leaves out.
-    fn refunds(&self, context: &PageContext) -> Markup {
+    fn refunds(&self, context: &PageContext) -> Html {
         let Some(results) = context.formatter.playbook().map(|playbook| &playbook.results) else {
             return html! {};
         };
@@ -286,7 +286,7 @@ impl<'a> Reached<'a> {
     }
 
     /// What a reader must know to judge the counts.
-    fn notes(&self, context: &PageContext) -> Markup {
+    fn notes(&self, context: &PageContext) -> Html {
         let today = context.formatter.now().date().to_string();
         let open_until = self.last_day(context).filter(|day| *day >= today);
         let caveat = if self.control().is_some() {
@@ -304,7 +304,7 @@ impl<'a> Reached<'a> {
     }
 
     /// The difference to the item's own control group. One to a shared group gets no verdict, since other marketing may have caused it.
-    fn comparison(&self) -> Markup {
+    fn comparison(&self) -> Html {
         let Some(treated) = self.group(OPTIMISED).filter(|_| self.control().is_some()) else {
             return html! {};
         };

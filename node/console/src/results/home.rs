@@ -13,7 +13,7 @@ use crate::table::{Cell, Table, collapsible};
 use crate::tour;
 use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{
     Caveat, EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer,
     ProgrammeAnswer, ResultWord,
@@ -103,7 +103,7 @@ fn churn_avoided(period: &PeriodAnswer) -> Option<EstimateAnswer> {
     period.programme.as_ref()?.churn_avoided
 }
 
-fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str) -> Markup {
+fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str) -> Html {
     let current = &overview.current;
     if context.query().text("csv") == "summary" {
         return summary(context, overview);
@@ -132,7 +132,7 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
 }
 
 /// Compares decided net values. The programme is counted by whole periods, so no difference is shown for a period in progress.
-fn compare_with_previous(context: &PageContext, overview: &OverviewAnswer) -> Markup {
+fn compare_with_previous(context: &PageContext, overview: &OverviewAnswer) -> Html {
     let Some(previous) = decided_total(&overview.previous).filter(|_| !overview.previous.is_partial) else {
         return html! {};
     };
@@ -146,7 +146,7 @@ fn compare_with_previous(context: &PageContext, overview: &OverviewAnswer) -> Ma
     }
 }
 
-fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
+fn headline(context: &PageContext, overview: &OverviewAnswer) -> Html {
     let (Some(programme), Some(net)) = (&overview.current.programme, net_value(&overview.current)) else {
         let reason = match (&overview.holdout, &overview.current.programme) {
             (None, _) => {
@@ -195,7 +195,7 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     }
 }
 
-fn churn(overview: &OverviewAnswer) -> Markup {
+fn churn(overview: &OverviewAnswer) -> Html {
     let Some(churn) = churn_avoided(&overview.current) else { return html! {} };
     let verdict = Verdict { kind: churn.verdict, interval: churn.interval() };
     let is_fair = overview.current.programme.as_ref().is_some_and(|programme| programme.fair != Some(false));
@@ -212,7 +212,7 @@ fn churn(overview: &OverviewAnswer) -> Markup {
 }
 
 /// How a figure compares with that of the previous period.
-fn comparison(previous: &PeriodAnswer, change: Option<(String, Tone)>, previous_text: &str) -> Markup {
+fn comparison(previous: &PeriodAnswer, change: Option<(String, Tone)>, previous_text: &str) -> Html {
     match change {
         _ if previous.is_partial => html! {},
         Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
@@ -221,7 +221,7 @@ fn comparison(previous: &PeriodAnswer, change: Option<(String, Tone)>, previous_
     }
 }
 
-fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
+fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Html {
     let current = &overview.current.activity;
     let previous = &overview.previous.activity;
     let relative =
@@ -259,7 +259,7 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
 }
 
 /// The funnel of top recommendations in all channels, and their acceptance rate.
-fn recommendations(overview: &OverviewAnswer) -> Markup {
+fn recommendations(overview: &OverviewAnswer) -> Html {
     let current = &overview.current.activity;
     let previous = &overview.previous.activity;
     let total = current.funnel;
@@ -290,7 +290,7 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
 }
 
 /// The headline figures as one table, which "Export CSV" downloads.
-fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
+fn summary(context: &PageContext, overview: &OverviewAnswer) -> Html {
     let currency = overview.currency.as_deref().unwrap_or_default();
     let outcomes = revenue::outcomes(context);
     let row = |period: &PeriodAnswer| {
@@ -351,7 +351,7 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     table.render(context)
 }
 
-fn months(context: &PageContext, months: &[ProgrammeAnswer]) -> Markup {
+fn months(context: &PageContext, months: &[ProgrammeAnswer]) -> Html {
     let newest_first = Vec::from_iter(months.iter().rev().cloned());
     let table = Table::new("months", &newest_first)
         .title("By month")

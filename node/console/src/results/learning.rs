@@ -16,7 +16,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui;
 use actix_web::HttpResponse;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::learning::LearningAnswer;
 use node_api::model::ModelsAnswer;
 use node_api::report::{KpisAnswer, ShareAnswer};
@@ -66,7 +66,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 }
 
 /// The acceptance rate of each week that had impressions.
-fn weekly_rate_chart(kpis: &KpisAnswer) -> Markup {
+fn weekly_rate_chart(kpis: &KpisAnswer) -> Html {
     const TITLE: &str = "Acceptance rate by week";
     let point = |(label, [accepted, offered]): (String, [u64; 2])| {
         let share = ShareAnswer::from_counts(accepted, offered)?;

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
 use engine::state::measurement::results::OPTIMISED;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{
     GroupAnswer, NetValueAnswer, OutcomeAnswer, PlainAnswer, ResultWord, ResultsAnswer, unit_label,
 };
@@ -51,7 +51,7 @@ impl Verdict {
         }
     }
 
-    pub fn badge(self) -> Markup {
+    pub fn badge(self) -> Html {
         ui::badge(self.status().0, self.status().1)
     }
 }
@@ -182,7 +182,7 @@ impl<'a> Lift<'a> {
 }
 
 /// The net incremental value of the treated group in `groups`, or the reason that there is none.
-pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Markup {
+pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Html {
     let treated = groups.iter().find(|group| group.id == OPTIMISED);
     let final_customers = treated.filter(|group| group.window_closed).map(|group| group.customers);
     let is_fair = treated.and_then(|group| group.fair);
@@ -205,7 +205,7 @@ pub(super) fn method(
     adjusted_by: Option<&str>,
     final_test_on: Option<&str>,
     is_final: bool,
-) -> Markup {
+) -> Html {
     html! { @if adjusted_by.or(final_test_on).is_some() {
         p.quiet.small {
             @if let Some(tag) = adjusted_by {
@@ -236,7 +236,7 @@ pub(super) fn net_total(
     net: &NetValueAnswer,
     is_fair: Option<bool>,
     final_customers: Option<u64>,
-) -> Markup {
+) -> Html {
     let detectable =
         net.per_customer.visible.zip(final_customers).map(|(effect, customers)| effect * customers as f64);
     html! {
@@ -260,7 +260,7 @@ pub(super) fn net_total(
 }
 
 /// A collapsed section with a net value's interval and its components, signed so that they add up to it.
-pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Markup {
+pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Html {
     let components = [
         (if net.gains < 0.0 { "Lower gains" } else { "Additional gains" }, net.gains),
         (
@@ -319,7 +319,7 @@ pub(super) fn round_to_cents(amount: f64) -> f64 {
 }
 
 /// A table of all comparisons. `baseline` is the first variant of an experiment.
-pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
+pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Html {
     if lifts.is_empty() {
         return html! {};
     }
@@ -350,7 +350,7 @@ pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Optio
 }
 
 /// The confirmed differences, and below them the collapsed [`metrics`].
-pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
+pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Html {
     if lifts.is_empty() {
         return html! {};
     }
@@ -361,7 +361,7 @@ pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<
     } };
     html! {
         // An experiment lists these in its result card.
-        @if baseline.is_none() && !confirmed_list.0.is_empty() { (ui::card("Confirmed differences", confirmed_list)) }
+        @if baseline.is_none() && !ui::is_empty(&confirmed_list) { (ui::card("Confirmed differences", confirmed_list)) }
         (collapsible(context, &["lift"], "Lift by metric, with intervals", &table))
     }
 }

@@ -14,7 +14,7 @@ use crate::playbook::composer::placeholders;
 use crate::playbook::{covariate_options, message, working_draft};
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
@@ -36,7 +36,7 @@ pub(super) const STOP_RULES: [(StopRule, &str, &str); 3] = [
 ];
 
 /// A field for choosing one offer.
-pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
+pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Html {
     if playbook.offers.len() > CHOICES_MAX {
         return field.offer_id();
     }
@@ -100,7 +100,7 @@ impl TextTest {
         arm
     }
 
-    async fn preview(&self, context: &PageContext, form: &Form) -> Markup {
+    async fn preview(&self, context: &PageContext, form: &Form) -> Html {
         let selected = self.variants.iter().find(|(number, _)| number.to_string() == form.text("previewed"));
         let mut arm = self.arm(form, &selected.unwrap_or(&self.variants[0]).1);
         (arm["id"], arm["share"]) = (json!("variant"), json!(0.5));

@@ -5,12 +5,12 @@ use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{LeadLedgerAnswer, LeadsQuery};
 use std::collections::BTreeMap;
 
 /// Empty if there was no lead.
-pub(super) async fn table(context: &PageContext, period: &Period) -> Markup {
+pub(super) async fn table(context: &PageContext, period: &Period) -> Html {
     let query = LeadsQuery { from: period.from.clone(), to: period.to.clone(), partner: None };
     let ledger = match context.api.query::<LeadLedgerAnswer>("/v1/leads", &query).await {
         Ok(ledger) if ledger.items.is_empty() => return html! {},

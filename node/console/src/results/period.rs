@@ -4,7 +4,7 @@ use crate::formatting::id_label;
 use crate::page_context::PageContext;
 use jiff::ToSpan;
 use jiff::civil::{Date, date};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::encode;
 
 /// Calendar periods, the only ones for which the whole programme is counted.
@@ -116,7 +116,7 @@ impl Period {
     }
 
     /// A link for each choice, followed by `trailing`.
-    pub fn links(&self, context: &PageContext, choices: &[&str], trailing: &Markup) -> Markup {
+    pub fn links(&self, context: &PageContext, choices: &[&str], trailing: &Html) -> Html {
         let query = context.query();
         html! {
             nav.periods aria-label="Period" {
@@ -131,7 +131,7 @@ impl Period {
     }
 
     /// The links, and a form for custom dates.
-    pub fn picker(&self, context: &PageContext, choices: &[&str]) -> Markup {
+    pub fn picker(&self, context: &PageContext, choices: &[&str]) -> Html {
         let query = context.query();
         let custom = html! {
             details open[self.key.is_empty()] {

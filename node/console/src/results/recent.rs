@@ -8,7 +8,7 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::Cell;
 use futures_util::{StreamExt, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::report::{KpisAnswer, ResultsAnswer};
 use node_web::access::rights::Right;
@@ -32,7 +32,7 @@ pub struct PeriodFigures {
     /// By id. An item without activity is missing.
     pub figures: BTreeMap<String, Figures>,
     /// The choice of the period, and any error. Empty for a user who may not read reports.
-    pub picker: Markup,
+    pub picker: Html,
     /// The period as a query string, for links to items.
     pub query: String,
     pub is_loaded: bool,

@@ -15,7 +15,7 @@ use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use engine::state::measurement::results::OPTIMISED;
 use futures_util::future::{join, join3};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
@@ -89,7 +89,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
     Ok(context.page("Reports", MenuItem::Reports, &body))
 }
 
-async fn by_programme_and_partner(context: &PageContext, period: &Period) -> Markup {
+async fn by_programme_and_partner(context: &PageContext, period: &Period) -> Html {
     let (origins, partners) =
         join(load_kpis(context, period, "origin"), partners::table(context, period)).await;
     html! {
@@ -122,7 +122,7 @@ pub(super) fn programme_days(report: &ResultsAnswer) -> String {
     days.map_or_else(|| "all time".to_owned(), |(from, to)| format_day_range(from, to))
 }
 
-fn programme_effect(context: &PageContext, report: &ResultsAnswer, segment: Option<&str>) -> Markup {
+fn programme_effect(context: &PageContext, report: &ResultsAnswer, segment: Option<&str>) -> Html {
     let groups =
         segment.map_or(&report.groups[..], |id| report.segments.get(id).map_or(&[][..], |groups| groups));
     let subject = segment.map_or_else(|| "All customers".to_owned(), |id| segment_name(context, id));
@@ -199,7 +199,7 @@ pub(super) async fn show(
 }
 
 /// The collapsed comparisons by segment, and with a shared control group.
-fn comparisons(context: &PageContext, uplift: &Uplift) -> Markup {
+fn comparisons(context: &PageContext, uplift: &Uplift) -> Html {
     let report = &uplift.report;
     if !uplift.has_reached_anybody() {
         return html! {};
@@ -216,13 +216,13 @@ fn comparisons(context: &PageContext, uplift: &Uplift) -> Markup {
 }
 
 /// Warnings that apply to the whole report.
-pub(super) fn caveats(report: &ResultsAnswer) -> Markup {
+pub(super) fn caveats(report: &ResultsAnswer) -> Html {
     let caveats = report.told.iter().filter_map(|sentence| Caveat::parse(sentence));
     html! { @for caveat in caveats { (ui::notice(Tone::Warn, caveat.as_str())) } }
 }
 
 /// The groups of a report, or the variants of an experiment.
-pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) -> Markup {
+pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) -> Html {
     let name = |group: &GroupAnswer| match group.id.as_str() {
         id if report.measure.is_some() => Cell::text(id_label(id)),
         OPTIMISED => Cell::text("With marketing").note("Compared with the control group"),
@@ -253,7 +253,7 @@ fn customers_title(report: &ResultsAnswer) -> &'static str {
     if *report.kind == *"campaign" { "Customers, once per round" } else { "Customers" }
 }
 
-fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
+fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Html {
     let segments = report.segments.iter();
     let rows = Vec::from_iter(
         segments.filter_map(|(id, groups)| Some((id, groups.iter().find(|group| group.id == OPTIMISED)?))),

@@ -14,7 +14,7 @@ use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::value::plain_text;
 use node_web::access::rights::Right;
@@ -325,7 +325,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
     Ok(context.form_page("Strategy", MenuItem::Settings, &body, &form))
 }
 
-fn weights_table(context: &PageContext, playbook: &Playbook) -> Markup {
+fn weights_table(context: &PageContext, playbook: &Playbook) -> Html {
     let weights = Vec::from_iter(playbook.context_weights.iter().enumerate());
     Table::new("context-weights", &weights)
         .title("Context weights")

@@ -6,7 +6,7 @@ use crate::formatting::id_label;
 use crate::page_context::PageContext;
 use crate::playbook::composer::languages;
 use crate::playbook::{change, journey_path, offer_path};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::value::{plain_text, to_json};
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::ExperimentArm;
@@ -135,7 +135,7 @@ pub(super) fn channel<'a>(context: &'a PageContext, key: &str, fallback: &'a str
     step.map_or(fallback, |(.., step)| step.channel.as_deref().unwrap_or("preferred"))
 }
 
-pub(super) fn link(context: &PageContext, key: &str) -> Markup {
+pub(super) fn link(context: &PageContext, key: &str) -> Html {
     match context.formatter.playbook().map(|playbook| locate(playbook, key)) {
         Some((_, id, Some(step))) => {
             html! { a href=(journey_path(id)) { bdi { (id_label(id)) ": " (id_label(step)) } } }

@@ -10,7 +10,7 @@ use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
 use jiff::ToSpan;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{ChangeAnswer, KpiAnswer, KpisAnswer};
 use node_web::access::rights::Right;
 
@@ -21,7 +21,7 @@ const IMPRESSIONS: Metric = ("Impressions", |row| row.funnel.impressions);
 const SENT: Metric = ("Sent", |row| row.sent);
 
 /// The section for the period in the page's query. `kind` is `offer`, `journey` or `campaign`. Empty if nothing was counted.
-pub async fn section(context: &PageContext, kind: &str, id: &str) -> Markup {
+pub async fn section(context: &PageContext, kind: &str, id: &str) -> Html {
     if !context.may(Right::Report) {
         return html! {};
     }
@@ -67,7 +67,7 @@ pub async fn section(context: &PageContext, kind: &str, id: &str) -> Markup {
 }
 
 /// The main counts of a period against those of the previous one.
-pub(super) fn comparison(kpis: &KpisAnswer, previous: &KpisAnswer) -> Markup {
+pub(super) fn comparison(kpis: &KpisAnswer, previous: &KpisAnswer) -> Html {
     let is_known = kpis.unknown_days.is_empty() && previous.unknown_days.is_empty();
     let changes = Vec::from_iter([ACCEPTED, IMPRESSIONS, SENT].into_iter().filter_map(|(label, count)| {
         let [now, before] = [kpis, previous].map(|kpis| count(&kpis.total));
@@ -92,7 +92,7 @@ fn dates(kpis: &KpisAnswer) -> Vec<String> {
     dates.map(|date| date.to_string()).take_while(|date| *date <= kpis.to).collect()
 }
 
-fn chart((label, count): Metric, days: &KpisAnswer, previous: Option<&KpisAnswer>) -> Markup {
+fn chart((label, count): Metric, days: &KpisAnswer, previous: Option<&KpisAnswer>) -> Html {
     let value = |kpis: &KpisAnswer, date: &String| {
         let row = kpis.items.iter().find(|row| row.id == *date);
         (!kpis.unknown_days.contains(date)).then(|| row.map_or(0, count) as f64)
@@ -118,7 +118,7 @@ fn mark(days: &KpisAnswer, date: &String) -> Option<usize> {
     Some(marked.iter().position(|day| *day == date)? + 1)
 }
 
-fn describe(change: &ChangeAnswer) -> Markup {
+fn describe(change: &ChangeAnswer) -> Html {
     let day = |day: &str| format_day(day, "%-d %b");
     html! {
         (day(&change.day)) ": " (if change.kind == "pause" { "paused" } else { "published" })
@@ -128,7 +128,7 @@ fn describe(change: &ChangeAnswer) -> Markup {
     }
 }
 
-fn funnels(context: &PageContext, channels: &[KpiAnswer]) -> Markup {
+fn funnels(context: &PageContext, channels: &[KpiAnswer]) -> Html {
     let rows = Vec::from_iter(
         channels.iter().filter(|row| row.funnel.impressions + row.funnel.sent + row.accepted > 0),
     );
@@ -148,7 +148,7 @@ fn funnels(context: &PageContext, channels: &[KpiAnswer]) -> Markup {
         .render(context)
 }
 
-fn dismissals(kpis: &KpisAnswer) -> Markup {
+fn dismissals(kpis: &KpisAnswer) -> Html {
     let Some(feedback) = kpis.feedback.values().find(|feedback| feedback.dismissed > 0) else {
         return html! {};
     };

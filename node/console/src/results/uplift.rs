@@ -14,7 +14,7 @@ use crate::ui;
 use engine::measurement::own_control::ControlGroup;
 use engine::measurement::results::OFFERED;
 use engine::state::measurement::results::{OPTIMISED, RUN_CONTROL};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::{GroupAnswer, NetValueAnswer, ResultsAnswer};
 use playbook::base::day::Day;
 use playbook::base::timestamp::DAY_MS;
@@ -63,7 +63,7 @@ impl Uplift {
     }
 
     /// The net incremental value, collapsed until it is decided, and the lift of each metric. Empty without its own control group.
-    pub(super) fn section(&self, context: &PageContext) -> Markup {
+    pub(super) fn section(&self, context: &PageContext) -> Html {
         let report = &self.report;
         let Some(treated) = self.measured_group() else { return html! {} };
 

@@ -9,11 +9,11 @@ use crate::formatting::id_label;
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_web::access::rights::Right;
 
 /// Empty if the playbook has no use cases, or the user may not read reports.
-pub async fn use_case_table(context: &PageContext) -> Markup {
+pub async fn use_case_table(context: &PageContext) -> Html {
     let use_cases = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
     let ids = Vec::from_iter(use_cases.map(|use_case| &*use_case.id));
     if ids.is_empty() || !context.may(Right::Report) {

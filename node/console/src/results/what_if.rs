@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::backtest::{BacktestReport, OfferShift, PolicyAnswer};
 use node_api::code_labels::reason;
 use node_api::playbook_edit::{ItemChange, ItemEdit};
@@ -40,7 +40,7 @@ pub async fn start(context: &PageContext, edits: Vec<ItemEdit>) -> Result<String
 }
 
 /// The part of a review with the what-if `id`, and the `button` that starts one. Empty if the items can't affect the ranking.
-pub fn section(items: &[ItemChange], id: Option<&str>, button: &Markup) -> Markup {
+pub fn section(items: &[ItemChange], id: Option<&str>, button: &Html) -> Html {
     if !items.iter().any(|item| RANKING_SECTIONS.contains(&item.section.as_str())) {
         return html! {};
     }
@@ -108,7 +108,7 @@ pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> Res
     }))
 }
 
-fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
+fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Html {
     let share = |count: u64| count as f64 / sample.decisions.max(1) as f64;
     let underserved =
         sample.underserved.iter().fold([0, 0], |[old, new], shift| [old + shift.before, new + shift.after]);
@@ -179,7 +179,7 @@ fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample
 }
 
 /// The offers that would no longer come first, and a backtest that contradicts the forecast.
-fn surprises(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
+fn surprises(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Html {
     let Some(backtest) = &response.backtest else { return html! {} };
     let ended = backtest.offers.iter().filter(|shift| shift.after == 0 && shift.before >= DECISIONS_MIN);
     let ended =
@@ -215,7 +215,7 @@ fn per_thousand(value: f64) -> String {
 }
 
 /// A figure after the change, compared with its current value. `direction` is -1 if less is better.
-fn figure(title: &str, [before, after]: [f64; 2], format: &dyn Fn(f64) -> String, direction: f64) -> Markup {
+fn figure(title: &str, [before, after]: [f64; 2], format: &dyn Fn(f64) -> String, direction: f64) -> Html {
     let tone = if (after - before) * direction > 0.0 { Tone::Good } else { Tone::Bad };
     let note = html! {
         @if format(before) == format(after) { "No change" } @else {
@@ -228,7 +228,7 @@ fn figure(title: &str, [before, after]: [f64; 2], format: &dyn Fn(f64) -> String
     ui::figure(title, format(after), note)
 }
 
-fn backtest(response: &WhatIfAnswer) -> Markup {
+fn backtest(response: &WhatIfAnswer) -> Html {
     let Some((report, hours)) = response.backtest.as_ref().zip(response.backtest_hours) else {
         return html! { p.quiet { @match response.state {
             WhatIfState::Running => "In progress…",
@@ -258,7 +258,7 @@ fn backtest(response: &WhatIfAnswer) -> Markup {
 }
 
 /// The effect estimated from real responses.
-fn gain(title: &str, policy: &PolicyAnswer, format: &dyn Fn(f64) -> String) -> Markup {
+fn gain(title: &str, policy: &PolicyAnswer, format: &dyn Fn(f64) -> String) -> Html {
     let gain = policy.gain;
     let (verdict, tone, class) = match (gain.low > 0.0, gain.high < 0.0) {
         (true, _) if policy.enough => ("Better", Tone::Good, "good"),

@@ -9,14 +9,14 @@ use crate::playbook::offer_path;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::backtest::BacktestState;
 use node_api::diagnosis::{CountEstimate, DiagnosisAnswer, DiagnosisBody, DiagnosisReport};
 use node_api::url::encode;
 
 const PATH: &str = "/console/reports/why";
 
-pub(super) fn button(context: &PageContext, offer: &str, [from, to]: [&str; 2]) -> Markup {
+pub(super) fn button(context: &PageContext, offer: &str, [from, to]: [&str; 2]) -> Html {
     context.button(PATH, "Why?", "small", &[("offer", offer), ("from", from), ("to", to)])
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     Ok(context.page("What moved, and why", MenuItem::Offers, &body))
 }
 
-fn result(context: &PageContext, report: &DiagnosisReport) -> Markup {
+fn result(context: &PageContext, report: &DiagnosisReport) -> Html {
     let cell = |estimate: CountEstimate| match [estimate.low, estimate.high].map(format_count) {
         [low, high] if low == high => Cell::count(estimate.count),
         [low, high] => Cell::count(estimate.count).note(format!("{low} to {high}")),

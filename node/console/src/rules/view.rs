@@ -6,7 +6,7 @@ use crate::audience;
 use crate::form::OFFERS_MAX;
 use crate::formatting::{capitalize, id_label};
 use crate::page_context::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use playbook::rules::expr::ANY_OFFER;
 use playbook::{Tag, TagKind};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ const DEPTH_MAX: usize = 3;
 
 type Options = Vec<(String, String)>;
 
-pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Markup {
+pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Html {
     let name = &field.name;
     let vocabulary = field.vocabulary(context);
     let button = |action: &str, class: &str, label: &str| {
@@ -67,7 +67,7 @@ struct View<'a> {
 }
 
 impl View<'_> {
-    fn group(&self, index: usize) -> Markup {
+    fn group(&self, index: usize) -> Html {
         let row = &self.rows.0[index];
         let joiner = if row.operator.ends_with("any") { "or" } else { "and" };
         html! {
@@ -93,7 +93,7 @@ impl View<'_> {
         }
     }
 
-    fn condition(&self, index: usize) -> Markup {
+    fn condition(&self, index: usize) -> Html {
         let row = &self.rows.0[index];
         // Show no error for a row that is still being filled in.
         let shows_error = !row.values.is_empty() || matches!(self.field.action.as_str(), "" | "code");
@@ -110,7 +110,7 @@ impl View<'_> {
         }
     }
 
-    fn subjects(&self, index: usize) -> Markup {
+    fn subjects(&self, index: usize) -> Html {
         let behaviour = [(AUDIENCE, "Audience"), (PRODUCT, "Product"), (RESPONSE, "Response")];
         let mut groups: BTreeMap<String, Options> = BTreeMap::new();
         for tag in self.vocabulary.playbook.tags.values().filter(|tag| !self.vocabulary.mask.hides(tag)) {
@@ -145,7 +145,7 @@ impl View<'_> {
         }
     }
 
-    fn operator(&self, index: usize) -> Markup {
+    fn operator(&self, index: usize) -> Html {
         let row = &self.rows.0[index];
         html! {
             select name=(self.name(index, "operator")) {
@@ -156,7 +156,7 @@ impl View<'_> {
         }
     }
 
-    fn values(&self, index: usize, row: &Row) -> Markup {
+    fn values(&self, index: usize, row: &Row) -> Html {
         let tag = self.vocabulary.tag(&row.subject);
         let offers = |first: (&str, &str)| {
             let offers = &self.vocabulary.playbook.offers;
@@ -220,7 +220,7 @@ impl View<'_> {
         values.map(|value| (value.to_string(), id_label(value))).collect()
     }
 
-    fn select(&self, index: usize, first: (&str, &str), mut options: Options) -> Markup {
+    fn select(&self, index: usize, first: (&str, &str), mut options: Options) -> Html {
         let row = &self.rows.0[index];
         options.insert(0, (first.0.to_owned(), first.1.to_owned()));
         html! {
@@ -235,7 +235,7 @@ impl View<'_> {
         }
     }
 
-    fn input(&self, index: usize, suffix: &str, label: &str, placeholder: &str) -> Markup {
+    fn input(&self, index: usize, suffix: &str, label: &str, placeholder: &str) -> Html {
         let row = &self.rows.0[index];
         let value = if suffix == "limit" { &row.limit } else { row.value() };
         let kind = if row.function() == "date" { "date" } else { "text" };
@@ -249,11 +249,11 @@ impl View<'_> {
         }
     }
 
-    fn button(&self, verb: &str, index: usize, label: &str) -> Markup {
+    fn button(&self, verb: &str, index: usize, label: &str) -> Html {
         html! { button.small name={ (self.field.name) ".do" } value={ (verb) ":" (index) } formnovalidate { (label) } }
     }
 
-    fn remove_button(&self, index: usize, label: &str) -> Markup {
+    fn remove_button(&self, index: usize, label: &str) -> Html {
         html! {
             button.quiet.rule-remove name={ (self.field.name) ".do" } value={ "remove:" (index) } formnovalidate
                 aria-label=(label) title=(label) { "×" }
@@ -261,7 +261,7 @@ impl View<'_> {
     }
 
     /// A label that includes the condition's number for screen readers.
-    fn caption(&self, index: usize, label: &str) -> Markup {
+    fn caption(&self, index: usize, label: &str) -> Html {
         html! { span.rule-caption { (label) span.unseen { " " (self.number(index)) } } }
     }
 

@@ -15,7 +15,7 @@ use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::report::KpisAnswer;
 use node_api::scan::SegmentPage;
 use node_web::Core;
@@ -121,7 +121,7 @@ async fn placeholder_page(context: PageContext) -> Option<HttpResponse> {
 }
 
 /// The placeholder for content that needs a playbook.
-pub fn no_playbook(context: &PageContext) -> Markup {
+pub fn no_playbook(context: &PageContext) -> Html {
     let start =
         html! { @if context.may(Right::Report) { (ui::link_button(PATH, "Get started", "primary")) } };
     ui::card(
@@ -140,7 +140,7 @@ async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
 }
 
 /// The setup checklist. A step's completion is derived from the node's state, so work done outside the console counts too.
-pub async fn checklist(context: &PageContext) -> Markup {
+pub async fn checklist(context: &PageContext) -> Html {
     let done = match context.formatter.playbook() {
         None => [false; 4],
         Some(playbook) => {
@@ -190,7 +190,7 @@ async fn has_customers(context: &PageContext) -> bool {
 }
 
 /// The page of a step, by its index in the checklist.
-fn step_page(context: &PageContext, index: usize, form: &Form, body: &Markup) -> HttpResponse {
+fn step_page(context: &PageContext, index: usize, form: &Form, body: &Html) -> HttpResponse {
     let Step { title, description, .. } = STEPS[index];
     let is_possible = index == 0 || context.formatter.playbook().is_some();
     let body = html! {

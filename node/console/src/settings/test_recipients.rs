@@ -8,7 +8,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::{TestRecipient, TestRecipients};
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -24,7 +24,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 
 /// The field that selects a test recipient. The selection fills `preview_customer` and `test_to` of the returned form, unless the user has
 /// entered them.
-pub async fn picker(context: &PageContext, form: &Form) -> (Markup, Form) {
+pub async fn picker(context: &PageContext, form: &Form) -> (Html, Form) {
     let mut filled = form.clone();
     if !context.may(Right::Draft) {
         return (html! {}, filled);

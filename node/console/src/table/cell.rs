@@ -4,7 +4,7 @@
 
 use crate::formatting::{Formatter, format_decimal, percent};
 use crate::ui::{self, Tone};
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html_lazy};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
 use serde_json::Value as Json;
@@ -20,7 +20,7 @@ pub struct Cell {
 enum CellFormat {
     Text,
     Link(String),
-    Markup(Markup),
+    Html(Html),
     Count,
     Percent,
     Money(Formatter),
@@ -50,8 +50,8 @@ impl Cell {
     }
 
     /// `text` is sorted and exported.
-    pub fn markup(text: impl ToString, display: Markup) -> Cell {
-        Cell::new(text.to_string(), None, CellFormat::Markup(display))
+    pub fn markup(text: impl ToString, display: Html) -> Cell {
+        Cell::new(text.to_string(), None, CellFormat::Html(display))
     }
 
     pub fn badge((text, tone): (&str, Tone)) -> Cell {
@@ -90,7 +90,7 @@ impl Cell {
         self.number.is_none()
             && self.text.is_empty()
             && self.note.is_empty()
-            && !matches!(self.format, CellFormat::Markup(_))
+            && !matches!(self.format, CellFormat::Html(_))
     }
 
     pub(super) fn is_numeric(&self) -> bool {
@@ -124,11 +124,11 @@ impl Cell {
     }
 }
 
-impl Render for Cell {
-    fn render(&self) -> Markup {
-        html! {
+impl ToHtml for Cell {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html_lazy! {
             @match (&self.format, self.number) {
-                (CellFormat::Markup(display), _) => { (display) }
+                (CellFormat::Html(display), _) => { (display) }
                 (CellFormat::Time(formatter, at), _) => { (formatter.timestamp(*at)) }
                 (CellFormat::Count, Some(count)) => { (format_decimal(count, 0)) }
                 (CellFormat::Percent, Some(share)) => { (percent(share)) }
@@ -137,6 +137,6 @@ impl Render for Cell {
                 _ => { @if self.text.is_empty() { span.quiet { "–" } } @else { bdi { (self.text) } } }
             }
             @if !self.note.is_empty() { div.note { bdi { (self.note) } } }
-        }
+        });
     }
 }

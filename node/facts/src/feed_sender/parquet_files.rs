@@ -16,7 +16,6 @@ use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::day::{Day, TimeZone};
 use serde_json::{Value as Json, json};
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
@@ -76,7 +75,7 @@ impl FeedRun<'_> {
         path: &str,
         every_ms: i64,
         backoff: &mut Backoff,
-    ) -> Result<Infallible, Interruption> {
+    ) -> Result<!, Interruption> {
         let sender = self.sender;
         let key = SubjectKey::load_or_create(&*sender.core.store).await?;
         loop {

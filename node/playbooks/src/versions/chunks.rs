@@ -4,13 +4,13 @@
 //! their differences. Like the playbooks that they make up, chunks are never deleted.
 
 use crate::{PlaybookError, run_blocking};
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
 use futures_util::future::try_join_all;
 use node_runtime::store::kv::{Document, Format, Revision, unreadable};
-use ring::digest::{SHA256, digest};
 use std::io::{self, Read};
 use storage::Store;
 

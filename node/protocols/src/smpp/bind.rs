@@ -15,7 +15,6 @@ use node_outbound::transport::Transport;
 use node_web::Core;
 use playbook::Name;
 use playbook::protocols::SmppAccount;
-use std::convert::Infallible;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -193,21 +192,19 @@ impl Bind {
     }
 
     /// Binds, and binds again whenever a connection ends.
-    pub async fn keep_bound(&self, core: &Arc<Core>) -> Infallible {
+    pub async fn keep_bound(&self, core: &Arc<Core>) -> ! {
         let incoming = Rc::new(Incoming::new(core, &self.settings));
         let maintain = |command| Box::pin(self.keep_connected(core, &incoming, command));
-        if !self.settings.account.has_separate_binds {
-            return maintain(pdu::BIND_TRANSCEIVER).await;
-        }
-        tokio::select! {
-            never = maintain(pdu::BIND_TRANSMITTER) => never,
-            never = maintain(pdu::BIND_RECEIVER) => never,
+        if self.settings.account.has_separate_binds {
+            tokio::join!(maintain(pdu::BIND_TRANSMITTER), maintain(pdu::BIND_RECEIVER)).0
+        } else {
+            maintain(pdu::BIND_TRANSCEIVER).await
         }
     }
 
     /// Keeps one connection bound with this command. The servers are tried in turn, starting again with the first after a long-lived
     /// session.
-    async fn keep_connected(&self, core: &Core, incoming: &Rc<Incoming>, command: u32) -> Infallible {
+    async fn keep_connected(&self, core: &Core, incoming: &Rc<Incoming>, command: u32) -> ! {
         let BindSettings { key, account, .. } = &self.settings;
         let connector = Connector::new(&core.outbound.options().authorities);
         let role = if command == pdu::BIND_RECEIVER { " as a receiver" } else { "" };
@@ -220,7 +217,7 @@ impl Bind {
                 let reason = format!("not bound to {}@{host}:{port}{role}: {reason}", account.system_id);
                 let before = self.connection_state(command).send_replace(State::Down(reason.clone()));
                 if self.is_closing() {
-                    return std::future::pending().await;
+                    std::future::pending::<()>().await;
                 }
                 let was_bound = matches!(before, State::Bound(_));
                 if was_bound || reason != *last_reason {
@@ -256,7 +253,7 @@ impl Bind {
         incoming: &Rc<Incoming>,
         (host, port): (&str, u16),
         bind_command: u32,
-    ) -> Result<Infallible, String> {
+    ) -> Result<!, String> {
         let BindSettings { key, channel, account, timeout: io_timeout, .. } = &self.settings;
         let password = Transport::new(Arc::clone(&core.outbound)).secret(channel).await?.unwrap_or_default();
         let socket = connect(connector, account, (host, port), *io_timeout).await?;

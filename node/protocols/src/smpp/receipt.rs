@@ -79,7 +79,7 @@ pub fn canonical_id(id: &str) -> String {
 }
 
 fn candidate_ids(raw_id: &str, base: ReceiptIds) -> impl Iterator<Item = String> + use<> {
-    let same = Some(canonical_id(raw_id)).filter(|_| !raw_id.is_empty());
+    let same = (!raw_id.is_empty()).then(|| canonical_id(raw_id));
     let in_hex = raw_id.parse::<u128>().ok().map(|number| format!("{number:x}"));
     let in_decimal = u128::from_str_radix(raw_id, 16).ok().map(|number| number.to_string());
     let forms = match base {

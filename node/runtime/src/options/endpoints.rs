@@ -1,8 +1,8 @@
 //! The value of the option `endpoints`. `node_playbooks::versions::endpoints` validates and applies it.
 
 use super::NodeOptions;
+use aws_lc_rs::digest::{SHA256, digest};
 use playbook::Name;
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

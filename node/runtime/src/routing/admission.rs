@@ -100,7 +100,7 @@ impl Admission {
         }
         let share = self.share(priority);
         let increment = |count| (count < share).then_some(count + 1);
-        let admitted = self.in_flight.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, increment);
+        let admitted = self.in_flight.count.try_update(Ordering::AcqRel, Ordering::Acquire, increment);
         admitted.is_ok().then(|| AdmissionPermit(Arc::clone(&self.in_flight)))
     }
 

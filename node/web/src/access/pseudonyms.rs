@@ -1,8 +1,8 @@
 //! Customer pseudonyms for the audit log and the recent events: 128 bits of an HMAC under a per-store key.
 
+use aws_lc_rs::hmac;
 use node_runtime::store::secret_key::SecretKey;
 use playbook::base::customer_id::CustomerId;
-use ring::hmac;
 use std::sync::Arc;
 use storage::{Store, StoreError};
 

@@ -5,11 +5,11 @@
 use crate::access::rights::Role;
 use crate::access::write_key::SiteSecret;
 use actors::serving::rate_limiter::{RateLimitResult, RateLimiter};
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use node_runtime::random::random;
 use playbook::{Name, Timestamp};
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};

@@ -67,15 +67,14 @@ fn offers_table(items: &[ItemAnswer], explanation: Option<&ExplanationAnswer>) -
         let ItemAnswer { rank, propensity, context_weight, value, lever, priority, .. } = item;
         let offer = labels::title_and_id(&item.offer, &item.title);
         let reasons = labels::selection_reasons(Vec::new(), item, explanation);
-        let unless_hidden = |name: &str, number: &f64| {
-            Some(*number).filter(|_| !item.hidden.iter().any(|hidden| hidden == name))
-        };
+        let unless_hidden =
+            |name: &str, number: &f64| (!item.hidden.iter().any(|hidden| hidden == name)).then_some(*number);
         let [p, c, v] = [
             unless_hidden("propensity", propensity),
             unless_hidden("context_weight", context_weight),
             unless_hidden("value", value),
         ];
-        let priority = Some(*priority).filter(|_| item.hidden.is_empty());
+        let priority = item.hidden.is_empty().then_some(*priority);
         table.push(&[rank, &offer, &p, &c, &v, lever, &priority, &reasons]);
     }
     table

@@ -102,7 +102,7 @@ fn print_report(scenario: &Scenario, report: &Report, playbook: &Playbook, args:
             print(&format_args!("    {} more lines with --verbose", report.timeline.len() - index));
             break;
         }
-        let local = record.at.to_jiff().to_zoned(playbook.tenant.zone.clone());
+        let local = record.at.to_jiff().to_zoned_datetime(playbook.tenant.zone.clone());
         print(&format_args!(
             "    {:<12} {}  {:name_width$}  {:<11} {}",
             format_offset(record.at, scenario.start),

@@ -17,9 +17,9 @@ fn with_bold(template: &str) -> String {
     let markers: Vec<usize> = mask(template).match_indices("**").map(|(offset, _)| offset).collect();
     let mut html = String::new();
     let mut copied = 0;
-    for pair in markers.chunks_exact(2) {
-        html.extend([&template[copied..pair[0]], "<strong>", &template[pair[0] + 2..pair[1]], "</strong>"]);
-        copied = pair[1] + 2;
+    for &[start, end] in markers.as_chunks().0 {
+        html.extend([&template[copied..start], "<strong>", &template[start + 2..end], "</strong>"]);
+        copied = end + 2;
     }
     html + &template[copied..]
 }

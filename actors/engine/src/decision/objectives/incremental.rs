@@ -125,7 +125,7 @@ fn send_choice(
         && leading.repeated.is_some()
         && leading.pinned.is_none();
     let best = match &selection.lead {
-        Some(lead) => Some(lead).filter(|_| is_resent)?,
+        Some(lead) => is_resent.then_some(lead)?,
         None => selection.list.first()?,
     };
     if cx.revision < Revision::R1 {

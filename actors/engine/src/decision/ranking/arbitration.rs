@@ -27,7 +27,7 @@ const INLINE_WEIGHTS: usize = 8;
 const INLINE_CAPS: usize = 8;
 
 /// Offers of one decision, in order.
-pub type RankedList = SmallVec<[ScoredOffer; ITEMS_MAX]>;
+pub type RankedList = SmallVec<ScoredOffer, ITEMS_MAX>;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ScoredOffer {
@@ -97,8 +97,8 @@ pub struct RankedListBuilder<'a> {
     pub list: RankedList,
     limit: usize,
     /// The playbook indices of all listed offers, including the lead.
-    listed: SmallVec<[usize; ITEMS_MAX]>,
-    families: SmallVec<[(&'a str, usize); ITEMS_MAX]>,
+    listed: SmallVec<usize, ITEMS_MAX>,
+    families: SmallVec<(&'a str, usize), ITEMS_MAX>,
     capacity: ImpressionCapacity<'a>,
 }
 
@@ -333,7 +333,7 @@ pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
 }
 
 /// The context weights whose condition is true, in playbook order.
-pub fn active_weights<'a>(cx: &DecisionContext<'a>) -> SmallVec<[&'a ContextWeight; INLINE_WEIGHTS]> {
+pub fn active_weights<'a>(cx: &DecisionContext<'a>) -> SmallVec<&'a ContextWeight, INLINE_WEIGHTS> {
     let inputs = &cx.inputs;
     inputs.playbook.context_weights.iter().filter(|weight| weight.when.holds(inputs) == Some(true)).collect()
 }
@@ -361,7 +361,7 @@ pub fn context_fingerprint(inputs: &DecisionInputs<'_>) -> u64 {
 #[derive(Debug)]
 struct ImpressionCapacity<'a> {
     /// Each cap with its index in `DecisionContext::caps` and its remaining slots.
-    caps: SmallVec<[(&'a Cap, usize, u32); INLINE_CAPS]>,
+    caps: SmallVec<(&'a Cap, usize, u32), INLINE_CAPS>,
     direction: Direction,
 }
 
@@ -389,7 +389,7 @@ impl<'a> ImpressionCapacity<'a> {
         }
 
         let contact = cx.candidate(offer);
-        let matching: SmallVec<[usize; INLINE_CAPS]> =
+        let matching: SmallVec<usize, INLINE_CAPS> =
             (0..self.caps.len()).filter(|cap_ix| contact.counts_in(self.caps[*cap_ix].0)).collect();
         for cap_ix in &matching {
             let (cap, ix, remaining) = self.caps[*cap_ix];

@@ -83,11 +83,11 @@ pub(crate) enum ExplorationSampler {
     Weighted {
         share: f64,
         /// The probability of each list position, given that the decision explores.
-        probabilities: SmallVec<[f64; ITEMS_MAX]>,
+        probabilities: SmallVec<f64, ITEMS_MAX>,
         /// The total probability of the unlisted offers.
         unlisted_total: f64,
         /// The part of each position's probability that is due to uniform samples.
-        uniform: SmallVec<[f64; ITEMS_MAX]>,
+        uniform: SmallVec<f64, ITEMS_MAX>,
         /// See [`CandidatePool::probabilities`].
         per_unlisted: [f64; 2],
     },
@@ -104,13 +104,13 @@ impl ExplorationSampler {
         let by_gap = match cx.learned_model() {
             Some(learned) if !list.is_empty() => weigh_gaps(cx, learned.model, list),
             None if cx.explores_all_offers() && (1..pool.count).contains(&list.len()) => {
-                SmallVec::from_elem(1.0 / list.len() as f64, list.len())
+                std::iter::repeat_n(1.0 / list.len() as f64, list.len()).collect()
             }
             _ => return ExplorationSampler::Uniform { share, pool_size: list.len() },
         };
 
         let per_unlisted = pool.probabilities(list.len());
-        let uniform: SmallVec<_> =
+        let uniform: SmallVec<_, _> =
             list.iter().map(|scored| uniform_probability(per_unlisted, is_new(cx, scored.ix))).collect();
         let probabilities = by_gap
             .iter()
@@ -222,7 +222,7 @@ fn weigh_gaps(
     cx: &DecisionContext<'_>,
     model: &OfferModel,
     list: &[ScoredOffer],
-) -> SmallVec<[f64; ITEMS_MAX]> {
+) -> SmallVec<f64, ITEMS_MAX> {
     let best = &list[0];
     let gap_scale = GAP_SCALE * (model.outcomes(&cx.inputs.request.channel) as f64).sqrt();
     let gap = |scored: &ScoredOffer| (best.propensity * (1.0 - scored.priority / best.priority)).max(0.0);
@@ -238,7 +238,7 @@ fn weigh_gaps(
         let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean, best.propensity));
         uncertainty.max(floor).max(1.0 / (list.len() as f64 + gap_scale * gap(scored)))
     };
-    let mut weights: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(weight).collect();
+    let mut weights: SmallVec<f64, ITEMS_MAX> = list.iter().map(weight).collect();
     let others: f64 = weights[1..].iter().sum();
     weights.iter_mut().for_each(|weight| *weight /= others.max(1.0));
     weights[0] = (1.0 - others).max(0.0);
@@ -294,13 +294,13 @@ mod tests {
     /// Samples many decisions and counts how often each offer ranks first.
     #[test]
     fn reported_probabilities_match_sampled_frequencies() {
-        let probabilities: SmallVec<[f64; ITEMS_MAX]> = [0.56, 0.25, 0.15].into_iter().collect();
+        let probabilities: SmallVec<f64, ITEMS_MAX> = [0.56, 0.25, 0.15].into_iter().collect();
         // Five offers are eligible and three are listed. Uniform sampling gives each a probability of 0.1 / 5.
         let sampler = ExplorationSampler::Weighted {
             share: 0.5,
             probabilities,
             unlisted_total: 0.04,
-            uniform: SmallVec::from_elem(0.02, 3),
+            uniform: SmallVec::from([0.02; 3]),
             per_unlisted: [0.02, 0.0],
         };
         let scored = |ix| ScoredOffer {

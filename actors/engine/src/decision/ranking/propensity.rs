@@ -143,7 +143,7 @@ impl<'a> PropensityModel<'a> for LearnedModel<'a> {
     }
 
     fn propensity(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
-        let mut terms: SmallVec<[f64; 32]> = SmallVec::new();
+        let mut terms: SmallVec<f64, 32> = SmallVec::new();
         affinities(self.affinity, input.offer_ix, input.inputs, |_, contribution| terms.push(contribution));
         probability(self.logit_with((input.offer, input.offer_ix, input.channel), terms.into_iter()))
     }

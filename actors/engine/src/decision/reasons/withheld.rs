@@ -15,7 +15,7 @@ const INLINE_ENTRIES: usize = 16;
 /// Accumulates the withheld offers of one decision.
 #[derive(Debug, Default)]
 pub struct WithheldCounts {
-    entries: SmallVec<[WithheldEntry; INLINE_ENTRIES]>,
+    entries: SmallVec<WithheldEntry, INLINE_ENTRIES>,
     next_free_at: Option<Timestamp>,
 }
 

@@ -6,7 +6,7 @@ use crate::state::encoding::compact::{Input, put_count, put_signed, put_text};
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::Name;
 use playbook::base::unreadable::Unreadable;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Bounds a decision's work and its row in the log.
 pub const PRODUCTS_MAX: usize = 256;
@@ -24,7 +24,7 @@ pub struct Purchases(Vec<(Name, Purchase)>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Purchase(Days);
 
-pub(crate) type Days = SmallVec<[i32; 4]>;
+pub(crate) type Days = SmallVec<i32, 4>;
 
 impl Purchase {
     /// The latest [`DAYS_MAX`] distinct days (since 1970), ascending. Never empty.
@@ -82,7 +82,7 @@ impl Purchases {
                     days.remove(0);
                 }
             }
-            Err(ix) => self.0.insert(ix, (Name::clone(product), Purchase(smallvec![day]))),
+            Err(ix) => self.0.insert(ix, (Name::clone(product), Purchase(SmallVec::from([day])))),
         }
 
         self.evict();

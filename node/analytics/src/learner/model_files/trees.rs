@@ -175,7 +175,7 @@ impl<'a> Translator<'a> {
                 }
                 (Encoding::IsMissing(_), _) => return Ok(binary(zero_left, zero_left, one_left)),
                 (Encoding::Number, Test::InSet(codes)) => {
-                    let zero = Some(0).filter(|_| zero_left);
+                    let zero = zero_left.then_some(0);
                     (zero.into_iter().chain(codes.iter().copied().filter(|code| *code > 0)).collect(), true)
                 }
                 (Encoding::Categories(values), _) => {

@@ -2,7 +2,7 @@
 
 use crate::form::Form;
 use crate::formatting::capitalize;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value as Json, json};
 
 /// A new mail starts with one of each.
@@ -48,7 +48,7 @@ pub(super) fn read(name: &str, form: &Form, before: &Json) -> Json {
     if blocks.is_empty() { Json::Null } else { blocks.into() }
 }
 
-pub(super) fn show(name: &str, form: &Form) -> Markup {
+pub(super) fn show(name: &str, form: &Form) -> Html {
     html! {
         div.blocks { @for values in from_form(name, form) { (block(name, values)) } }
         div.add-block.js-only {
@@ -66,7 +66,7 @@ fn from_form<'a>(name: &str, form: &'a Form) -> Vec<Block<'a>> {
     (0..columns[0].len()).map(row).collect()
 }
 
-fn block(name: &str, values: Block<'_>) -> Markup {
+fn block(name: &str, values: Block<'_>) -> Html {
     let kind = values[0];
     let labels = match kind {
         "image" => ["", "Image URL", "Description", "Image link"],

@@ -5,7 +5,7 @@ use crate::form::Form;
 use crate::playbook::general;
 use crate::playbook::inputs::{self, placement_label, variant_name};
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
 
@@ -81,7 +81,7 @@ impl TranslatedMessage {
     }
 
     /// Renders all composers. Mail translations are collapsed because they are long.
-    pub(crate) fn show(&self, form: &Form) -> Markup {
+    pub(crate) fn show(&self, form: &Form) -> Html {
         html! {
             div.texts {
                 @if self.composers.len() > 1 && !self.has_language_tag {
@@ -144,7 +144,7 @@ pub(crate) fn remove_empty(owner: &mut Json) {
 }
 
 /// The fields that [`add`] reads.
-pub(crate) fn chooser(owner: &Json, form: &Form) -> Markup {
+pub(crate) fn chooser(owner: &Json, form: &Form) -> Html {
     let absent = names().filter(|(code, _)| position(owner, code).is_none());
     html! {
         div.with-button {

@@ -3,7 +3,7 @@
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::page_context::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_web::masks::TagMask;
 use playbook::{Playbook, TagKind};
 
@@ -12,7 +12,7 @@ pub(crate) const OFFER_PLACEHOLDERS: [(&str, &str); 1] = [("Price", "price | mon
 const LINKS: [(&str, &str); 2] =
     [("Unsubscribe link", "unsubscribe_url"), ("Preferences link", "preferences_url")];
 
-pub(crate) fn picker(context: &PageContext, playbook: &Playbook, extra: &[(&str, &str)]) -> Markup {
+pub(crate) fn picker(context: &PageContext, playbook: &Playbook, extra: &[(&str, &str)]) -> Html {
     let mask = TagMask::from_request(&context.request, &context.core);
     let form = Form::default();
     let tags = playbook.tags.values().filter(|tag| !tag.private && !mask.hides(tag));

@@ -31,7 +31,7 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
                 let mut wait_fields = match &wait.condition {
                     WaitCondition::Duration { ms } => json!({"for": format_ms(*ms)}),
                     WaitCondition::Time(at) => {
-                        let at = at.to_jiff().to_zoned(playbook.tenant.zone.clone());
+                        let at = at.to_jiff().to_zoned_datetime(playbook.tenant.zone.clone());
                         json!({"until": at.strftime("%Y-%m-%d %H:%M").to_string()})
                     }
                     WaitCondition::TimeInTag(number) => json!({"until": format!("t.{}", tag(number))}),

@@ -4,7 +4,7 @@ use super::steps::{self, END, KINDS, Transition, name, text};
 use crate::formatting::format_count;
 use crate::page_context::PageContext;
 use crate::playbook::flow::{self, Link, Size};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::journey::preview::JourneyPreviewAnswer;
 use playbook::Name;
 use serde_json::Value as Json;
@@ -36,11 +36,11 @@ pub(super) struct Diagram<'a> {
 
 struct Edge {
     link: Link,
-    label: Markup,
+    label: Html,
     is_taken: bool,
 }
 
-pub(super) fn icon(path: &str) -> Markup {
+pub(super) fn icon(path: &str) -> Html {
     html! { svg.icon viewBox="0 0 20 20" aria-hidden="true" { path d=(path) {} } }
 }
 
@@ -49,7 +49,7 @@ impl<'a> Diagram<'a> {
         Diagram { context, item, panel: None, counts: BTreeMap::new(), reached: None, dry_run: None }
     }
 
-    pub(super) async fn draw(&self) -> Markup {
+    pub(super) async fn draw(&self) -> Html {
         let (nodes, edges) = self.graph();
         let sizes = nodes.iter().map(|node| node.0).collect();
         let links = edges.iter().map(|edge| edge.link).collect();
@@ -64,7 +64,7 @@ impl<'a> Diagram<'a> {
                 } }
             };
         };
-        let boxed = |(x, y): Size, (width, height): Size, content: &Markup| {
+        let boxed = |(x, y): Size, (width, height): Size, content: &Html| {
             html! {
                 foreignObject x=((x - width / 2.0).round()) y=((y - height / 2.0).round()) width=(width) height=(height) { (content) }
             }
@@ -89,7 +89,7 @@ impl<'a> Diagram<'a> {
     }
 
     /// The nodes are the entry, the steps, and then a terminal for each edge that ends the journey or repeats its step.
-    fn graph(&self) -> (Vec<(Size, Markup)>, Vec<Edge>) {
+    fn graph(&self) -> (Vec<(Size, Html)>, Vec<Edge>) {
         let all_steps = steps::all(self.item);
         let first = all_steps.first().map_or_else(|| END.to_owned(), |step| text(&step["id"]));
         let mut outcomes = vec![vec![Transition { key: String::new(), label: String::new(), to: first }]];
@@ -154,7 +154,7 @@ impl<'a> Diagram<'a> {
         id: &Json,
         description: Result<String, &str>,
         is_visited: bool,
-    ) -> Markup {
+    ) -> Html {
         let has_error = description.is_err();
         let description = description.unwrap_or_else(str::to_owned);
         let step = (kind != "entry").then(|| text(id));
@@ -182,7 +182,7 @@ impl<'a> Diagram<'a> {
 
     /// The label of an edge: the outcomes that lead from a step, or from the entry, to one target. In the editor it includes the button
     /// that adds a step.
-    fn label(&self, from: Option<usize>, transitions: &[Transition], to: &str) -> (Size, Markup) {
+    fn label(&self, from: Option<usize>, transitions: &[Transition], to: &str) -> (Size, Html) {
         let step = from.map(|from| &steps::all(self.item)[from]);
         let mut labels = Vec::from_iter(
             transitions

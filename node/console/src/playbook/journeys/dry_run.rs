@@ -9,7 +9,7 @@ use crate::page_context::PageContext;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::{Input, Kind, placement_label};
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::reason;
 use node_api::journey::preview::JourneyPreviewAnswer;
 use node_api::playbook_edit::ItemEdit;
@@ -89,7 +89,7 @@ impl<'a> DryRun<'a> {
         }
     }
 
-    pub(super) fn render(&self, form: &Form) -> Markup {
+    pub(super) fn render(&self, form: &Form) -> Html {
         let has_step =
             |key: &str| steps::all(self.item).iter().any(|step| steps::kind(self.context, step) == key);
         let others = tags(self.playbook)
@@ -122,7 +122,7 @@ impl<'a> DryRun<'a> {
         }
     }
 
-    fn timeline(&self, response: &JourneyPreviewAnswer) -> Markup {
+    fn timeline(&self, response: &JourneyPreviewAnswer) -> Html {
         if let Some(code) = &response.obstacle {
             return ui::notice(Tone::Warn, format!("The customer does not enter: {}.", reason(code)));
         }

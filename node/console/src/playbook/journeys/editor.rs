@@ -19,7 +19,7 @@ use crate::playbook::{active_playbook, inputs, journey_path, message, working_dr
 use crate::ui::Header;
 use actix_web::{HttpResponse, web};
 use engine::measurement::own_control::ControlGroup;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
@@ -227,7 +227,7 @@ impl<'a> Editor<'a> {
     }
 
     /// Previews the open step's message. It is wrapped in a one-step journey, because the other steps may be incomplete.
-    async fn preview(&self, item: &Json, form: &Form) -> Markup {
+    async fn preview(&self, item: &Json, form: &Form) -> Html {
         let Some(step) =
             self.step().map(|index| &item["steps"][index]).filter(|step| step["message"].is_object())
         else {
@@ -324,13 +324,13 @@ impl<'a> Editor<'a> {
                     section.card.panel tabindex="-1" autofocus[form.has("do") && form.is_valid()] { div { h2 { (heading) } (panel) } (preview) }
                 }
             }
-            @if !preview.0.is_empty() { (placeholders::picker(context, self.playbook, &[])) }
+            @if !crate::ui::is_empty(&preview) { (placeholders::picker(context, self.playbook, &[])) }
         };
         context.form_page(&title, MenuItem::Journeys, &body, &form)
     }
 
     /// Renders the choice of a new step's kind, and of the outcomes that lead to it.
-    fn step_picker(&self, form: &Form) -> Markup {
+    fn step_picker(&self, form: &Form) -> Html {
         let (from, to) = self.edge().unwrap_or_default();
         let mut transitions = from
             .map(|index| steps::transitions(self.context, &self.item["steps"][index]))

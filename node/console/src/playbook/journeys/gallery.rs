@@ -12,7 +12,7 @@ use crate::playbook::inputs::{self, Input, Kind};
 use crate::playbook::{active_playbook, journey_path, offer_path, review};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::recent_event::{LastEventAnswer, LastEventQuery};
 use node_api::value::plain_text;
 use node_playbooks::recipes::{self, Choices, Dependency, Plan, RECIPES, Recipe, TAGS};
@@ -198,7 +198,7 @@ fn header(recipe: &Recipe) -> Header {
         .description(recipe.summary())
 }
 
-fn notice_page(context: &PageContext, recipe: &Recipe, notice: &Markup) -> HttpResponse {
+fn notice_page(context: &PageContext, recipe: &Recipe, notice: &Html) -> HttpResponse {
     context.page(recipe.title(), MenuItem::Journeys, &html! { (header(recipe)) (notice) })
 }
 
@@ -208,7 +208,7 @@ fn fields(
     dependencies: &[Dependency],
     cards: &[ItemCard],
     form: &Form,
-) -> Markup {
+) -> Html {
     let open = Vec::from_iter(dependencies.iter().filter(|dependency| dependency.is_open));
     let fixes = Vec::from_iter(plan.warnings.iter().flat_map(|warning| &warning.fix));
 
@@ -227,7 +227,7 @@ fn fields(
     }
 }
 
-fn dependency_select(context: &PageContext, dependency: &Dependency, form: &Form) -> Markup {
+fn dependency_select(context: &PageContext, dependency: &Dependency, form: &Form) -> Html {
     let Dependency { section, id, text, takes_orders, candidates, .. } = dependency;
     let (label, new) = match *section {
         TAGS => (capitalize(text), "New attribute"),
@@ -247,7 +247,7 @@ async fn form_page(
     context: &PageContext,
     recipe: &Recipe,
     plan: &Plan,
-    fields: &Markup,
+    fields: &Html,
     form: &Form,
 ) -> HttpResponse {
     let mut diagrams = Vec::new();
@@ -278,7 +278,7 @@ async fn form_page(
 }
 
 /// The data that the recipe needs, and whether its events arrive.
-async fn data_card(context: &PageContext, recipe: &Recipe, plan: &Plan) -> Markup {
+async fn data_card(context: &PageContext, recipe: &Recipe, plan: &Plan) -> Html {
     let mut rows = Vec::new();
     for event in &plan.events {
         rows.push((event, event_status(context, event).await));
@@ -292,7 +292,7 @@ async fn data_card(context: &PageContext, recipe: &Recipe, plan: &Plan) -> Marku
 }
 
 /// The outcome of the latest event of this type.
-async fn event_status(context: &PageContext, kind: &str) -> Markup {
+async fn event_status(context: &PageContext, kind: &str) -> Html {
     let query = LastEventQuery { kind: kind.to_owned() };
     let Ok(last) = context.api.query::<LastEventAnswer>("/v1/events/last", &query).await else {
         return ui::badge("Unknown", Tone::Neutral);

@@ -10,7 +10,7 @@ use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, placement_label};
 use crate::playbook::offer_settings::purposes;
 use crate::rules::{RuleEvent, RuleField};
-use maud::{Markup, html};
+use maud::{Html, html};
 use playbook::{Playbook, Tag, TagKind};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -515,7 +515,7 @@ impl<'a> Panel<'a> {
     }
 
     /// Returns the heading and the body. `preamble` is rendered above the basic fields, and `closing` below them.
-    pub(super) fn render(&self, form: &Form, preamble: &Markup, closing: &Markup) -> (String, Markup) {
+    pub(super) fn render(&self, form: &Form, preamble: &Html, closing: &Html) -> (String, Html) {
         let step = self.step.map(|index| &self.item["steps"][index]);
         let kind = step.map_or("entry", |step| steps::kind(self.context, step));
         let (basics, others) = self.fields.split_at(self.basic_count);
@@ -574,7 +574,7 @@ impl Field {
         input.apply(form, item);
     }
 
-    fn render(&self, context: &PageContext, form: &Form) -> Markup {
+    fn render(&self, context: &PageContext, form: &Form) -> Html {
         html! {
             @match &self.control {
                 Control::Input(input) => (input.render(form)),

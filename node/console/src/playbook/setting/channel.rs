@@ -6,7 +6,7 @@ use super::view::CUSTOMER_ID;
 use crate::form::Form;
 use crate::playbook::inputs;
 use crate::ui;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::encode;
 use node_playbooks::recipes::traffic::Traffic;
 use playbook::Playbook;
@@ -103,14 +103,14 @@ fn address(playbook: &Playbook, traffic: Traffic) -> String {
 }
 
 /// Empty for the kinds that carry one thing only.
-pub(super) fn traffic_card(form: &Form, kind: &str) -> Markup {
+pub(super) fn traffic_card(form: &Form, kind: &str) -> Html {
     let choices = CHOICES.map(|(_, value, label)| (value, label));
     html! {
         @if !matches!(kind, "" | "inbound" | "smpp" | "smtp") { (ui::card("", form.field(CARRIES, "It carries").radios(choices))) }
     }
 }
 
-pub(super) fn kind_tabs(form: &Form, current: &str) -> Markup {
+pub(super) fn kind_tabs(form: &Form, current: &str) -> Html {
     let kept = ["setup", "name", CARRIES].into_iter().filter(|field| form.has(field));
     let query = String::from_iter(kept.map(|field| format!("&{field}={}", encode(form.text(field)))));
     let links = Vec::from_iter(CHANNEL_KINDS.iter().map(|kind| (kind.1, format!("?kind={}{query}", kind.0))));

@@ -17,7 +17,7 @@ use crate::rules::RuleField;
 use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
 use node_api::playbook_edit::ItemEdit;
 use node_playbooks::recipes::traffic::Traffic;
@@ -106,8 +106,7 @@ impl<'a> Editor<'a> {
             Some(id) => inputs::member(section_item.get("entries").unwrap_or(&section_item), id).clone(),
             None => serde_json::from_str(setting.template).unwrap_or_default(),
         };
-        let mut view =
-            Some(view::from_item(section, &item)).filter(|_| item.is_object()).ok_or_else(missing)?;
+        let mut view = item.is_object().then(|| view::from_item(section, &item)).ok_or_else(missing)?;
         match (section, form.text("kind")) {
             ("channels", kind) if !kind.is_empty() && view["kind"] != kind => {
                 let shared = SENDING.1.iter().filter(|_| kind != "inbound");
@@ -295,7 +294,7 @@ impl<'a> Editor<'a> {
         );
     }
 
-    async fn test_connection(&self, form: &Form) -> Markup {
+    async fn test_connection(&self, form: &Form) -> Html {
         let Some(change) = self.change(form) else { return html! {} };
         let edits = working_draft::with_edits(self.context, &change.edits);
         let test = ChannelTest { channel: self.item_id(form).into(), edits };
@@ -317,7 +316,7 @@ impl<'a> Editor<'a> {
         }
     }
 
-    fn page(&self, form: &Form, result: &Markup) -> HttpResponse {
+    fn page(&self, form: &Form, result: &Html) -> HttpResponse {
         let context = self.context;
         let Setting { section, noun, .. } = self.setting;
         let title = match self.id {
@@ -362,7 +361,7 @@ impl<'a> Editor<'a> {
         context.form_page(&title, menu_item, &body, form)
     }
 
-    fn secret_card(&self, form: &Form) -> Markup {
+    fn secret_card(&self, form: &Form) -> Html {
         let name = if self.id.is_some() || form.has("name") { self.item_id(form) } else { "NAME".to_owned() };
         let text = html! {
             p { "Passwords and keys stay in the configuration of each node, where an operator enters them." }
@@ -372,7 +371,7 @@ impl<'a> Editor<'a> {
     }
 }
 
-fn card(form: &Form, title: &str, inputs: &[Input]) -> Markup {
+fn card(form: &Form, title: &str, inputs: &[Input]) -> Html {
     let fields = html! { div.fields { @for input in inputs { (input.render(form)) } } };
     // A condition that narrows the setting must not be overlooked.
     let needs_attention = |input: &Input| {

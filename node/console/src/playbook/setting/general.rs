@@ -12,7 +12,7 @@ use crate::playbook::change::{self, Change};
 use crate::playbook::inputs::{self, Input};
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -142,7 +142,7 @@ impl General {
         General { items, views, layout_id: company_layout(playbook).unwrap_or(BRAND).to_owned(), cards }
     }
 
-    pub(crate) fn fields(&self, context: &PageContext, form: &Form) -> Markup {
+    pub(crate) fn fields(&self, context: &PageContext, form: &Form) -> Html {
         let options = &context.core.options;
         let is_shown = |title: &str| title != APPROVALS || context.formatter.playbook().is_some();
         html! {

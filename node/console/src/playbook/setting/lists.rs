@@ -14,7 +14,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use crate::used_by;
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::url::encode;
 use node_api::uses::{UsedSection, UsesAnswer};
 use node_api::value::plain_text;
@@ -48,7 +48,7 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
     Ok(context.page(setting.list.0, MenuItem::Settings, &body))
 }
 
-fn attributes(context: &PageContext, playbook: &Playbook) -> Markup {
+fn attributes(context: &PageContext, playbook: &Playbook) -> Html {
     let mut tags = Vec::from_iter(playbook.tags.values());
     tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
     Table::new("attributes", &tags)
@@ -66,7 +66,7 @@ fn attributes(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-fn events(context: &PageContext, playbook: &Playbook) -> Markup {
+fn events(context: &PageContext, playbook: &Playbook) -> Html {
     let mut events = Vec::from_iter(&playbook.events);
     events.sort_by_key(|(id, _)| *id);
     Table::new("events", &events)
@@ -81,7 +81,7 @@ fn events(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
+fn outcomes(context: &PageContext, playbook: &Playbook) -> Html {
     Table::new("outcomes", &playbook.results.outcomes)
         .column("Outcome", |outcome| Cell::text(id_label(&outcome.id)))
         .column("Event", |outcome| Cell::text(outcome.event_type().map_or("Imported purchases", |kind| kind)))
@@ -91,7 +91,7 @@ fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-fn orders(context: &PageContext, playbook: &Playbook) -> Markup {
+fn orders(context: &PageContext, playbook: &Playbook) -> Html {
     let orders = Vec::from_iter(&playbook.orders);
     Table::new("orders", &orders)
         .column("Order", |(id, _)| Cell::text(id_label(id)))
@@ -129,7 +129,7 @@ fn describe_window(window: CapWindow) -> String {
     }
 }
 
-fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
+fn partners(context: &PageContext, playbook: &Playbook) -> Html {
     Table::new("partners", &playbook.partners)
         .column("Partner", |partner| Cell::text(id_label(&partner.id)))
         .column("Attributes", |partner| Cell::count(partner.tags.len() as u64))
@@ -142,7 +142,7 @@ fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
+fn layouts(context: &PageContext, playbook: &Playbook) -> Html {
     Table::new("layouts", &playbook.layouts)
         .column("Layout", |id| Cell::text(id_label(id)))
         .actions(|id| edit::link(context, "layouts", id))
@@ -150,7 +150,7 @@ fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-fn pauses(context: &PageContext, playbook: &Playbook) -> Markup {
+fn pauses(context: &PageContext, playbook: &Playbook) -> Html {
     Table::new("pauses", &playbook.pauses)
         .column("Pause", |pause| Cell::text(id_label(&pause.id)))
         .column("Lasts while", |pause| Cell::text(rules::sentence(context, pause.when.public_text())))
@@ -163,7 +163,7 @@ fn pauses(context: &PageContext, playbook: &Playbook) -> Markup {
         .render(context)
 }
 
-async fn replies(context: &PageContext) -> Result<Markup, ApiError> {
+async fn replies(context: &PageContext) -> Result<Html, ApiError> {
     let item = match change::item(context, None, "replies", "replies").await {
         Err(error) if error.problem.code == "not_found" => Json::Null,
         result => result?,
@@ -186,7 +186,7 @@ async fn replies(context: &PageContext) -> Result<Markup, ApiError> {
     )
 }
 
-fn channels(context: &PageContext, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
+fn channels(context: &PageContext, playbook: &Playbook, uses: &UsesAnswer) -> Html {
     let channels: Vec<_> = playbook.channels.iter().collect();
     Table::new("channels", &channels)
         .column("Channel", |(id, _)| Cell::text(capitalize(&channel(id))))

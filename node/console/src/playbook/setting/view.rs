@@ -236,7 +236,7 @@ fn join_rule(facets: &Json) -> Option<String> {
 /// `{sum: data.mb}` becomes `{operation: sum, value: data.mb}`.
 fn split_update(mut update: Json) -> Json {
     if let Some(&(operation, _)) = OPERATIONS.iter().find(|(key, _)| update.get(key).is_some()) {
-        let value = Some(update[operation].clone()).filter(|_| !matches!(operation, "count" | "unset"));
+        let value = (!matches!(operation, "count" | "unset")).then(|| update[operation].clone());
         for (key, value) in
             [(operation, Json::Null), ("operation", operation.into()), ("value", value.into())]
         {

@@ -10,7 +10,7 @@ use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::learning_history::{HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState};
 use node_web::access::rights::Right;
 use playbook::base::day::TimeZone;
@@ -64,7 +64,7 @@ pub(super) fn card(
     context: &PageContext,
     in_use: Option<&HistoryModelAnswer>,
     run: Option<&HistoryRunAnswer>,
-) -> Markup {
+) -> Html {
     let formatter = &context.formatter;
     let upload = html! { a href={ (import::PATH) "?kind=purchases" } { "Upload the latest orders" } };
     let body = html! {
@@ -106,7 +106,7 @@ fn sources(model: &HistoryModelAnswer) -> String {
     format!("{} of {}", Vec::from_iter(counts).join(" and "), pluralize(model.customers, "customer"))
 }
 
-fn progress(context: &PageContext, run: &HistoryRunAnswer) -> Markup {
+fn progress(context: &PageContext, run: &HistoryRunAnswer) -> Html {
     match (run.state, &run.report) {
         (HistoryRunState::Running, _) => {
             ui::notice(Tone::Info, format!("Training. Customers read so far: {}.", format_count(run.scanned)))
@@ -142,7 +142,7 @@ fn progress(context: &PageContext, run: &HistoryRunAnswer) -> Markup {
 }
 
 /// Check boxes for the attributes that the run left out as target leakage, or was asked to keep.
-fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Markup {
+fn suspicious_attributes(context: &PageContext, run: &HistoryRunAnswer) -> Html {
     let left_out = run.report.iter().flat_map(|report| &report.left_out).map(|attribute| &attribute.tag);
     let of_owners =
         run.report.iter().flat_map(|report| &report.ownership_tags).map(|attribute| &attribute.tag);

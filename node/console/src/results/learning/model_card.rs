@@ -5,7 +5,7 @@ use crate::formatting::{capitalize, format_count, format_decimal, percent, plura
 use crate::page_context::PageContext;
 use crate::results::{rate, signed};
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::model::{LeftOutTags, ModelCard, ModelGate, TagImportance};
 
 /// The maximum number of bars in the chart of attribute importance.
@@ -28,7 +28,7 @@ pub(super) fn model_title(id: &str) -> &str {
 }
 
 /// The card is collapsed, because the summary above it has the main points.
-pub(super) fn render(context: &PageContext, card: &ModelCard) -> Markup {
+pub(super) fn render(context: &PageContext, card: &ModelCard) -> Html {
     let built_in = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
     let title =
         built_in.map_or_else(|| capitalize(&context.formatter.tag(&card.id)), |model| model.1.to_owned());
@@ -63,7 +63,7 @@ fn champion_name(check: &ModelGate) -> String {
     }
 }
 
-pub(super) fn comparison(check: &ModelGate) -> Markup {
+pub(super) fn comparison(check: &ModelGate) -> Html {
     let champion = champion_name(check);
     let (verdict, class) = match &*check.verdict {
         "better" => (format!("Better than {champion}"), "good"),
@@ -90,7 +90,7 @@ pub(super) fn comparison(check: &ModelGate) -> Markup {
 }
 
 /// The area under the ROC curve.
-pub(super) fn ranking(card: &ModelCard, check: &ModelGate) -> Markup {
+pub(super) fn ranking(card: &ModelCard, check: &ModelGate) -> Html {
     let bars = [
         ("This model".to_owned(), card.auc),
         (capitalize(&champion_name(check)), check.auc_against),
@@ -106,7 +106,7 @@ pub(super) fn ranking(card: &ModelCard, check: &ModelGate) -> Markup {
     }
 }
 
-pub(super) fn importance(context: &PageContext, attributes: &[TagImportance]) -> Markup {
+pub(super) fn importance(context: &PageContext, attributes: &[TagImportance]) -> Html {
     let (first, rest) = attributes.split_at(BARS_MAX.min(attributes.len()));
     let first =
         first.iter().map(|attribute| (capitalize(&context.formatter.tag(&attribute.tag)), attribute.share));
@@ -119,7 +119,7 @@ pub(super) fn importance(context: &PageContext, attributes: &[TagImportance]) ->
     }
 }
 
-fn calibration(card: &ModelCard) -> Markup {
+fn calibration(card: &ModelCard) -> Html {
     let dots = card.calibration.iter().map(|band| {
         let label = format!(
             "predicted {}, accepted {} of {}",
@@ -139,7 +139,7 @@ fn calibration(card: &ModelCard) -> Markup {
     }
 }
 
-fn attributes(context: &PageContext, card: &ModelCard) -> Markup {
+fn attributes(context: &PageContext, card: &ModelCard) -> Html {
     let names = |tags: &[playbook::Name]| {
         let names =
             Vec::from_iter(tags.iter().take(LISTED_ATTRIBUTES_MAX).map(|tag| context.formatter.tag(tag)))

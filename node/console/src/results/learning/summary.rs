@@ -5,7 +5,7 @@ use crate::formatting::{capitalize, format_count, format_decimal, pluralize};
 use crate::page_context::PageContext;
 use crate::results::rate;
 use crate::ui::{self, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::learning::LearningAnswer;
 use node_api::learning_history::HistoryModelAnswer;
 use node_api::learning_history::{ServedAnswer, ServedHitsAnswer};
@@ -18,7 +18,7 @@ pub(super) fn knowledge(
     learning: &LearningAnswer,
     attributes: &[TagImportance],
     offers: &KpisAnswer,
-) -> Markup {
+) -> Html {
     let history = learning.history.as_ref();
     let personalised_offers =
         history.filter(|model| !model.uses_popularity).map_or(0, |model| model.offers_with_weights);
@@ -72,7 +72,7 @@ pub(super) fn knowledge(
 }
 
 /// How much of the catalogue has been a top recommendation.
-fn coverage(context: &PageContext, offers: &KpisAnswer) -> Markup {
+fn coverage(context: &PageContext, offers: &KpisAnswer) -> Html {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let shown =
         offers.items.iter().filter(|row| row.funnel.impressions > 0 && playbook.offer(&row.id).is_some());
@@ -84,7 +84,7 @@ fn coverage(context: &PageContext, offers: &KpisAnswer) -> Markup {
 }
 
 /// `live` is the model in use that was compared with the base rates.
-pub(super) fn gain(context: &PageContext, learning: &LearningAnswer, live: Option<&ModelCard>) -> Markup {
+pub(super) fn gain(context: &PageContext, learning: &LearningAnswer, live: Option<&ModelCard>) -> Html {
     let model = &learning.model;
     let best_single = model.best_for_all.as_ref().zip(model.best_for_all_reward);
     let check = live.filter(|_| model.learned_from > 0).and_then(|card| Some((card, card.gate.as_ref()?)));
@@ -116,7 +116,7 @@ pub(super) fn gain(context: &PageContext, learning: &LearningAnswer, live: Optio
 }
 
 /// Compares a model from history with recent popularity, on the purchases that it was not trained on.
-pub(super) fn hit_rates(model: &HistoryModelAnswer) -> Markup {
+pub(super) fn hit_rates(model: &HistoryModelAnswer) -> Html {
     let Some(test) = &model.held_out else {
         return html! { p { "There are too few recent purchases to compare it with popularity." } };
     };
@@ -140,7 +140,7 @@ pub(super) fn hit_rates(model: &HistoryModelAnswer) -> Markup {
 }
 
 /// The same for the lists that customers get, which also weigh each offer's value.
-fn served_hits(served: &ServedAnswer) -> Markup {
+fn served_hits(served: &ServedAnswer) -> Html {
     let bar = |label: &str, list: ServedHitsAnswer| {
         let text = format!("{}; first place {}", format_decimal(list.all_revenue, 2), rate(list.hits.first));
         (label.to_owned(), list.all_revenue, text)

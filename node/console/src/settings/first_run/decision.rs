@@ -8,7 +8,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::{customer, ui};
 use actix_web::{HttpResponse, web};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_api::code_labels::reason;
 use node_api::decision::DecisionAnswer;
 use node_api::url::customer_path;
@@ -30,7 +30,7 @@ pub(super) async fn decide(context: PageContext, payload: web::Payload) -> Resul
     Ok(page(&context, &form, &result))
 }
 
-async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, ApiError> {
+async fn request_decision(context: &PageContext, form: &Form) -> Result<Html, ApiError> {
     let mut id = form.required("id").to_owned();
     // A decision creates its customer, so reject a mistyped id first.
     if form.is_valid() && context.may(Right::SeeCustomer) {
@@ -71,7 +71,7 @@ async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, 
     ))
 }
 
-fn page(context: &PageContext, form: &Form, result: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, result: &Html) -> HttpResponse {
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.channels);
     let mut channels =
         Vec::from_iter(declared.filter(|(_, config)| config.inbound_only).map(|(id, _)| &**id));
@@ -87,7 +87,7 @@ fn page(context: &PageContext, form: &Form, result: &Markup) -> HttpResponse {
                 (form.field("channel", "Channel").select(channels.iter().map(|id| (id, capitalize(&channel(id))))))
             }
             p.quiet { "The decision is real and counts as an impression. No message is sent." }
-            div.actions { button.primary[result.0.is_empty()] { "Decide" } }
+            div.actions { button.primary[ui::is_empty(result)] { "Decide" } }
         }
     };
     step_page(context, 3, form, &body)

@@ -16,7 +16,7 @@ use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use choices::FileChoices;
 use compiler::compile::id_of;
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_playbooks::recipes::setup::{BASES, CATALOGUE, FileNames, Inputs, Mappings, Setup, SetupError};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
@@ -157,7 +157,7 @@ fn review(
     uploads: &[Upload],
     choices: &[FileChoices<'_>],
     setup: Option<&Setup>,
-) -> Markup {
+) -> Html {
     html! {
         form method="post" {
             (context.form_fields())
@@ -192,7 +192,7 @@ async fn apply(
     context: &PageContext,
     [customers, products, purchases]: &[Upload; 3],
     setup: &Setup,
-) -> Result<Markup, ApiError> {
+) -> Result<Html, ApiError> {
     let files = Json::from_iter(setup.files.iter().map(|(name, text)| json!({"name": name, "text": text})));
     context.api.send(Method::POST, "/v1/playbooks", &json!({"files": files, "activate": true})).await?;
 
@@ -257,7 +257,7 @@ fn choice_page(context: &PageContext, form: &Form) -> HttpResponse {
     page(context, form, &body)
 }
 
-fn page(context: &PageContext, form: &Form, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, body: &Html) -> HttpResponse {
     let header = Header::new(TITLE).back("Setup", PATH);
     context.form_page(TITLE, MenuItem::Home, &html! { (header) (form.errors()) (body) }, form)
 }

@@ -153,8 +153,8 @@ impl HoldRegistry {
             let Some(row) = self.store.rows(RowRange::single(&partition, ROW), now.ms()).await?.pop() else {
                 return Ok(());
             };
-            let keys = row.value.get(1..).unwrap_or_default().chunks_exact(8);
-            customers.extend(keys.filter_map(|key| key.try_into().ok()).map(u64::from_le_bytes));
+            let (keys, _) = row.value.get(1..).unwrap_or_default().as_chunks();
+            customers.extend(keys.iter().copied().map(u64::from_le_bytes));
         }
         let mut applied = lock_applied();
         if is_held() {

@@ -5,6 +5,7 @@
 //! with the customer. Earlier releases kept both kinds in key-value records; [`migrate_legacy_targets`] turns those into shared rows.
 
 use super::token::LinkPurpose;
+use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
@@ -14,7 +15,6 @@ use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
-use ring::digest::{SHA256, digest};
 use serde_json::Value as Json;
 use std::collections::HashMap;
 use std::sync::Arc;

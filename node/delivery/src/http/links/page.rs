@@ -4,7 +4,7 @@ use super::translations::PageTexts;
 use engine::decision::Revision;
 use engine::state::profile::consent::{ConsentRules, Consents};
 use engine::turn::view::CustomerView;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use playbook::base::consent::{ANY_CHANNEL, MARKETING};
 use playbook::base::version::ClusterVersion;
 use playbook::lawful::needs_consent;
@@ -65,7 +65,7 @@ impl Preferences {
         }
     }
 
-    pub fn page(&self, texts: &PageTexts, playbook: &Playbook, is_saved: bool) -> Markup {
+    pub fn page(&self, texts: &PageTexts, playbook: &Playbook, is_saved: bool) -> Html {
         let main = html! {
             @if is_saved { p.saved role="status" { (texts.saved) } }
             p { (texts.intro) }
@@ -90,11 +90,11 @@ impl Preferences {
 }
 
 /// The page for a customer who was erased.
-pub fn for_erased_customer(texts: &PageTexts, playbook: &Playbook) -> Markup {
+pub fn for_erased_customer(texts: &PageTexts, playbook: &Playbook) -> Html {
     frame(texts, playbook, &html! { p { (texts.unknown) } })
 }
 
-fn frame(texts: &PageTexts, playbook: &Playbook, main: &Markup) -> Markup {
+fn frame(texts: &PageTexts, playbook: &Playbook, main: &Html) -> Html {
     let company = company_name(playbook);
     html! {
         (DOCTYPE)
@@ -104,7 +104,7 @@ fn frame(texts: &PageTexts, playbook: &Playbook, main: &Markup) -> Markup {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="robots" content="noindex";
                 title { (texts.title) @if let Some(name) = company { " · " (name) } }
-                style { (maud::PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body { @if let Some(name) = company { header { bdi { (name) } } } main { h1 { (texts.title) } (main) } }
         }
@@ -121,7 +121,7 @@ fn company_name(playbook: &Playbook) -> Option<&str> {
     })
 }
 
-fn consent_button(purpose: Option<&Name>, channel: &str, grants: bool, label: &str) -> Markup {
+fn consent_button(purpose: Option<&Name>, channel: &str, grants: bool, label: &str) -> Html {
     html! {
         form method="post" {
             @if let Some(purpose) = purpose { input type="hidden" name="purpose" value=(purpose); }

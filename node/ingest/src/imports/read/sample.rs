@@ -1,6 +1,7 @@
 //! Takes the totals and the sample by which a file is judged. The command does so too, so that every door gets the same verdict.
 
 use crate::lines::Line;
+use aws_lc_rs::digest::{Context, SHA256};
 use node_api::import_checks::{ImportSample, SAMPLE_ROWS_MAX};
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
@@ -9,7 +10,6 @@ use node_tables::row_file::RowFile;
 use node_tables::sample::sample;
 use node_tables::source::{NO_ID, state_meanings};
 use node_tables::table::Table;
-use ring::digest::{Context, SHA256};
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::io::{self, Read};

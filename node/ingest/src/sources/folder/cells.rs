@@ -2,9 +2,9 @@
 //!
 //! Titles, headers, trailers and unmapped columns count too: they may be all that tells two days' files apart.
 
+use aws_lc_rs::digest::{Context, SHA256};
 use node_tables::cells::Cells;
 use node_tables::row_file::RowFile;
-use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use std::io;
 

@@ -22,7 +22,7 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     let customers = Arc::clone(customers);
     let apply = move |_: &EventSource, rows: Vec<SourceRow>| {
         let is_away =
-            customers.away_for.fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
+            customers.away_for.try_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
         let outcome = |row: &SourceRow| {
             let SourceRow::Event(_, event) = row else { panic!("{row:?}") };
             match event.data.at("n") {

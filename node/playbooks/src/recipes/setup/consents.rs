@@ -147,7 +147,7 @@ fn find_consenting(export: &Export, id: usize, columns: &[Consent<'_>], has_basi
             states.iter().all(|state| *state == "granted") && (has_basis || !states.is_empty())
         };
 
-        let customer = Some(bare_id(cells.get(id)).to_owned()).filter(|_| has_consent("marketing"));
+        let customer = has_consent("marketing").then(|| bare_id(cells.get(id)).to_owned());
         if customer.is_some() && has_consent("profiling") {
             return customer;
         }

@@ -6,10 +6,10 @@
 use super::{LIMITS, SignOn, endpoint, read_json};
 use crate::access::token::{SecretHash, hash_secret};
 use crate::access::token_registry::TokenError;
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node_api::url::encode;
 use node_outbound::http_client::{HttpResponse, Request};
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::HashMap;

@@ -221,7 +221,7 @@ fn drop_blocked(
     remaining: &mut Bits,
 ) {
     let offers = &cx.inputs.playbook.offers;
-    let silences: SmallVec<[u32; 4]> =
+    let silences: SmallVec<u32, 4> =
         index.nothing_offers.iter().filter(|offer| remaining.contains(*offer)).collect();
     for family in builder.full_families(cx.inputs.playbook.family_max) {
         for offer in index.families.find_all(offers, |offer| &offer.family, family) {

@@ -21,7 +21,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
     let inputs = &cx.inputs;
     if inputs.basis == Basis::Full {
         let is_read = |numbers| index.slots.reads_any(numbers);
-        let mut batch = SmallVec::<[&TagEntry; BATCH_SIZE]>::new();
+        let mut batch = SmallVec::<&TagEntry, BATCH_SIZE>::new();
         inputs.customer.tags.for_each_wanted(is_read, |entry| {
             batch.push(entry);
             if batch.len() == BATCH_SIZE {
@@ -62,7 +62,7 @@ fn scan_batch(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratc
         level.prefetch(&slot.groups.start);
     }
 
-    let mut read = SmallVec::<[(&TagSlot, &TagValue); BATCH_SIZE]>::new();
+    let mut read = SmallVec::<(&TagSlot, &TagValue), BATCH_SIZE>::new();
     for entry in entries {
         let Some(slot) = index.slots.get(entry.number).filter(|slot| !slot.is_empty()) else { continue };
         let age_max_ms = index.slots.age_max_ms(entry.number);

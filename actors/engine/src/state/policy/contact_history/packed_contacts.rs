@@ -317,9 +317,9 @@ fn fill_template(template: &str, digits: &[u8]) -> String {
 /// Whether the filled-in template equals `id`. Most ids differ in the first digits.
 fn matches_template(template: &str, digits: &[u8], id: &str) -> bool {
     let (before, after) = template.as_bytes().split_at(template.len() - 2 * digits.len());
-    let pairs = id.as_bytes().get(before.len()..).unwrap_or_default().chunks_exact(2);
+    let (pairs, _) = id.as_bytes().get(before.len()..).unwrap_or_default().as_chunks::<2>();
     id.len() == before.len() + after.len()
-        && pairs.zip(digits).all(|(pair, byte)| is_hex_of(pair, *byte))
+        && pairs.iter().zip(digits).all(|(pair, byte)| is_hex_of(pair, *byte))
         && id.as_bytes().starts_with(before)
 }
 

@@ -10,7 +10,7 @@ use crate::state::section::{Section, SectionBytes, SectionFormat};
 use playbook::base::unreadable::Unreadable;
 use playbook::{TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// What may differ from an earlier state with the same tags. False positives are harmless.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -110,9 +110,9 @@ fn apply_delta(derivations: &mut Derivations, input: &mut Input<'_>) -> Result<(
 
 impl DerivationState {
     /// The windows that make up the state; none if it has other parts.
-    pub(super) fn windows(&self) -> SmallVec<[&SlidingWindow; 2]> {
+    pub(super) fn windows(&self) -> SmallVec<&SlidingWindow, 2> {
         match self {
-            DerivationState::Sum(window) | DerivationState::Extreme(window) => smallvec![window],
+            DerivationState::Sum(window) | DerivationState::Extreme(window) => SmallVec::from([window]),
             DerivationState::Mean(mean) => mean.windows().into(),
             _ => SmallVec::new(),
         }

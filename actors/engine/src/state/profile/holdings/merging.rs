@@ -41,7 +41,7 @@ impl Holdings {
                 }
                 true
             };
-            self.update(product, |ours| ours.0.retain(is_kept));
+            self.update(product, |ours| ours.0.retain_mut(is_kept));
         }
     }
 

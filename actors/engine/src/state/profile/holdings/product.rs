@@ -62,7 +62,7 @@ pub struct Holding {
 
 /// Sorted by time and kind. Since `ClusterVersion::V4`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct ProductReports(pub SmallVec<[Report; 2]>);
+pub(super) struct ProductReports(pub SmallVec<Report, 2>);
 
 impl Serialize for ProductReports {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -120,7 +120,7 @@ pub(super) fn unreadable(detail: &str) -> Unreadable {
 /// Reads the block table and slices out the blocks that follow it.
 fn take_blocks(input: &mut SectionReader<'_>) -> Result<Vec<Block>, Unreadable> {
     let block_count = input.count(BLOCK_BYTES_MIN)?;
-    let mut table = SmallVec::<[_; 32]>::with_capacity(block_count);
+    let mut table = SmallVec::<_, 32>::with_capacity(block_count);
     let mut first = 0u32;
     for _ in 0..block_count {
         let step = u32::try_from(input.unsigned()?).ok();

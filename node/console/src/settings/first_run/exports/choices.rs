@@ -6,7 +6,7 @@ use crate::import::columns::PURCHASE_CHOICES;
 use crate::import::meanings::Meanings;
 use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
-use maud::{Markup, html};
+use maud::{Html, html};
 use node_playbooks::recipes::setup::Mappings;
 use node_tables::fields::RowKind;
 use node_tables::ids::attribute_id;
@@ -101,7 +101,7 @@ impl<'a> FileChoices<'a> {
         choices
     }
 
-    pub(super) fn card(&self, form: &Form) -> Markup {
+    pub(super) fn card(&self, form: &Form) -> Html {
         let usual = match self.kind {
             RowKind::Tags => CUSTOMER_CHOICES,
             RowKind::Products => PRODUCT_CHOICES,
