@@ -56,9 +56,9 @@ pub fn command_for(program: PathBuf) -> Command {
     command
 }
 
-/// `RAPPORT_BIN`, else beside the directory of this test's executable, where cargo puts it.
+/// `RAPPORT_BIN`, else in the directory of this test's profile, where Cargo puts it.
 pub fn path() -> PathBuf {
-    let path = std::env::var_os("RAPPORT_BIN").map_or_else(beside_this_test, PathBuf::from);
+    let path = std::env::var_os("RAPPORT_BIN").map_or_else(in_profile_directory, PathBuf::from);
     assert!(
         path.is_file(),
         "no rapport binary at {}; build it with `./tests/run --build`, or name it \
@@ -68,8 +68,8 @@ pub fn path() -> PathBuf {
     path
 }
 
-fn beside_this_test() -> PathBuf {
+fn in_profile_directory() -> PathBuf {
     let test = std::env::current_exe().expect("the test's own path");
-    let profile_dir = test.parent().and_then(|deps| deps.parent()).expect("target/PROFILE/deps/it");
+    let profile_dir = test.ancestors().nth(5).expect("target/PROFILE/build/PACKAGE/HASH/out/TEST");
     profile_dir.join(format!("rapport{}", std::env::consts::EXE_SUFFIX))
 }

@@ -4,7 +4,7 @@ use super::deploy;
 use crate::harness::binary::path;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
@@ -67,7 +67,9 @@ fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
     let (dir, built) = build_small(r#""$1" > trained"#);
     assert!(built.status.success(), "{}", output_text(&built));
 
-    let files = fs::read_dir(dir.path().join("target/dist/deps")).unwrap().map(|entry| entry.unwrap().path());
+    let entries = |dir: PathBuf| fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let units = entries(dir.path().join("target/dist/build/small"));
+    let files = units.flat_map(|unit| entries(unit.join("out")));
     let code = files
         .filter(|path| path.extension() == Some("ll".as_ref()))
         .map(|path| fs::read_to_string(path).unwrap());
