@@ -3,21 +3,22 @@
 use crate::fixture::{ExplainExactly, Subject, playbook_of, response};
 use engine::decision::Decision;
 use engine::inputs::response::Response;
-use engine::turn::Command;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter, RunParams};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::base::version::ClusterVersion;
 
 const PLAYBOOK: &str = r#"
+tags: [{id: age, type: int}]
 events: [{type: begin}]
 explore: {start: 0, steady: 0, ramp: 1d}
 channels: {app: {kind: inbound}, web: {kind: inbound}, sms: {kind: file, path: sms}}
 partners: [{id: cafe, tags: []}]
 offers:
   - {id: coffee, owner: "partner:cafe", partner_pays: 2, value: {clv: 9}, channels: [app, web]}
-  - {id: gift, journey_only: true, value: {clv: 5}}
-  - {id: plain, value: {clv: 1}}
+  - {id: gift, journey_only: true, value: {clv: 5}, content: {sms: {text: Gift}}}
+  - {id: plain, value: {clv: 1}, content: {sms: {text: Plain}}}
 journeys: [{id: give, entry: {on: begin}, steps: [{id: ask, offer: gift, on_accept: end, on_ignore: {after: 7d, then: end}}]}]
 "#;
 
@@ -58,8 +59,10 @@ fn a_run_takes_a_journeys_offer_only_if_it_names_it_and_earlier_decisions_replay
         ann.version = Some(version);
         ann.event("begin", &[]);
         let run = Some(Box::new(RunParams { run: "daily".into(), ..RunParams::default() }));
-        let decision =
-            ann.decide_with(DecisionRequest { run, offer_filter, ..crate::delivery::to_deliver("sms") });
+        let request = DecisionRequest { run, offer_filter, ..crate::delivery::to_deliver("sms") };
+        let Reply::RunDecision { decision, .. } = ann.apply(&Command::Decide(Box::new(request))).reply else {
+            panic!("no decision of a run");
+        };
         assert_eq!(&*decision.items[0].offer, expected);
         ann.logged
             .last()

@@ -256,7 +256,7 @@ async fn withdrawal_applies_to_both_after_unmerge() {
 }
 
 #[actix::test]
-async fn tags_are_the_newest_of_both_and_go_back_unless_somebody_changed_them() {
+async fn tags_are_the_newest_of_both_and_go_back_to_the_id_that_they_were_set_under() {
     let world = World::new();
     world.tag("ann", "age", 30, 1).await;
     world.tag("ann", "nps", 5, 9).await;
@@ -278,8 +278,8 @@ async fn tags_are_the_newest_of_both_and_go_back_unless_somebody_changed_them() 
     check("bob", [Some(40), Some(5), Some(1), Some(100)]).await;
     world.tag("bob", "open_complaints", 0, 3).await;
     assert_eq!(world.unmerge("bob", "m1").await, Ok("done".into()), "named by either id");
-    check("ann", [Some(30), Some(5), Some(0), None]).await;
-    check("bob", [Some(40), Some(7), Some(1), Some(100)]).await;
+    check("ann", [Some(30), Some(5), None, None]).await;
+    check("bob", [Some(40), Some(7), Some(0), Some(100)]).await;
     assert_eq!(world.unmerge("ann", "m1").await, Ok("done".into()), "repeated");
     assert_eq!(world.merge("ann", "bob", "m1").await, Ok("merge_undone".into()));
     assert_eq!(world.unmerge("ann", "m9").await, Ok("unknown_merge".into()));

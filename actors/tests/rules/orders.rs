@@ -91,7 +91,7 @@ fn dispatched(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchRes
     ann.report_result(dispatch, result)
 }
 
-fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp>) -> Outcome {
+pub fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp>) -> Outcome {
     let reason = (!is_done).then(|| "no credit".to_owned());
     ann.apply(&Command::ReportOrder(OrderReport {
         order_id: order_id.into(),

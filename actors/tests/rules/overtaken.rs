@@ -17,6 +17,7 @@ use std::sync::Arc;
 /// The cheapest first. Only `m` is stopped, and changes its text.
 const PLANS: [&str; 3] = ["s", "m", "l"];
 const PLAYBOOK: &str = r#"
+tags: [{id: age, type: int}]
 events: [{type: billed, data: {plan: string}, updates: [{own: data.plan}]}]
 explore: {start: 0, steady: 0, ramp: 1d}
 channels: {sms: {kind: webhook, url: "http://gateway/", question_gap: 0s}, crm: {kind: webhook, url: "http://crm/"}}
@@ -25,7 +26,7 @@ orders: [{id: book, to: crm, report_within: 30d}]
 offers:
   - {id: s, family: mobile, price: 10, value: {clv: 10}, replaces: family, order: book}
   - {id: m, family: mobile, price: 20, value: {clv: 20}, replaces: family, order: book, content: {sms: {text: WORDING}}}
-  - {id: l, family: mobile, price: 30, value: {clv: 30}, replaces: family, order: book}
+  - {id: l, family: mobile, price: 30, value: {clv: 30}, replaces: family, order: book, content: {sms: {text: Large}}}
 "#;
 
 #[derive(Clone, Debug)]
@@ -39,6 +40,8 @@ enum Step {
     Yes(usize),
     Wait(i64),
     ToggleOutage,
+    /// Reports the last order as done, but not yet as owned.
+    Fulfil,
 }
 
 struct Text {
@@ -109,6 +112,11 @@ impl World {
             Step::Yes(_) => {}
             Step::Wait(hours) => self.fire_timers(self.ann.now.plus_ms(hours * HOUR_MS)),
             Step::ToggleOutage => self.is_down = !self.is_down,
+            Step::Fulfil => {
+                if let Some(order) = self.ann.customer().orders().all().last() {
+                    crate::orders::report(&mut self.ann, &order.key, true, None);
+                }
+            }
         }
 
         let hold = |scope, subject| Hold::new(scope, subject, "ops", "a test", Timestamp::from_ms(0));
@@ -185,9 +193,11 @@ impl World {
 
 #[test]
 fn a_plan_is_sold_only_while_it_is_an_upgrade_and_says_what_the_customer_saw() {
-    use Step::{Offer, Own, Reword, ToggleStop, Yes};
+    use Step::{Fulfil, Offer, Own, Reword, ToggleStop, Yes};
     for (steps, expected) in [
         (&[Offer(1), Yes(0)][..], &["m"][..]),
+        (&[Offer(1), Offer(1), Yes(0), Yes(1)], &["m"]),
+        (&[Offer(2), Yes(0), Fulfil, Offer(1), Offer(2), Yes(1)], &["l"]),
         (&[Offer(1), Own(2), Yes(0)], &[]),
         (&[Offer(1), Offer(2), Yes(1), Yes(0)], &["l"]),
         (&[Offer(1), Offer(2), Yes(0), Yes(1)], &["m", "l"]),
@@ -207,7 +217,9 @@ fn any_step() -> impl Strategy<Value = Step> {
         1 => Just(Step::Reword),
         1 => (0..3_usize).prop_map(Step::Own),
         3 => (0..8_usize).prop_map(Step::Yes),
-        3 => (1..12_i64).prop_map(Step::Wait),
+        // Together less than the week for which a fulfilled order awaits its report.
+        3 => (1..8_i64).prop_map(Step::Wait),
+        1 => Just(Step::Fulfil),
         1 => Just(Step::ToggleOutage),
     ]
 }

@@ -11,6 +11,7 @@ use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"
+tags: [{id: age, type: int}]
 events: [{type: overdue, data: {bill: string}}, {type: paid, data: {bill: string}}]
 channels: {sms: {kind: webhook, url: "http://gateway/sms"}}
 quiet_hours: [{match: "c.offer == 'dunning'", local: ["21:00-08:00"]}]

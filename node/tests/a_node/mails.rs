@@ -148,7 +148,7 @@ fn without_an_address_for_links_a_campaign_waits_and_spends_nothing() {
 
     post(
         &client,
-        "/v1/campaigns",
+        "/v1/campaigns?force=true",
         &json!({"run": "news", "channel": "email", "offers": ["news"], "budget": 1}),
     );
     let run = || client.get("/v1/campaigns/news").json();

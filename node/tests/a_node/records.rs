@@ -29,7 +29,7 @@ fn a_list_omits_an_unreadable_record_and_reports_it() {
     for id in ["good", "bad"] {
         let campaign = json!({"run": id, "channel": "desk", "start": "2031-03-20T12:00:00Z"});
         send(client, "PUT", &format!("/v1/campaign-drafts/{id}"), &campaign);
-        send(client, "POST", "/v1/campaigns", &campaign);
+        send(client, "POST", "/v1/campaigns?force=true", &campaign);
         send(client, "POST", &format!("/v1/drafts/{id}/edits"), &edits);
     }
     assert!(!page(client, "/console/campaigns").contains(WARNING));

@@ -30,6 +30,7 @@ pub mod stages {
     pub(crate) mod fit;
     pub(crate) mod replacement;
     pub(crate) mod purchasable;
+    pub(crate) mod sellable;
 }
 
 /// Scoring, ranking and exploration.

@@ -155,7 +155,7 @@ impl JourneysMut<'_> {
             }
 
             let is_overtaken = |key: Option<&Name>| {
-                event.is_some_and(|event| self.is_overtaken(journey, key, event.at, turn.now))
+                event.is_some_and(|event| self.journeys.is_overtaken(journey, key, event.at, turn.now))
             };
             let checked = match instance_key(journey, &inputs) {
                 _ if event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now)) => {

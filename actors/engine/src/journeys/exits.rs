@@ -15,7 +15,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::origin::Origin;
 use playbook::base::word::InternedStr;
 use playbook::journeys::ExitCondition;
-use playbook::{Journey, Name, Timestamp, Value};
+use playbook::{Journey, Name, Value};
 use std::sync::Arc;
 
 /// The saved field with the lasting offer that the instance has last sold.
@@ -199,32 +199,6 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
-    /// Whether an exit event has overtaken an entry at this time. Under `reentry: per key`, one with the key has, whichever is dated first:
-    /// billing may stamp a reminder a second after the payment.
-    pub(super) fn is_overtaken(
-        &self,
-        journey: &Journey,
-        key: Option<&Name>,
-        at: Timestamp,
-        now: Timestamp,
-    ) -> bool {
-        self.journeys.has_exit_after(&journey.id, key, at, now)
-            || journey.entry.is_per_event_key()
-                && key.is_some_and(|key| self.journeys.has_exit_with_key(&journey.id, key, now))
-    }
-
-    /// Whether an exit event has come for a message that has outlived its instance, because it is retried or was resent.
-    pub(crate) fn is_message_overtaken(&self, contact_id: &str, turn: Turn<'_>) -> bool {
-        let sender = self.outbox.draft(contact_id).and_then(|draft| draft.step.as_ref()?.instance.as_ref());
-        sender.is_some_and(|sender| {
-            let journey = turn.active.playbook.journeys.get(&sender.journey);
-            self.journeys.running().all(|instance| JourneyRef::from(instance) != *sender)
-                && journey.is_some_and(|journey| {
-                    self.is_overtaken(journey, sender.key.as_ref(), sender.entered_at, turn.now)
-                })
-        })
-    }
-
     /// Refuses an abandoned message of a journey that the customer has left by an exit, or may have.
     pub(crate) fn check_no_exit(&self, unsent: &UnsentMessage, turn: Turn<'_>) -> Result<(), InternedStr> {
         let Some((id, _)) = unsent.origin.as_ref().and_then(Origin::step) else { return Ok(()) };
@@ -253,7 +227,7 @@ impl Customer {
                 continue;
             }
             if *past.reason != *"end"
-                || self.is_overtaken(journey, past.key.as_ref(), past.entered_at, turn.now)
+                || self.journeys.is_overtaken(journey, past.key.as_ref(), past.entered_at, turn.now)
             {
                 return Err(NotSentCode::JourneyExited.as_str());
             }

@@ -5,7 +5,7 @@
 
 pub(crate) mod acceptance;
 mod second_sale;
-pub(crate) mod sellable;
+mod conflicts;
 pub(crate) mod refused_purchases;
 pub(crate) mod presentation;
 pub(crate) mod presented_price;

@@ -69,7 +69,7 @@ impl Customer {
         offers.extend(doubtful.filter_map(|order| order.offer.as_ref()));
 
         for id in self.offers_with_orders() {
-            if self.has_ordered(id, turn.now) {
+            if self.has_ordered(id, turn.now) || self.has_unreported_plan(id, turn) {
                 let extras = playbook.offer(id).and_then(|offer| offer.extras.as_ref());
                 let rivals = extras.iter().flat_map(|extras| &extras.relations.conflicting_offers);
                 offers.extend(rivals.map(|ix| &playbook.offers[*ix].id).chain([id]));

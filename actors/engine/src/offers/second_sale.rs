@@ -32,12 +32,22 @@ impl Customer {
             };
         }
 
-        if !path?.needs_recheck || !offer.excludes_owners() {
+        if !path?.needs_recheck || !(offer.excludes_owners() || offer.replaces_family()) {
             return None;
         }
+        (is_order_open() || self.is_unreported(id, turn)).then_some(ALREADY_ORDERED)
+    }
+
+    /// Whether the customer has been given a plan that the operator has yet to report.
+    pub(super) fn has_unreported_plan(&self, id: &Name, turn: Turn<'_>) -> bool {
+        let offer = turn.active.playbook.offer(id);
+        offer.is_some_and(|offer| offer.replaces_family() && offer.lasts_ms() == 0)
+            && self.is_unreported(id, turn)
+    }
+
+    fn is_unreported(&self, id: &Name, turn: Turn<'_>) -> bool {
         let mut orders = self.orders().all().iter().filter(|order| order.offer.as_ref() == Some(id));
-        (is_order_open() || orders.any(|order| self.awaits_ownership(id, order, turn)))
-            .then_some(ALREADY_ORDERED)
+        orders.any(|order| self.awaits_ownership(id, order, turn))
     }
 
     /// Whether the order is done, and the operator has not reported since whether the customer owns the product.

@@ -32,7 +32,6 @@ pub mod attempts;
 pub mod addresses;
 pub(crate) mod clearance;
 pub(crate) mod receipts;
-mod undelivered;
 
 use crate::measurement::MeasurementMut;
 use crate::offers::OffersMut;

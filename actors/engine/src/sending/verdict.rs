@@ -10,7 +10,7 @@ use crate::policy::holds::find_blocking_hold;
 use crate::policy::quiet_hours::Delay;
 use crate::sending::at_most_once;
 use crate::sending::deferral::deferring_quiet_hours;
-use crate::state::{Contact, ContactState, Customer, NotSentCode, WaitReason, WaitingMessage};
+use crate::state::{Contact, ContactState, Customer, JourneyRef, NotSentCode, WaitReason, WaitingMessage};
 use playbook::base::hold::Hold;
 use playbook::{Adapter, Timestamp};
 
@@ -29,6 +29,18 @@ pub(super) enum Verdict<'t> {
 }
 
 impl Customer {
+    /// Whether an exit event has come for a message that has outlived its instance, because it is retried or was resent.
+    pub(super) fn is_message_overtaken(&self, contact_id: &str, turn: Turn<'_>) -> bool {
+        let sender = self.outbox.draft(contact_id).and_then(|draft| draft.step.as_ref()?.instance.as_ref());
+        sender.is_some_and(|sender| {
+            let journey = turn.active.playbook.journeys.get(&sender.journey);
+            self.journeys.running().all(|instance| JourneyRef::from(instance) != *sender)
+                && journey.is_some_and(|journey| {
+                    self.journeys.is_overtaken(journey, sender.key.as_ref(), sender.entered_at, turn.now)
+                })
+        })
+    }
+
     /// `is_cleared` says that this turn's decision has already applied the contact policy.
     pub(super) fn judge_message<'t>(
         &self,

@@ -473,9 +473,23 @@ impl Journeys {
         later.any(|exit| !exit.at.is_future_dated(now) && (exit.key.is_none() || exit.key.as_ref() == key))
     }
 
-    pub(crate) fn has_exit_with_key(&self, journey: &Name, key: &Name, now: Timestamp) -> bool {
+    fn has_exit_with_key(&self, journey: &Name, key: &Name, now: Timestamp) -> bool {
         let mut remembered = self.recent_exits.iter().filter(|exit| now <= exit.expires_at);
         remembered.any(|exit| exit.journey == *journey && exit.key.as_ref() == Some(key))
+    }
+
+    /// Whether an exit event has overtaken an entry at this time. Under `reentry: per key`, one with the key has, whichever is dated first:
+    /// billing may stamp a reminder a second after the payment.
+    pub(crate) fn is_overtaken(
+        &self,
+        journey: &playbook::Journey,
+        key: Option<&Name>,
+        at: Timestamp,
+        now: Timestamp,
+    ) -> bool {
+        self.has_exit_after(&journey.id, key, at, now)
+            || journey.entry.is_per_event_key()
+                && key.is_some_and(|key| self.has_exit_with_key(&journey.id, key, now))
     }
 
     pub(crate) fn has_expired_exits(&self, now: Timestamp) -> bool {

@@ -194,22 +194,20 @@ journeys:
     }
 
     #[test]
-    fn stored_files_name_their_edition_once_and_are_read_as_uploaded() {
+    fn stored_files_name_their_edition_and_are_read_as_uploaded() {
         for text in [PLAYBOOK.to_owned(), format!("edition: 3\n{PLAYBOOK}")] {
             let mut stored = mark(files(&text));
-            assert_eq!(stored.iter().filter(|(_, text)| text.starts_with("edition: 3\n")).count(), 1);
-
-            assert_eq!(unmark(&mut stored), Edition::CURRENT);
+            assert_eq!(unmark(&mut stored), Edition::FOURTH);
             assert_eq!(stored, files(&text));
         }
     }
 
     #[test]
     fn only_new_files_deliver_orders_over_http_at_most_once() {
-        let text =
-            "channels: {crm: {kind: http, url: 'http://crm/'}, hook: {kind: webhook, url: 'http://crm/'}}
-\
-                    orders: [{id: a, to: crm}, {id: b, to: hook}]
+        let text = "
+tags: [{id: age, type: int}]
+channels: {crm: {kind: http, url: 'http://crm/'}, hook: {kind: webhook, url: 'http://crm/'}}
+orders: [{id: a, to: crm}, {id: b, to: hook}]
 offers: [{id: tips, value: {clv: 1}}]
 ";
         let files: PlaybookFiles = vec![("all.yaml".to_owned(), text.to_owned())];

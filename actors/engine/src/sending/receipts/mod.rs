@@ -2,6 +2,8 @@
 //!
 //! Whether an answer counts, and what an acceptance buys, is up to [`crate::conversation`].
 
+mod undelivered;
+
 use crate::effects::Effects;
 use crate::inputs::event::check_timestamp;
 use crate::inputs::response::is_verdict;

@@ -31,7 +31,7 @@ impl Response {
 
 impl SendingMut<'_> {
     /// Takes a message from the queue, because its gateway has accepted it. A file reports no receipts, so its messages are not kept.
-    pub(super) fn await_receipt(&mut self, contact_id: &str, turn: Turn<'_>) {
+    pub(in crate::sending) fn await_receipt(&mut self, contact_id: &str, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox_mut().take(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id).filter(|contact| !contact.has_arrived()) else {
@@ -52,7 +52,7 @@ impl SendingMut<'_> {
     }
 
     /// Acts on a new receipt of this contact. A message is taken only once, so a repeated receipt causes no second retry.
-    pub(super) fn settle_sent(&mut self, contact: &Contact, receipt: &Response, turn: Turn<'_>) {
+    pub(in crate::sending) fn settle_sent(&mut self, contact: &Contact, receipt: &Response, turn: Turn<'_>) {
         // The receipt has overtaken the gateway's response.
         if receipt.asks_for_retry() && turn.version >= ClusterVersion::V7 {
             self.await_receipt(&contact.id, turn);
