@@ -193,11 +193,12 @@ impl World {
 
 #[test]
 fn a_plan_is_sold_only_while_it_is_an_upgrade_and_says_what_the_customer_saw() {
-    use Step::{Fulfil, Offer, Own, Reword, ToggleStop, Yes};
+    use Step::{Fulfil, Offer, Own, Reword, ToggleOutage, ToggleStop, Wait, Yes};
     for (steps, expected) in [
         (&[Offer(1), Yes(0)][..], &["m"][..]),
         (&[Offer(1), Offer(1), Yes(0), Yes(1)], &["m"]),
         (&[Offer(2), Yes(0), Fulfil, Offer(1), Offer(2), Yes(1)], &["l"]),
+        (&[Offer(2), ToggleOutage, Offer(2), Yes(0), Wait(1)], &["l"]),
         (&[Offer(1), Own(2), Yes(0)], &[]),
         (&[Offer(1), Offer(2), Yes(1), Yes(0)], &["l"]),
         (&[Offer(1), Offer(2), Yes(0), Yes(1)], &["m", "l"]),

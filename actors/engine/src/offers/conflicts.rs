@@ -44,9 +44,14 @@ impl Customer {
         let is_offer = ![MESSAGE, EXTERNAL].contains(&&*contact.kind);
         let offer = turn.active.playbook.offer(&contact.offer).filter(|_| is_offer)?;
         let request = DecisionRequest::new(Name::clone(&contact.channel), contact.direction);
-        let code = self
-            .find_conflict(offer, contact.reserved_at, &request, turn)
-            .or_else(|| self.find_second_sale(&offer.id, None, turn))?;
+        let code = self.find_conflict(offer, contact.reserved_at, &request, turn).or_else(|| {
+            // Spares most messages the search for the order path.
+            let has_order = self.offers_with_orders().contains(&offer.id);
+            let path = has_order
+                .then(|| self.find_order_path(&offer.id, contact.reserved_at, false, turn))
+                .flatten();
+            self.find_second_sale(&offer.id, path.as_ref(), turn)
+        })?;
         Some(Objection { code, detail: refusal_detail(code)?.to_owned(), until: None, on_hit: None })
     }
 }
