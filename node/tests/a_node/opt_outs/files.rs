@@ -143,7 +143,7 @@ fn an_erased_customer_keeps_the_objection_until_a_later_grant() {
     ok(&post(&site, "consents", "customer,state,at\nann,granted,2031-03-10T11:00:00Z\n"));
     assert!(!gets_sms(&site, "ann"));
     ok(&post(&site, "consents", "customer,state,at\nann,granted,2031-03-10T13:00:00Z\n"));
-    assert!(gets_sms(&site, "ann"));
+    assert!(gets_sms(&site, "ann"), "although the export has listed her since");
 }
 
 #[test]

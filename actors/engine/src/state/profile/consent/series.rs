@@ -62,7 +62,7 @@ impl Consents {
             .iter()
             .take_while(continues)
             .filter(is_in_series)
-            .any(|next| is_in_effect(next, rules.now))
+            .any(|next| stands_for(next, record, rules.now))
         {
             Novelty::Known
         } else {
@@ -137,7 +137,7 @@ impl Consents {
 
         let is_inner = |neighbours: &&[usize]| {
             neighbours.windows(2).all(|pair| self.is_unbroken(pair[0], pair[1], rules))
-                && is_in_effect(&self.records[neighbours[2]], rules.now)
+                && stands_for(&self.records[neighbours[2]], &self.records[neighbours[1]], rules.now)
         };
         let triples = positions_by_choice.values().flat_map(|positions| positions.windows(3));
         triples.filter(is_inner).map(|neighbours| neighbours[1]).collect()
@@ -179,6 +179,14 @@ impl SeriesRules<'_> {
             && (other.state != record.state || is_grant && choice(other) != choice(record));
         (permits_otherwise || is_replacement) && interact(other, record, self.playbook)
     }
+}
+
+/// Whether a later record of a series makes an earlier one redundant. Only a grant with a time of its own lifts an erased customer's
+/// objection, so an undated one does not replace it.
+fn stands_for(later: &ConsentRecord, earlier: &ConsentRecord, now: Timestamp) -> bool {
+    let loses_date =
+        earlier.state == ConsentState::Granted && earlier.dating.is_stated() && !later.dating.is_stated();
+    is_in_effect(later, now) && !loses_date
 }
 
 fn choice(record: &ConsentRecord) -> Choice<'_> {
