@@ -106,6 +106,8 @@ fn check(name: &str, channel: &str, address: &dyn Fn(usize) -> String, received:
             page["waiting"].as_array()?.iter().filter(|message| message["attempts"].as_u64() > Some(1));
         (retried.count() >= 20).then_some(())
     });
-    client.json("POST", "/v1/campaigns", &json!({"run": "later", "channel": name, "rate": 1_000})).ok();
+    client
+        .json("POST", "/v1/campaigns?force=true", &json!({"run": "later", "channel": name, "rate": 1_000}))
+        .ok();
     assert_each_has(2);
 }

@@ -469,9 +469,10 @@ async fn to_response(
     let mut warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
     let holds = core.node.holds();
     let is_paused = run.is_paused(&holds);
-    warnings.extend(run.refusal_warning(&holds).or_else(|| run.bottleneck_warning(core)));
+    warnings
+        .extend(run.refusal_warning(&holds).or_else(|| run.bottleneck_warning(core).filter(|_| !is_paused)));
 
-    let waits_for = run.current_wait(core, &active.playbook);
+    let waits_for = run.current_wait(core, &active.playbook).filter(|_| !is_paused);
     let state = match (run.state, rounds::step(core, &run)) {
         _ if is_paused => "paused",
         // Report an ended run as running until its scan finishes, because only then are its counts final.

@@ -141,7 +141,7 @@ fn check(dir: &Path, store: &str, home: &Home, options: NodeOptions) {
     work.assert_read_by_newer_release(&client);
     assert_playbook_ids_unchanged(&client);
     let run = client.get("/v1/campaigns/work-run").ok();
-    assert!(run["state"] == "waiting" && run["counts"]["delivered"] != 0, "{run}");
+    assert!(run["state"] == "paused" && run["counts"]["delivered"] != 0, "{run}");
     work.finish(&client);
     if is_on_cql {
         synchronise_with_server(&origin);
