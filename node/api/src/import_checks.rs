@@ -35,6 +35,7 @@ pub struct ImportSample {
     /// Consents: the source of rows that name none.
     pub source: String,
     /// Consents: the `values` of the mapping's column of states.
+    #[serde(deserialize_with = "strict::typed_map")]
     pub meanings: BTreeMap<String, String>,
     /// Events: the most that one customer has in the file, if they were counted.
     pub events_per_customer_max: u64,

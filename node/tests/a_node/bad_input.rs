@@ -144,6 +144,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         Kind::EmptyList,
         "a file may hold nobody: the hold then concerns nobody",
     ),
+    ("checkImport", "", Kind::EmptyMap, "an empty file"),
     ("checkImport", "name", Kind::Any, "a name is only displayed, and is cleaned for that"),
     ("checkImport", "content", Kind::Empty, "a stream has no hash"),
     ("checkImport", "row_count", Kind::Any, "any number of rows"),
