@@ -57,7 +57,7 @@ impl Broker {
 
     /// Writes records to a topic: a line for each, with headers, key and value and tabs between them.
     pub fn write(&self, topic: &str, lines: &str) {
-        let parsed = ["parse.headers=true", "parse.key=true"].map(|parsed| ["--property", parsed]);
+        let parsed = ["parse.headers=true", "parse.key=true"].map(|parsed| ["--reader-property", parsed]);
         let mut tool = self.tool("ConsoleProducer");
         tool.args(["--topic", topic]).args(parsed.as_flattened()).stdin(Stdio::piped());
         let mut writing =
@@ -118,7 +118,7 @@ impl Broker {
     /// Reads a topic from its beginning on.
     pub fn read(&self, topic: &str) -> Reader {
         let file = self.work.join(format!("{topic}.records"));
-        let shown = ["print.key=true", "print.headers=true"].map(|shown| ["--property", shown]);
+        let shown = ["print.key=true", "print.headers=true"].map(|shown| ["--formatter-property", shown]);
         let reading = self
             .tool("consumer.ConsoleConsumer")
             .args(["--topic", topic, "--from-beginning"])

@@ -110,7 +110,7 @@ scenarios:
       - {at: 0s, withheld: too_many_journeys}
       - {at: 1m, message: sms, offer: bundle}
 
-  - name: a cart that arrives after its purchase enters no journey, unlike another cart or a later one
+  - name: a cart that arrives after its purchase enters no journey, whatever its date, unlike another cart or a much later one
     start: 2027-03-01T09:00:00+01:00
     customers:
       ann: {consents: [marketing, profiling]}
@@ -119,8 +119,10 @@ scenarios:
       - {at: 1m, event: cart.left, data: {cart: c1}, time: -5m}
       - {at: 2m, event: cart.left, data: {cart: c2}, time: -5m}
       - {at: 3m, event: cart.left, data: {cart: c1}}
+      - {at: 25h, event: cart.left, data: {cart: c1}}
     until: 2d
     expect:
       - {at: 1m, withheld: exit_condition}
       - {at: 2m, message: sms, contains: c2}
-      - {at: 3m, message: sms, contains: c1}
+      - {at: 3m, withheld: exit_condition}
+      - {at: 25h, message: sms, contains: c1}

@@ -20,7 +20,9 @@ fn a_single_event_s_message_overtakes_those_of_a_batch() {
     tenant.set_gateway_script(|_| (200, Duration::from_millis(200)));
     let event = |kind, customer: &str| json!({"specversion": "1.0", "id": customer, "source": "crm", "type": kind, "subject": customer, "data": {"worth": 1}});
     let bills = Vec::from_iter((0..BILLS).map(|number| event("bought", &format!("c{number}"))));
-    assert_eq!(tenant.post("/v1/events", &json!(bills))["accepted"], BILLS);
+    let as_batch = [("content-type", "application/cloudevents-batch+json")];
+    let reply = tenant.client().send("POST", "/v1/events", &as_batch, json!(bills).to_string().as_bytes());
+    assert_eq!(reply.json()["accepted"], BILLS);
 
     assert_eq!(tenant.post("/v1/events", &event("signed.in", "ann"))["accepted"], 1);
     let sent_before = tenant.message_count();
