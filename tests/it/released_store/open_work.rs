@@ -130,12 +130,6 @@ impl OpenWork {
         let name = self.name("held");
         assert!(self.messages(&name).is_empty());
         client.send("DELETE", &format!("/v1/holds/journey:{name}"), &[], b"").ok();
-
-        // After a long pause, sending takes up to six minutes to resume.
-        let deadline = Deadline::after_s(480);
-        while self.messages(&name).is_empty() {
-            deadline.pause("the released message");
-        }
         assert_eq!(self.wait_for_text(&name), "Released");
     }
 
@@ -209,9 +203,13 @@ impl OpenWork {
 
     /// The text of the customer's only message, which may have been sent more than once.
     fn wait_for_text(&self, customer: &str) -> String {
-        let messages = until(&format!("a message to {customer}"), || {
-            Some(self.messages(customer)).filter(|messages| !messages.is_empty())
-        });
+        // After a long pause, sending takes up to six minutes to resume.
+        let deadline = Deadline::after_s(480);
+        while self.messages(customer).is_empty() {
+            deadline.pause(&format!("a message to {customer}"));
+        }
+
+        let messages = self.messages(customer);
         let contacts = BTreeSet::from_iter(messages.iter().map(|message| message["contact_id"].as_str()));
         assert_eq!(contacts.len(), 1, "{messages:?}");
         messages[0]["content"]["text"].as_str().expect("a text").to_owned()

@@ -106,7 +106,10 @@ pub fn publish_file(client: &Client, name: &str, text: &str) -> Reply {
 /// Publishes an order with `on_done`.
 pub fn add_confirmation(client: &Client, order: &str) -> Reply {
     let confirmation = json!({"channel": "courier", "content": {"text": "It is done"}});
-    publish_item(client, "orders", order, &json!({"to": "fulfilment", "on_done": confirmation}))
+    // The defaults of the edition in which an earlier release may have stored the order.
+    let item =
+        json!({"to": "fulfilment", "recheck": false, "release_on_failure": false, "on_done": confirmation});
+    publish_item(client, "orders", order, &item)
 }
 
 fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
