@@ -29,7 +29,7 @@ pub fn items<'a>(catalogue: &'a Catalogue, customer: &Customer, duties: Duties) 
     let ranking = catalogue.rank(customer);
 
     let item = |&RankedOffer { offer, priority }: &RankedOffer<'a>| {
-        let shown = Some(offer).filter(|_| duties >= Duties::Recording);
+        let shown = (duties >= Duties::Recording).then_some(offer);
         let mut item = Item {
             offer: &offer.id,
             priority,

@@ -201,7 +201,7 @@ async fn decide<S: Store>(
     let mut items = if is_permitted { items(&catalogue, &customer, duties) } else { Vec::new() };
 
     if duties >= Duties::Recording {
-        let inputs = Some(&customer).filter(|_| duties == Duties::Explaining);
+        let inputs = (duties == Duties::Explaining).then_some(&customer);
         let record = Record { customer: id.into_inner(), bytes: encode_decision(number, &items, inputs) };
 
         let (sender, committed) = oneshot::channel();

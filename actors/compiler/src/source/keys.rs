@@ -11,6 +11,7 @@ use super::declare::keys;
 use super::{
     catalogues, channels, event_sources, extras, journeys, measurement, offers, orders, policy, profile,
 };
+#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 
 keys! {
