@@ -101,6 +101,8 @@ fn ten_customers_get_their_message_after_400_publications_and_a_restart() {
     setup.publish(&playbook(0, TIMED));
     (0..10).for_each(|number| send_event(&setup, &format!("c{number}"), "begin"));
     (1..=400).for_each(|version| setup.publish(&playbook(version, TIMED)));
+    // Jobs read the versions that were published, and may lag behind.
+    setup.cluster.catch_up().unwrap();
     let reads_before = setup.site.store.calls(Operation::Playbook);
     setup.restart(0);
     assert_eq!(count_messages_after(&setup, 23), 0);
