@@ -26,6 +26,7 @@ mod extras;
 mod relations;
 mod purchases;
 mod lasts;
+mod periods;
 mod replaces;
 pub(crate) mod orders;
 mod order_texts;
@@ -71,6 +72,7 @@ use playbook::base::value::Name;
 use playbook::base::{msgpack, typed_text};
 use playbook::index::OfferIndex;
 use playbook::offer::Offer;
+use playbook::plan_families::PlanFamilies;
 use playbook::{Diagnostic, Dictionary, Extras, Playbook, Severity, Tenant};
 use sha2::{Digest, Sha256};
 use std::cell::RefCell;
@@ -494,6 +496,7 @@ fn compile_sections(
         best_hour,
         references,
         index: OfferIndex::default(),
+        plan_families: PlanFamilies::default(),
     };
 
     // The remaining fields are computed from the assembled playbook.
@@ -502,6 +505,7 @@ fn compile_sections(
     addresses::warn_of_unshared_opt_outs(source, &playbook, diagnostics);
     tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);
     playbook.index = OfferIndex::new(&playbook, &affinities);
+    playbook.plan_families = PlanFamilies::new(&playbook.offers, &playbook.tags);
     playbook.read_tags = read_tags(&playbook);
     playbook
 }
@@ -579,6 +583,7 @@ fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
         playbook::contact_rules::CapSubject::Shared(tag) => Some(tag),
         _ => None,
     }));
+    tags.extend(&playbook.plan_families.owning_tags);
     tags.extend(playbook.tenant.zone_tag);
     tags.extend(playbook.tenant.bill_day_tag);
     tags

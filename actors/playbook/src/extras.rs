@@ -8,6 +8,7 @@ use super::{Contents, Formula, Rule, TagNumber, UseCase};
 use crate::base::value::Name;
 use crate::locale::FormatOverrides;
 use crate::orders::OrderTexts;
+use crate::plan_families::Period;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,8 @@ pub struct Extras {
     pub is_kept_from_learning: bool,
     /// How long a sale makes an owner: 0 if it makes none, or [`FOREVER_MS`].
     pub lasts_ms: i64,
+    /// The time that the price pays for.
+    pub period: Option<Period>,
     /// Set by `replaces: family`.
     pub replacement: Option<Replacement>,
     /// Its entry in `catalogues`.
@@ -139,6 +142,7 @@ impl Extras {
             accepted_by: _,
             is_kept_from_learning: _,
             lasts_ms: _,
+            period: _,
             replacement: _,
             catalogue: _,
             is_table_row: _,

@@ -29,6 +29,7 @@ pub mod holdout_phases;
 pub mod journeys;
 pub mod extras;
 pub mod price_plans;
+pub mod plan_families;
 pub mod orders;
 pub mod references;
 pub mod removed_offers;
@@ -226,6 +227,7 @@ pub struct Playbook {
     pub unknown_name_warnings: Vec<Diagnostic>,
     /// The inverted index of the offers.
     pub index: OfferIndex,
+    pub plan_families: plan_families::PlanFamilies,
     pub references: references::References,
 }
 
@@ -283,6 +285,8 @@ pub struct Tag {
     pub is_explained: bool,
     /// Whether placeholders and the choice of language read it without consent to profiling.
     pub personalises: bool,
+    /// Whether its value is a product that the customer holds.
+    pub owns: bool,
     /// Whether models may use the tag.
     pub learn: bool,
     /// An amount in the tenant's currency, formatted with that currency's decimals.

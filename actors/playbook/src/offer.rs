@@ -5,6 +5,7 @@ use crate::base::value::Name;
 use crate::contents::Contents;
 use crate::extras::Extras;
 use crate::placeholder::placeholders;
+use crate::plan_families::Period;
 use crate::price_plans::PricePlan;
 use crate::rules::{Formula, Rule};
 use crate::use_cases::UseCase;
@@ -154,6 +155,16 @@ impl Offer {
     #[inline]
     pub fn replaces_family(&self) -> bool {
         self.extras.as_ref().is_some_and(|extras| extras.replacement.is_some())
+    }
+
+    /// The time that its price pays for.
+    pub fn period(&self) -> Option<Period> {
+        self.extras.as_ref()?.period
+    }
+
+    /// The price for a month, or the price itself if it has no period.
+    pub fn monthly_price(&self) -> Option<f64> {
+        Some(self.period().unwrap_or(Period::Month).monthly_price(self.price?))
     }
 
     /// The tags that its value may reveal.

@@ -273,11 +273,14 @@ fn late_event_does_not_restore_a_removed_value() {
     };
     record(&mut ann, Activity::Left(1), MINUTE_MS);
     record(&mut ann, Activity::Chosen(1), HOUR_MS);
-    assert_eq!((tag(&mut ann, "plan"), ann.customer().owned_products(ann.now).count()), (None, 0));
+    assert_eq!(
+        (tag(&mut ann, "plan"), ann.customer().owned_products(&ann.active.playbook, ann.now).count()),
+        (None, 0)
+    );
     record(&mut ann, Activity::Chosen(2), 0);
     record(&mut ann, Activity::Left(2), DAY_MS);
     assert_eq!(tag(&mut ann, "plan"), Some(Value::Text("plan-2".into())));
-    assert_eq!(ann.customer().owned_products(ann.now).count(), 1);
+    assert_eq!(ann.customer().owned_products(&ann.active.playbook, ann.now).count(), 1);
     let patch = |set: Vec<(String, Value)>, unset: Vec<String>, ago_ms: i64| {
         Command::PatchTags(TagPatch { source: "crm".into(), as_of: Some(now.plus_ms(-ago_ms)), set, unset })
     };

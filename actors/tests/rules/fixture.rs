@@ -212,7 +212,7 @@ impl Subject {
     }
 
     pub fn owns(&self, product: &str) -> bool {
-        self.customer().owns(product, self.now)
+        self.customer().owns(product, &self.active.playbook, self.now)
     }
 
     pub fn wait(&mut self, ms: i64) {

@@ -117,6 +117,7 @@ mod history;
 mod undelivered;
 mod unmerged_tags;
 mod upgrades;
+mod present_plans;
 mod exact_ranking;
 mod replays;
 mod decision_log;

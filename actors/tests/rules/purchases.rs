@@ -148,7 +148,10 @@ fn ownership_is_never_evicted_and_the_list_keeps_the_latest_products_and_days() 
 
     let customer = ann.customer();
     assert_eq!(
-        (customer.owned_products(ann.now).count(), customer.latest_purchases().iter().count()),
+        (
+            customer.owned_products(&ann.active.playbook, ann.now).count(),
+            customer.latest_purchases().iter().count()
+        ),
         (1188, PRODUCTS_MAX)
     );
     assert!(

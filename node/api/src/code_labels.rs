@@ -71,6 +71,7 @@ pub fn reason(code: &str) -> String {
         "holdout" => "in the control group",
         "no_value" => "no value for the active KPI",
         "no_upgrade" => "no upgrade of the product that the customer owns",
+        "unknown_plan" => "the customer's present plan is not in the playbook",
         "not_finite" => "its score is not a number",
         "family_max" => "outranked within its family",
         "cap_in_list" => "higher-ranked offers use the rest of a cap",

@@ -50,7 +50,7 @@ string_enums! {
     NotAppliedWord: "repeated", "expired", "out_of_stock", "no_offer", "unknown_contact", "wrong_offer", "wrong_decision",
         "time_in_future", "time_too_old", "needs_event", "offer_ended", "step_left", "not_eligible", "excluded", "order_limit",
         "order_budget", "too_many_orders", "plan_not_issued", "order_in_doubt", "already_owned", "already_ordered", "offer_stopped",
-        "requires", "follows", "component_owned", "in_owned_bundle", "no_upgrade";
+        "requires", "follows", "component_owned", "in_owned_bundle", "no_upgrade", "unknown_plan";
     /// Why a plan was not issued.
     NotIssuedWord: "too_late", "not_told", "too_many_plans", "billing_behind";
     /// The state of an order.

@@ -123,7 +123,7 @@ pub struct HoldingAnswer {
     pub start_date: Option<String>,
     /// The day of `end`.
     pub end_date: Option<String>,
-    /// What reported it, such as `sale`, `import` or `event`. An imported row is `upcoming` until its start.
+    /// What reported it, such as `sale`, `import`, `event` or `tag`. An imported row is `upcoming` until its start.
     pub source: String,
 }
 

@@ -377,9 +377,12 @@ impl<'a> CompileContext<'a> {
         Some(formula)
     }
 
-    /// A numeric formula that has already compiled successfully.
-    pub fn cached_formula(&self, text: &str) -> Option<&Formula> {
-        self.formulas.get(text)?.as_ref().ok()
+    /// Compiles another form of a numeric formula whose errors have been reported.
+    pub fn formula_if_valid(&mut self, text: &str) -> Option<Formula> {
+        if !self.formulas.contains_key(text) {
+            self.formulas.insert(text.to_owned(), Formula::number(text, &self.scope));
+        }
+        self.formulas[text].as_ref().ok().cloned()
     }
 
     /// The number of a declared tag.
@@ -415,8 +418,9 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.error_with(code, at, format!("{label}: {}", error.message), error.fix);
     }
 
-    /// Reports a function that is too new for the cluster.
+    /// Reports a function that is too new for the cluster, and a field that only offers have.
     pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
+        super::periods::refuse_monthly_price(rule, at, about, self);
         if let Err(fault) = parse::check_version(rule, self.diagnostics.allowed_version(at)) {
             self.report_rule_error("needs_version", at, about, fault);
         }

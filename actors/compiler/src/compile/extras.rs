@@ -117,8 +117,6 @@ pub fn extras(
     cx: &mut CompileContext<'_>,
 ) -> Option<Box<Extras>> {
     let raw = offer.extras.as_deref()?;
-    let value_by_price =
-        offer.value.get(dependencies.kpi).filter(|_| offer.is_table_row() && offer.price.is_some());
     let raw_location = raw.place.as_ref();
     let accepted_by = accepted_by(raw, dependencies, label, cx);
     Some(Box::new(Extras {
@@ -159,10 +157,11 @@ pub fn extras(
         },
         accepted_by,
         lasts_ms: raw.lasts.as_ref().and_then(|text| super::lasts::lasts_ms(text, label, cx)).unwrap_or(0),
+        period: raw.period.as_ref().and_then(|text| super::periods::period(text, label, cx)),
         replacement: super::replaces::replacement(offer, raw, label, cx),
         catalogue: raw.catalogue.as_ref().map(|catalogue| cx.intern(&catalogue.id)),
         is_table_row: offer.is_table_row(),
-        value_by_price: value_by_price.and_then(|text| cx.cached_formula(&text.value)).cloned(),
+        value_by_price: None,
         is_kept_from_learning: raw.learn.as_ref().is_some_and(|flag| !flag.value),
         order: raw.order.as_ref().and_then(|id| orders::resolve(id, dependencies.orders, label, cx)),
         order_texts: order_texts(

@@ -9,7 +9,7 @@ use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, lint_offer_texts};
 use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DayBound, parse_time};
-use super::{partners, purchases, relations};
+use super::{partners, periods, purchases, relations};
 use crate::edition::replace_name;
 use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
@@ -113,6 +113,7 @@ pub fn offers(
 
     relations::link(source, &mut offers, cx);
     super::replaces::link(&mut offers);
+    periods::check_families(source, &offers, cx);
     purchases::check_affinities(source, &offers, &mut affinities, dependencies.partners, cx);
     (offers, affinities)
 }
@@ -124,6 +125,9 @@ fn offer(
     cx: &mut CompileContext<'_>,
 ) -> Offer {
     let OfferDependencies { kpi, zone, .. } = *dependencies;
+    let value_by_price = raw.value.get(kpi).filter(|_| raw.is_table_row() && raw.price.is_some());
+    let value_by_price = value_by_price.map(|text| periods::in_terms_of_price(raw, text));
+    let raw = &*periods::insert_monthly_price(raw, cx);
     let id = raw.id.value.as_str();
     let label = format!("offer {id}");
     let valid = validity(raw, zone, &label, cx);
@@ -166,6 +170,9 @@ fn offer(
     if offer.accepted_by().is_some() && (offer.suitable.is_some() || raw.suitable.is_none()) {
         let rule = accepted_by::suitable(raw, offer.accepted_by());
         offer.suitable = cx.optional_rule(rule.as_ref(), format_args!("{label}, accepted_by"));
+    }
+    if let (Some(extras), Some(text)) = (&mut offer.extras, value_by_price) {
+        extras.value_by_price = cx.formula_if_valid(&text.value);
     }
     super::lasts::exclude_owners(&mut offer, raw, &label, cx);
     if let Some(campaign) = &raw.campaign {
@@ -248,7 +255,9 @@ fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) ->
         let formula =
             cx.number_formula(priced.as_ref().unwrap_or(text), format_args!("{label}, value in {key}"));
         let mut fields = formula.iter().flat_map(Formula::reads_context);
-        if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field)) {
+        if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field))
+            && !is_former_plan(raw)
+        {
             let message = format!("{label}: its value reads c.{field}, which it does not have");
             cx.warning("no_price", text.at, message, "write the amount; as it is, the offer is never made");
         }
@@ -257,6 +266,12 @@ fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) ->
         }
     }
     active
+}
+
+/// Such a plan stays in its catalogue for its holders, whether or not its price is known.
+fn is_former_plan(raw: &RawOffer) -> bool {
+    let replaces = raw.extras.as_ref().and_then(|extras| extras.replaces.as_ref());
+    raw.valid_to.is_some() && replaces.is_some_and(|replaces| replaces.value == "family")
 }
 
 fn priors(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> (f64, Box<[(Name, f64)]>) {
@@ -431,7 +446,7 @@ pub fn placeholder_scope(offer: &RawOffer) -> PlaceholderScope<'static> {
         has_target: extras
             .and_then(|extras| extras.accepted_by.as_ref())
             .is_some_and(|rule| rule.at_least.is_some()),
-        has_price: offer.price.is_some(),
+        has_price: offer.price.is_some() || is_former_plan(offer),
         is_in_catalogue: offer.catalogue().is_some(),
     })
 }

@@ -101,7 +101,7 @@ fn report_forbidden_read(
 fn tag_reads(
     offer: &Offer,
     raw: &RawOffer,
-    cx: &CompileContext<'_>,
+    cx: &mut CompileContext<'_>,
 ) -> Vec<(TagNumber, FilePosition, &'static str)> {
     let mut reads = Vec::new();
     let rules = [
@@ -115,9 +115,9 @@ fn tag_reads(
         }
     }
     for text in raw.value.values() {
-        let formula = cx.cached_formula(&text.value);
+        let formula = cx.formula_if_valid(&text.value);
         reads.extend(
-            formula.into_iter().flat_map(|formula| formula.reads_tags()).map(|tag| (tag, text.at, "value")),
+            formula.iter().flat_map(|formula| formula.reads_tags()).map(|tag| (tag, text.at, "value")),
         );
     }
     for affinity in &raw.affinity {

@@ -117,6 +117,7 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
                 .collect(),
             private,
             personalises: raw.personalises.as_ref().is_some_and(|flag| flag.value),
+            owns: owns(raw, kind, diagnostics),
             is_explained: !private && unexplained.is_none(),
             money: money.is_some(),
             learn: raw.learn.as_ref().is_none_or(|learn| learn.value),
@@ -160,6 +161,28 @@ pub fn check_personalising(source: &Source, playbook: &Playbook, diagnostics: &m
             "leave personalises out; it is for data such as a name or a language",
         );
     }
+}
+
+/// Holdings are shown to agents, named in explanations and read for every purpose, so a restricted tag can't be one.
+fn owns(raw: &RawTag, kind: TagKind, diagnostics: &mut DiagnosticSink) -> bool {
+    let Some(flag) = raw.owns.as_ref().filter(|flag| flag.value) else { return false };
+    let (problem, fix) = if kind != TagKind::Text {
+        ("it is no string", "write type: string")
+    } else if raw.private {
+        (
+            "it is private, and agents and explanations show what a customer owns",
+            "leave one of the two keys out",
+        )
+    } else if raw.consent.is_some() || !raw.purposes.is_empty() {
+        (
+            "what a customer owns counts for every purpose, and without consent",
+            "write basis: contract, without consent and purposes",
+        )
+    } else {
+        return true;
+    };
+    diagnostics.error(flag.at, format!("tag {} can't have owns: {problem}", raw.id.value), fix);
+    false
 }
 
 /// The tag's range, group and owning team, or `None` if the playbook sets none of them.

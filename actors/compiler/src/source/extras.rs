@@ -65,6 +65,8 @@ maps! {
         replaces: Option<Text> as omitted = OneOf(&["family", "nothing"]), since(ClusterVersion::V6) => "nothing";
         /// With `partner_pays`: a customer who has accepted gets the offer again after this long, as a new lead. Default: never.
         repeat_after: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V7);
+        /// The [time that `price` pays for](#prices-by-the-month): `day`, `week`, `month`, `year`, or a duration such as `28d`.
+        period: Option<Text> as omitted = Text, title("period"), since(ClusterVersion::V7);
     }
 
     ACCEPTED_BY: AcceptedBy {

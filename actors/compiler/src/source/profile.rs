@@ -3,6 +3,7 @@
 use super::declare::{keys, maps};
 use super::fields::Fields;
 use super::{Located, Text};
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 maps! {
@@ -68,6 +69,8 @@ maps! {
         personalises: Option<Located<bool>> as omitted = Flag => false;
         /// `false`: no reason, script or talking point names it. Models and rules still read it, and so may a text's placeholder.
         explain: Option<Located<bool>> as omitted = Flag => true;
+        /// The value of this `string` is a product that the customer holds, such as their [present plan](../holdings.md#plans).
+        owns: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V7) => false;
     }
 
     /// A tag's texts in another language.

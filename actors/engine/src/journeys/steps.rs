@@ -460,14 +460,8 @@ impl JourneysMut<'_> {
         let stage_write =
             value.filter(|_| is_stage).and_then(|value| self.as_profile().set_stage(value, &applied_event));
         let write = stage_write.unwrap_or_else(|| match value {
-            Some(value) => self.as_profile().write_tag(
-                tag,
-                value.clone(),
-                turn.now,
-                &SOURCE.into(),
-                &applied_event.local_now,
-            ),
-            None => self.as_profile().unset(tag, turn.now, &applied_event.local_now),
+            Some(value) => self.as_profile().write_tag(tag, value.clone(), &SOURCE.into(), &applied_event),
+            None => self.as_profile().unset(tag, &applied_event),
         });
         if write == TagWrite::Changed {
             self.as_profile().record_tag_change(number, playbook);

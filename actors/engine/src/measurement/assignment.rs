@@ -218,7 +218,7 @@ impl MeasurementMut<'_> {
                 groups.extend(
                     self.holdout_group(holdout, &holdouts, turn).filter(|_| holdout.matches.is_some()),
                 );
-                let products = Vec::from_iter(self.owned_products(turn.now).cloned());
+                let products = self.owned_product_names(&turn.active.playbook, turn.now);
                 self.experiments_mut()
                     .results
                     .record_divergence(divergence_key(holdout, turn), products.iter());
@@ -286,7 +286,7 @@ impl MeasurementMut<'_> {
             let Some(group) = self.holdout_group(holdout, &universal, turn) else { continue };
             if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
-                let products = Vec::from_iter(self.owned_products(turn.now).cloned());
+                let products = self.owned_product_names(&turn.active.playbook, turn.now);
                 self.experiments_mut().results.record_divergence(&holdout.id, products.iter());
             }
             let segments = self.segments(turn);

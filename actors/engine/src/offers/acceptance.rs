@@ -57,6 +57,7 @@ pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
         "component_owned" => "the customer owns a part of the bundle",
         "in_owned_bundle" => "the customer owns a bundle that includes the product",
         "no_upgrade" => "the customer owns or has ordered a plan of which this is no upgrade",
+        "unknown_plan" => "the customer's present plan is not in the playbook",
         ALREADY_OWNED => "the customer already owns the product",
         ALREADY_ORDERED => "the customer has already ordered the product",
         ORDER_IN_DOUBT => ORDER_IN_DOUBT_DETAIL,

@@ -23,7 +23,9 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<InternedStr> {
         // A second sale has a code of its own.
-        if offer.extras.is_none() || (offer.lasts_ms() > 0 && self.owns(&offer.id, turn.now)) {
+        if offer.extras.is_none()
+            || (offer.lasts_ms() > 0 && self.owns(&offer.id, &turn.active.playbook, turn.now))
+        {
             return None;
         }
 

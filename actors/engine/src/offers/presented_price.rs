@@ -87,7 +87,7 @@ impl Customer {
         let is_other_plan =
             |ix: &usize| playbook.offers[*ix].family == offer.family && playbook.offers[*ix].id != offer.id;
         let others = OwnedPlans::from_offers(owned_offers(&inputs).filter(is_other_plan), &inputs);
-        if others.is_empty() && self.owns(&offer.id, turn.now) {
+        if others.is_empty() && self.owns(&offer.id, playbook, turn.now) {
             return None;
         }
         others.added_value(offer, value).ok()

@@ -25,7 +25,7 @@ impl Customer {
         let offer = turn.active.offer_or_removed(id)?;
         let is_order_open = || self.has_ordered(id, Timestamp::MAX);
         if offer.lasts_ms() > 0 {
-            return if self.owns(id, turn.now) {
+            return if self.owns(id, &turn.active.playbook, turn.now) {
                 Some(ALREADY_OWNED)
             } else {
                 is_order_open().then_some(ALREADY_ORDERED)

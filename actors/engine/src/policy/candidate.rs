@@ -168,7 +168,7 @@ impl RuleInputs for Candidate<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product, self.now())
+        self.customer.owns(product, self.playbook, self.now())
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

@@ -96,7 +96,7 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product, self.now())
+        self.customer.owns(product, self.playbook, self.now())
     }
 
     fn has_bought(&self, product: &str) -> bool {

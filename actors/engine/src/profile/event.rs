@@ -110,7 +110,7 @@ impl ProfileMut<'_> {
             }
             EventChange::Unset(tag) => {
                 if let Some(tag) = event.playbook.tags.get(tag)
-                    && self.unset(tag, event.at, &event.local_now) == TagWrite::Changed
+                    && self.unset(tag, event) == TagWrite::Changed
                 {
                     self.record_tag_change(tag.number, event.playbook);
                 }
@@ -152,7 +152,7 @@ impl ProfileMut<'_> {
         source: &Name,
     ) {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
-        let write = self.write_tag(tag, value, event.at, source, &event.local_now);
+        let write = self.write_tag(tag, value, source, event);
         if write != TagWrite::Ignored && tag.derived.is_none() {
             self.tags_mut().isolate(number);
         }
@@ -359,7 +359,7 @@ impl RuleInputs for EventInputs<'_> {
     }
 
     fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product, self.now())
+        self.customer.owns(product, self.event.playbook, self.now())
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

@@ -90,13 +90,14 @@ impl RuleInputs for JourneyInputs<'_> {
 
     fn owns(&self, product: &str) -> bool {
         if self.own_sale == Some(product) {
-            return self
-                .customer
-                .holdings
-                .covering(product, self.now)
-                .any(|report| report.kind != ReportKind::Sale);
+            return self.customer.is_tagged_owner(product, self.playbook)
+                || self
+                    .customer
+                    .holdings
+                    .covering(product, self.now)
+                    .any(|report| report.kind != ReportKind::Sale);
         }
-        self.customer.owns(product, self.now())
+        self.customer.owns(product, self.playbook, self.now())
     }
 
     fn responded(&self, past: &PastResponse) -> Option<bool> {

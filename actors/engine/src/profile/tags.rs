@@ -89,16 +89,14 @@ impl ProfileMut<'_> {
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
         for (tag, value) in others {
             let write = match value {
-                None => self.unset(tag, as_of, &applied_event.local_now),
+                None => self.unset(tag, &applied_event),
                 Some(value) => {
                     let special_write = if is_stage(playbook, tag) {
                         self.set_stage(&value, &applied_event)
                     } else {
                         self.import_month(tag, &value, &applied_event)
                     };
-                    special_write.unwrap_or_else(|| {
-                        self.write_tag(tag, value, as_of, &source, &applied_event.local_now)
-                    })
+                    special_write.unwrap_or_else(|| self.write_tag(tag, value, &source, &applied_event))
                 }
             };
             writes.push((tag.number, write));
@@ -131,8 +129,25 @@ impl ProfileMut<'_> {
         Ok(patched)
     }
 
-    /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
+    /// Writes a tag as of the event, unless a newer value exists. A derived tag restarts from the value.
     pub(crate) fn write_tag(
+        &mut self,
+        tag: &Tag,
+        value: TagValue,
+        source: &Name,
+        event: &AppliedEvent<'_>,
+    ) -> TagWrite {
+        self.track_ownership(tag, event, |profile| {
+            profile.write_value(tag, value, event.at, source, &event.local_now)
+        })
+    }
+
+    /// Removes a tag as of the event. A newer value stays, and an older write that arrives late is ignored.
+    pub(crate) fn unset(&mut self, tag: &Tag, event: &AppliedEvent<'_>) -> TagWrite {
+        self.track_ownership(tag, event, |profile| profile.remove_value(tag, event.at, &event.local_now))
+    }
+
+    fn write_value(
         &mut self,
         tag: &Tag,
         value: TagValue,
@@ -214,8 +229,7 @@ impl ProfileMut<'_> {
         }
     }
 
-    /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
-    pub(crate) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+    fn remove_value(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
         self.note_for_merges(tag, None, at, &Name::default());
         self.remove_int_value(tag);
         self.backdate_tag(tag, at, local_now.now);
@@ -278,6 +292,7 @@ impl Customer {
     fn is_plain(&self, tag: &Tag, playbook: &Playbook) -> bool {
         tag.derived.is_none()
             && !tag.is_accumulated
+            && !tag.owns
             && !is_stage(playbook, tag)
             && self.derivations.tombstones.reset_at(tag.number).is_none()
     }

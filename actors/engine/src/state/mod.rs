@@ -264,12 +264,13 @@ impl Customer {
         &self.billing.orders
     }
 
-    pub fn owns(&self, product: &str, now: Timestamp) -> bool {
+    /// Whether the reports alone make an owner. Decisions ask [`Customer::owns`], which knows plans and tags.
+    pub(crate) fn is_reported_owner(&self, product: &str, now: Timestamp) -> bool {
         self.holdings.owns(product, now) || self.products.contains(product)
     }
 
     /// Sorted.
-    pub fn owned_products(&self, now: Timestamp) -> impl Iterator<Item = &Name> {
+    pub(crate) fn reported_products(&self, now: Timestamp) -> impl Iterator<Item = &Name> {
         self.holdings.owned(now).chain(self.products.iter())
     }
 

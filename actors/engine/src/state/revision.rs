@@ -45,6 +45,8 @@ impl Revision {
     /// Release 0.7. It decides like `R5`, and knows offers that replace an owned product.
     pub const R6: Revision = Revision(6);
     /// Release 0.8. A campaign run takes a `journey_only` offer only if it names it.
+    ///
+    /// It knows prices with a `period` and tags with `owns`, which no earlier playbook has.
     pub const R7: Revision = Revision(7);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -152,7 +152,11 @@ fn added_by(
     let mut revenue = products[ix].revenue;
 
     if let Some(&replaced) = offer.replaces_family().then(|| owned.get(&offer.family)).flatten() {
-        if offer.price.zip(playbook.offers[replaced].price).is_some_and(|(new, old)| new <= old) {
+        if offer
+            .monthly_price()
+            .zip(playbook.offers[replaced].monthly_price())
+            .is_some_and(|(new, old)| new <= old)
+        {
             return None;
         }
         value -= products[replaced].value?;

@@ -387,9 +387,10 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
     let date = |key: &str| {
         if item["valid"][key].as_str().is_none_or(|day| day.len() == 10) { Kind::Date } else { Kind::Text }
     };
-    let fields: [(&[&str], Kind, &str, &str); 9] = [
+    let fields: [(&[&str], Kind, &str, &str); 10] = [
         (&["title"], Kind::Text, "", ""),
         (&["price"], Kind::Number, currency, "What the customer pays."),
+        (&["period"], periods(), "", "For a plan. Plans are compared by their price for a month."),
         (
             &["value", &playbook.kpi],
             Kind::Formula,
@@ -422,6 +423,15 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
     inputs
         .splice(position..position, other_kpis.map(|kpi| input((&["value", kpi], Kind::Formula, "", hint))));
     inputs
+}
+
+#[rustfmt::skip]
+fn periods() -> Kind {
+    let periods = [
+        ("day", "Every day"), ("week", "Every week"), ("14d", "Every 14 days"), ("28d", "Every 28 days"), ("month", "Every month"),
+        ("90d", "Every 90 days"), ("180d", "Every 180 days"), ("year", "Every year"),
+    ];
+    Kind::Choice(periods.map(|(value, label)| (value.to_owned(), label.to_owned())).into())
 }
 
 /// The fields that a publisher sets when approving a partner's offer.

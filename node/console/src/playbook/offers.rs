@@ -59,7 +59,12 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         })
         .status("Status", |(offer, _)| status_with_stop(&context, offer))
         .column("Price", |(offer, _)| {
-            Cell::money(&context.formatter, offer.price.filter(|price| *price != 0.0))
+            let price = offer.price.filter(|price| *price != 0.0);
+            let cell = Cell::money(&context.formatter, price);
+            match period_label(offer).filter(|_| price.is_some()) {
+                Some(period) => cell.note(period),
+                None => cell,
+            }
         })
         .empty(match offer_count {
             0 => ui::empty("No offers yet", "An offer is something to sell, say or ask.", &new_button),
@@ -125,6 +130,18 @@ fn status_with_stop(context: &PageContext, offer: &Offer) -> (&'static str, Tone
         }
         state => state,
     }
+}
+
+/// What follows a price, such as “a month”.
+fn period_label(offer: &Offer) -> Option<String> {
+    use playbook::plan_families::Period;
+    Some(match offer.period()? {
+        Period::Month => "a month".to_owned(),
+        Period::Year => "a year".to_owned(),
+        Period::Days(1) => "a day".to_owned(),
+        Period::Days(7) => "a week".to_owned(),
+        Period::Days(days) => format!("every {days} days"),
+    })
 }
 
 fn category(offer: &Offer) -> String {
@@ -227,7 +244,10 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_respon
         .map(|group| percent(f64::from(group.buckets) / 10_000.0));
     let price = match (offer.price, offer.price_plan()) {
         (_, Some(_)) => "Calculated for each customer".to_owned(),
-        (Some(price), None) => context.formatter.money(price),
+        (Some(price), None) => match period_label(offer) {
+            Some(period) => format!("{} {period}", context.formatter.money(price)),
+            None => context.formatter.money(price),
+        },
         (None, None) => "None".to_owned(),
     };
     let mut properties = vec![

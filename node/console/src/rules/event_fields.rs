@@ -30,6 +30,7 @@ fn as_tag(id: &Name, kind: TagKind) -> Tag {
         private: false,
         is_explained: false,
         personalises: false,
+        owns: false,
         learn: false,
         money: false,
         age_max_ms: None,

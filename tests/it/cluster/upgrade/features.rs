@@ -10,6 +10,21 @@ use serde_json::{Value as Json, json};
 /// their changes accumulate.
 const FEATURES: &[Feature] = &[
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "period",
+        request: |client| {
+            let offer = json!({"price": 120, "period": "year", "value": {"clv": "c.monthly_price"}, "channels": ["desk"]});
+            publish_item(client, "offers", "yearly", &offer)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "owns",
+        request: |client| {
+            publish_item(client, "tags", "present_plan", &json!({"type": "string", "owns": true}))
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

@@ -208,7 +208,7 @@ fn options(cx: &DecisionContext<'_>, selection: &Selection) -> Option<Vec<Policy
 /// The features other than tags. Stored policies refer to them by index, so append new ones at the end.
 fn extra_features(cx: &DecisionContext<'_>, options: &[PolicyOption]) -> [TagValue; 6] {
     let ContactPressure { week, month, accepted, days_since } = pressure(cx);
-    let products = cx.inputs.customer.owned_products(cx.inputs.now).count() as i64;
+    let products = cx.inputs.customer.owned_products(cx.inputs.playbook, cx.inputs.now).count() as i64;
     [week, month, accepted, days_since, products, i64::from(options.is_empty())].map(TagValue::Int)
 }
 

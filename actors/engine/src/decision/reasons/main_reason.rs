@@ -18,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason for each code that a decision reports.
-const REASONS: [ExclusionReason; 52] = [
+const REASONS: [ExclusionReason; 53] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -66,6 +66,7 @@ const REASONS: [ExclusionReason; 52] = [
     ExclusionReason::Holdout,
     ExclusionReason::NoValue,
     ExclusionReason::NotDearer(0),
+    ExclusionReason::UnknownPlan(playbook::TagNumber(0)),
     ExclusionReason::NotFinite,
     ExclusionReason::BestHour(Timestamp::MIN),
     ExclusionReason::BetterLater,

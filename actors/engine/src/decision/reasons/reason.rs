@@ -4,8 +4,8 @@ use crate::decision::objectives::best_hour;
 use crate::decision::reasons::explanation::DecisionStage;
 use crate::policy::blocklists::AddressExclusion;
 use crate::policy::holds;
-use playbook::Timestamp;
 use playbook::layers::Layer;
+use playbook::{TagNumber, Timestamp};
 
 /// The code of [`ExclusionReason::ContactsFull`], and of messages that are not sent for the same reason.
 pub const CONTACTS_FULL: &str = "contacts_full";
@@ -112,6 +112,8 @@ pub enum ExclusionReason {
     NothingAdded(usize),
     /// That product's value is unknown.
     ReplacedValueUnknown(usize),
+    /// This tag names a product of the customer's that is not in the playbook, so no plan is known to be an upgrade.
+    UnknownPlan(TagNumber),
     /// The offer's score is not finite.
     NotFinite,
     /// Better offers of the same family have reached `family_max`.
@@ -201,6 +203,7 @@ impl ExclusionReason {
             ExclusionReason::NotDearer(_)
             | ExclusionReason::NothingAdded(_)
             | ExclusionReason::ReplacedValueUnknown(_) => (DecisionStage::Score, "no_upgrade"),
+            ExclusionReason::UnknownPlan(_) => (DecisionStage::Score, "unknown_plan"),
             ExclusionReason::NotFinite => (DecisionStage::Score, "not_finite"),
             ExclusionReason::FamilyMax => (DecisionStage::Diversity, "family_max"),
             ExclusionReason::Rival(_) => (DecisionStage::Diversity, "rival_in_list"),

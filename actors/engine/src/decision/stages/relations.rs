@@ -17,7 +17,7 @@ pub fn check(relations: &Relations, inputs: &DecisionInputs<'_>) -> Result<(), E
     let index_of = |ids: &[playbook::base::value::Name], predicate: &dyn Fn(&str) -> bool| {
         ids.iter().position(|id| predicate(id)).map(|ix| ix as u16)
     };
-    let owned = |id: &str| customer.owns(id, inputs.now);
+    let owned = |id: &str| customer.owns(id, inputs.playbook, inputs.now);
     if let Some(ix) = index_of(&relations.requires, &|id| !owned(id)) {
         return Err(ExclusionReason::Requires(ix));
     }
@@ -38,7 +38,7 @@ pub fn check(relations: &Relations, inputs: &DecisionInputs<'_>) -> Result<(), E
 
 /// Whether the customer owns the product or accepted it in a stored contact. Without consent to profiling, only ownership counts.
 fn is_owned_or_accepted(id: &str, inputs: &DecisionInputs<'_>) -> bool {
-    inputs.customer.owns(id, inputs.now)
+    inputs.customer.owns(id, inputs.playbook, inputs.now)
         || (inputs.basis == Basis::Full && inputs.customer.contacts.has_accepted(id))
 }
 

@@ -9,6 +9,7 @@
 use crate::decision::ranking::arbitration::own_value;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::profile::context::DecisionInputs;
+use playbook::TagNumber;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::offer::Offer;
 
@@ -16,9 +17,12 @@ use playbook::offer::Offer;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OwnedPlans {
     most_valuable: Option<(usize, f64)>,
+    /// By its price for a month.
     dearest: Option<(usize, f64)>,
     /// One whose value can't be computed.
     unvalued: Option<usize>,
+    /// A tag with `owns` that names no offer, and so may name a plan of any family.
+    unknown: Option<TagNumber>,
 }
 
 impl OwnedPlans {
@@ -34,14 +38,17 @@ impl OwnedPlans {
             }
         };
 
-        let mut plans = OwnedPlans::default();
+        let mut plans = OwnedPlans {
+            unknown: inputs.customer.unknown_plan_tag(inputs.playbook),
+            ..OwnedPlans::default()
+        };
         for ix in owned {
             let product = &inputs.playbook.offers[ix];
             match own_value(&inputs.with_offer(product), product) {
                 Ok(value) if product.value.is_some() => keep_larger(&mut plans.most_valuable, ix, value),
                 _ => plans.unvalued = plans.unvalued.or(Some(ix)),
             }
-            if let Some(price) = product.price {
+            if let Some(price) = product.monthly_price() {
                 keep_larger(&mut plans.dearest, ix, price);
             }
         }
@@ -57,9 +64,12 @@ impl OwnedPlans {
     /// # Errors
     /// It is no upgrade, or that is unknown.
     pub fn added_value(&self, offer: &Offer, value: f64) -> Result<f64, ExclusionReason> {
+        if let Some(tag) = self.unknown {
+            return Err(ExclusionReason::UnknownPlan(tag));
+        }
         // A cheaper plan can have the higher margin, but the customer would take it for a price cut.
         if let Some((ix, price)) = self.dearest
-            && offer.price.is_some_and(|own| own <= price)
+            && offer.monthly_price().is_some_and(|own| own <= price)
         {
             return Err(ExclusionReason::NotDearer(ix));
         }
@@ -76,13 +86,25 @@ impl OwnedPlans {
 /// The indices of the offers whose products the customer owns, whether or not they are still sold.
 pub(crate) fn owned_offers<'a>(inputs: &DecisionInputs<'a>) -> impl Iterator<Item = usize> + use<'a> {
     let playbook = inputs.playbook;
-    inputs.customer.owned_products(inputs.now).filter_map(move |product| playbook.offer_ix(product))
+    inputs.customer.owned_products(playbook, inputs.now).filter_map(move |product| playbook.offer_ix(product))
 }
 
 /// What an explanation says was needed, and what was found. It names the owned product, and no amount that a private tag could set.
 pub(crate) fn describe(reason: ExclusionReason, inputs: &DecisionInputs<'_>) -> Option<(String, String)> {
     let kpi = &inputs.playbook.kpi;
     let (ix, needed, actual) = match reason {
+        ExclusionReason::UnknownPlan(tag) => {
+            let mut tagged = inputs.customer.tagged_products(inputs.playbook);
+            let product = tagged.find(|tagged| tagged.tag == tag)?.product;
+            let actual = format!(
+                "t.{} is '{product}', which is not in the playbook",
+                inputs.playbook.tags.get(&tag)?.id
+            );
+            return Some(("a present plan to compare it with".to_owned(), actual));
+        }
+        ExclusionReason::NotDearer(ix) if inputs.playbook.offers[ix].period().is_some() => {
+            (ix, "a higher price for a month than".to_owned(), "it costs as much or more")
+        }
         ExclusionReason::NotDearer(ix) => (ix, "a higher price than".to_owned(), "it costs as much or more"),
         ExclusionReason::NothingAdded(ix) => {
             (ix, format!("a higher {kpi} than"), "it is worth as much or more")

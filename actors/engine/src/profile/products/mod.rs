@@ -1,8 +1,11 @@
-//! Writes a customer's holdings, from events, sales and imports.
+//! Writes a customer's holdings, from events, sales, imports and tags, and reads what the customer owns.
 
 mod import;
 pub mod correction;
 mod legacy;
+mod ownership;
+mod owning_tags;
+mod plans;
 
 use crate::inputs::Turn;
 use crate::profile::ProfileMut;

@@ -57,13 +57,21 @@ impl Holdings {
     }
 
     /// Every product with a report, owned or not.
-    pub fn products(&self) -> impl Iterator<Item = &Name> {
+    pub fn products(&self) -> impl ExactSizeIterator<Item = &Name> {
         self.products.keys()
     }
 
     /// Oldest first.
     pub fn reports(&self, product: &str) -> &[Report] {
         self.products.get(product).map_or(&[], |reports| &reports.0)
+    }
+
+    /// When a tag with `owns` last began to name the product, unless an end has followed.
+    pub(crate) fn tagged_since(&self, product: &str) -> Option<Timestamp> {
+        let reports = self.reports(product);
+        let tagged = reports.iter().rfind(|report| report.kind == ReportKind::Tag)?;
+        let is_ended = |report: &Report| report.kind == ReportKind::Disown && report.at > tagged.at;
+        (tagged.end.is_none() && !reports.iter().any(is_ended)).then_some(tagged.at)
     }
 
     /// Sorted by product and start.

@@ -81,7 +81,7 @@ impl Customer {
             merged: ByteBuf::from(merged.encode()),
             replaced: ByteBuf::from(replaced.encode()),
             products,
-            owned: other.owned_products(now).cloned().collect(),
+            owned: other.reported_products(now).cloned().collect(),
             grants,
             work: None,
         }
@@ -115,7 +115,7 @@ impl Customer {
             }
         }
         let removed_products =
-            undo.owned.iter().filter(|product| !self.owns(product, now)).cloned().collect();
+            undo.owned.iter().filter(|product| !self.is_reported_owner(product, now)).cloned().collect();
         self.revert_holdings(undo, [&merged, &replaced], other_undos, now);
         self.revert_history(&merged, &replaced, other_undos);
         for product in &undo.products {

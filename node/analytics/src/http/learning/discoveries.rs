@@ -129,15 +129,16 @@ impl Target {
 impl DiscoverySearch {
     fn record(&mut self, customer: &Customer, now: Timestamp) {
         let Some(mut profile) = tag_profile(customer, &self.playbook, now) else { return };
-        let products =
-            customer.owned_products(now).filter(|product| self.playbook.is_learnable_product(product));
-        profile.products = products.cloned().collect();
+        let products = customer.owned_product_names(&self.playbook, now).into_iter();
+        profile.products = products.filter(|product| self.playbook.is_learnable_product(product)).collect();
 
         match &mut self.target {
             Target::Buyers { offer, has_bought } => {
                 profile.products.retain(|product| product != offer);
-                has_bought
-                    .push(customer.owns(offer, now) || customer.latest_purchases().get(offer).is_some());
+                has_bought.push(
+                    customer.owns(offer, &self.playbook, now)
+                        || customer.latest_purchases().get(offer).is_some(),
+                );
             }
             Target::Underserved { forecast, propensities, .. } => {
                 let Some(propensity) = forecast.evaluate(customer, now) else {

@@ -167,7 +167,11 @@ fn find_upgrades(
     observe: &mut impl Observer,
 ) {
     let offers = &cx.inputs.playbook.offers;
-    for family in BTreeSet::from_iter(owned_offers(&cx.inputs).map(|ix| &offers[ix].family)) {
+    let families = match cx.inputs.customer.unknown_plan_tag(cx.inputs.playbook) {
+        Some(_) => BTreeSet::from_iter(cx.inputs.playbook.plan_families.names()),
+        None => BTreeSet::from_iter(owned_offers(&cx.inputs).map(|ix| &offers[ix].family)),
+    };
+    for family in families {
         let mut owned = None;
         for &ix in index.families.find_all(offers, |offer| &offer.family, family) {
             let offer = &offers[ix as usize];

@@ -48,7 +48,7 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
         group.unknown_if_missing.add_to(&mut scratch.unknown[group.layer as usize], index.offer_count);
         group.fail_if_missing.add_to(&mut scratch.fail[group.layer as usize], index.offer_count);
     }
-    for product in inputs.customer.owned_products(inputs.now) {
+    for product in inputs.customer.owned_products(inputs.playbook, inputs.now) {
         for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
             members.add_to(&mut scratch.fail[layer], index.offer_count);
         }

@@ -32,6 +32,8 @@ playbook::string_enum! {
         UnknownEnd = "unknown_end",
         /// An imported row that becomes an `Import` at its start, and has no effect until then. Since `ClusterVersion::V5`.
         Upcoming = "upcoming",
+        /// A tag with `owns` has begun to name the product. The tag makes the owner, and this only dates it. Since `ClusterVersion::V7`.
+        Tag = "tag",
     }
 }
 
@@ -75,6 +77,11 @@ impl ReportKind {
         matches!(self, ReportKind::Disown | ReportKind::InventoryEnd | ReportKind::UnknownEnd)
     }
 
+    /// Whether it begins a holding.
+    pub fn is_start(self) -> bool {
+        !self.is_end() && !matches!(self, ReportKind::Upcoming | ReportKind::Tag)
+    }
+
     pub fn is_row(self) -> bool {
         matches!(self, ReportKind::Import | ReportKind::Upcoming)
     }
@@ -98,6 +105,10 @@ impl Report {
 
     pub(super) fn in_utc(kind: ReportKind, at: Timestamp) -> Self {
         Report { at, kind, end: None, day: at.utc_day(), is_date: false }
+    }
+
+    pub(crate) fn day(&self) -> i32 {
+        self.day
     }
 
     /// The day that it names, if it has no time.
@@ -142,7 +153,11 @@ impl ProductReports {
     /// Holdings with the same end are folded into the first.
     pub fn list(&self, product: &Name, playbook: &Playbook, now: Timestamp) -> Vec<Holding> {
         let mut holdings: Vec<Holding> = Vec::new();
-        for report in self.0.iter().filter(|report| !report.kind.is_end() && !report.is_instant()) {
+        for report in self
+            .0
+            .iter()
+            .filter(|report| (report.kind.is_start() || report.is_upcoming()) && !report.is_instant())
+        {
             let end = self.end_of(report, now).map(|end| end.max(report.at));
             if holdings.iter().all(|earlier| earlier.end != end) {
                 let start = Some(report.at).filter(|at| *at != Timestamp::MIN);
@@ -226,7 +241,7 @@ impl ProductReports {
     }
 
     fn starts(&self) -> impl DoubleEndedIterator<Item = &Report> {
-        self.0.iter().filter(|report| !report.kind.is_end() && !report.is_upcoming())
+        self.0.iter().filter(|report| report.kind.is_start())
     }
 
     fn of_kind(&self, kind: ReportKind) -> impl DoubleEndedIterator<Item = &Report> {
@@ -235,7 +250,7 @@ impl ProductReports {
 
     fn is_purchase(&self, report: &Report) -> bool {
         if report.kind != ReportKind::Unknown {
-            return !report.kind.is_end() && !matches!(report.kind, ReportKind::Merge | ReportKind::Upcoming);
+            return report.kind.is_start() && report.kind != ReportKind::Merge;
         }
 
         // A file that is imported again has the same purchase, with its local day.
@@ -292,7 +307,7 @@ impl ProductReports {
             self.covering(now).max_by_key(|report| self.end_of(report, now).unwrap_or(Timestamp::MAX));
         let days = self.purchase_days();
         let is_needed = |report: &Report| {
-            if report.kind.is_end() {
+            if report.kind.is_end() || report.kind == ReportKind::Tag {
                 return self.of_kind(report.kind).next_back() == Some(report);
             }
             let last_of_day = self.0.iter().rfind(|other| other.day == report.day && self.is_purchase(other));
