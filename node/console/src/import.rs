@@ -412,15 +412,25 @@ async fn apply(
             }
         }
         @if let Err(error) = &kept { (error_notice("The mapping for the next file", error)) }
-        @if let Some(columns) = aliases.clone() && let Some(table) = alias_table(context, upload, form, columns, &report).await {
-            @match context.api.post_table("/v1/imports/aliases", table.as_bytes()).await {
-                Ok(report) => { (result("Further IDs", &report)) }
-                Err(error) => { (error_notice("The result for further IDs", &error)) }
-            }
-        }
+        @if let Some(columns) = aliases.clone() { (import_aliases(context, upload, form, columns, &report).await) }
         (file_card(context, &Form::default()))
     };
     Ok(Some(page(context, form, &body)))
+}
+
+/// Makes the addresses in some columns further ids of their customers, by which an agent finds them.
+pub async fn import_aliases(
+    context: &PageContext,
+    upload: &Upload,
+    form: &Form,
+    columns: (usize, Vec<usize>),
+    imported: &ImportAnswer,
+) -> Html {
+    let Some(table) = alias_table(context, upload, form, columns, imported).await else { return html! {} };
+    match context.api.post_table("/v1/imports/aliases", table.as_bytes()).await {
+        Ok(report) => result("Further IDs", &report),
+        Err(error) => error_notice("The result for further IDs", &error),
+    }
 }
 
 /// The addresses in some columns as a table of aliases, without the rows that are listed as rejected.

@@ -11,11 +11,10 @@ use flate2::read::{ZlibDecoder, ZlibEncoder};
 use maud::{Html, html};
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::export::Export;
+use node_tables::export::{Export, Role};
 use node_tables::fields::RowKind;
 use node_tables::input::{FileFormat, Input, Resources, opener};
 use node_tables::mapping::Mapping;
-use node_tables::products;
 use node_tables::text_format::truncate_for_display;
 use node_web::Core;
 use std::io::{self, Read};
@@ -42,23 +41,42 @@ pub struct Upload {
     packed: String,
 }
 
+/// What a file is read as.
+struct Subject {
+    schema: TableSchema,
+    role: Option<Role>,
+    sheet: Option<String>,
+}
+
+impl Subject {
+    fn new(schema: TableSchema) -> Subject {
+        Subject { role: Role::of_kind(schema.kind), schema, sheet: None }
+    }
+}
+
 impl Upload {
     /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
     pub async fn read(core: &Core, form: &Form, subject: TableSchema) -> Option<Upload> {
-        Upload::read_field(core, form, FILE_FIELD, subject).await
+        let mapping = Mapping { sheet: form.optional("sheet"), ..Mapping::default() };
+        Upload::read_field(core, form, FILE_FIELD, mapping, Subject::new(subject)).await
     }
 
-    /// Like [`Upload::read`], for one of several files.
-    pub async fn read_field(
+    /// Like [`Upload::read`], for one of the setup's files. All its sheets are read, so that the user can choose another.
+    pub async fn read_export(core: &Core, form: &Form, role: Role, sheet: Option<String>) -> Option<Upload> {
+        let subject = Subject { schema: TableSchema::plain(role.kind()), role: Some(role), sheet };
+        Upload::read_field(core, form, role.as_str(), Mapping::default(), subject).await
+    }
+
+    async fn read_field(
         core: &Core,
         form: &Form,
         field: &'static str,
-        subject: TableSchema,
+        mapping: Mapping,
+        subject: Subject,
     ) -> Option<Upload> {
         let name = form.text(field).to_owned();
         let packed = form.text(&contents_field(field)).to_owned();
         let uploaded = form.file(field).map(|(_, bytes)| Bytes::copy_from_slice(bytes));
-        let mapping = Mapping { sheet: form.optional("sheet"), ..Mapping::default() };
         let resources =
             Resources { bytes_max: Some(UNPACKED_BYTES_MAX), ..Resources::on_node(&core.options.data_dir) };
 
@@ -99,17 +117,15 @@ impl Upload {
         ui::card(&format!("First rows of {}", self.name), rows)
     }
 
-    fn open(input: &Input, bytes: Bytes, subject: &TableSchema) -> Result<Upload, TableError> {
-        let export = match subject.kind {
-            RowKind::Products => products::open(input, &Mapping::default())?,
-            _ if input.is_json() => {
-                return Err(TableError::Format(
-                    "the file has lines of JSON. Load it with `rapport import`".to_owned(),
-                ));
-            }
-            _ => Export::open(input, &Mapping::default(), subject)?,
-        };
+    fn open(input: &Input, bytes: Bytes, subject: &Subject) -> Result<Upload, TableError> {
+        if input.is_json() && subject.schema.kind != RowKind::Products {
+            return Err(TableError::Format(
+                "the file has lines of JSON. Load it with `rapport import`".to_owned(),
+            ));
+        }
 
+        let mapping = Mapping { sheet: subject.sheet.clone(), ..Mapping::default() };
+        let export = Export::open_as(input, &mapping, &subject.schema, subject.role)?;
         let rows = export.cells().take(PREVIEW_ROWS);
         let first_rows = Vec::from_iter(
             rows.map(|cells| cells.iter().take(COLUMNS_MAX).map(truncate_for_display).collect()),
@@ -174,7 +190,7 @@ impl Upload {
     pub fn from_text(text: &'static str, subject: &TableSchema) -> Result<Upload, TableError> {
         let input =
             Input::detect(opener(text), &Mapping::default(), &Resources::on_node(&std::env::temp_dir()))?;
-        Upload::open(&input, text.into(), subject)
+        Upload::open(&input, text.into(), &Subject::new(subject.clone()))
     }
 }
 

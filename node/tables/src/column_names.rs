@@ -11,6 +11,10 @@ const PRODUCT_IDS: &str = "sku productid productcode productno productnumber pro
     itemcode itemno itemnumber articleid articleno articlenumber artikelnummer artikelnr artnr stockcode offerid asin ean gtin upc isbn";
 const TITLES: &str = "title name productname producttitle productdisplayname itemname prodname bezeichnung artikelname titel product";
 
+/// Stems of the words for a plan, and for a price that recurs.
+pub const PLAN_STEMS: &str = "plan tarif taryf forfait abonn subscription suscrip assinatura postpaid monthly mensu mensal monat \
+    тариф";
+
 const PURCHASE_FIELDS: Synonyms = &[
     ("product", PRODUCT_IDS),
     ("product", "item article artikel offer productname itemname lineitemname"),
@@ -72,7 +76,7 @@ pub(crate) fn letters(name: &str) -> String {
 }
 
 /// `noSMS_flag` has the words `no`, `sms` and `flag`.
-pub(crate) fn split_words(name: &str) -> Vec<String> {
+pub fn split_words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     for (previous, ch) in " ".chars().chain(name.chars()).zip(name.chars()) {
         if previous.is_lowercase() && ch.is_uppercase() {
@@ -84,7 +88,7 @@ pub(crate) fn split_words(name: &str) -> Vec<String> {
 }
 
 /// Whether the [`letters`] of a name contain one of these parts, which are separated by spaces.
-pub(crate) fn has_part(name: &str, parts: &str) -> bool {
+pub fn has_part(name: &str, parts: &str) -> bool {
     let key = letters(name);
     parts.split_whitespace().any(|part| key.contains(part))
 }

@@ -5,7 +5,6 @@
 use crate::cell_values::{BooleanSpellings, clean_cell, is_non_text_null};
 use crate::dates::{DateOrder, DateStyle};
 use crate::numbers::{Decimal, read_number};
-use crate::row::Reject;
 use crate::table_layout::{TableReader, TableRecord};
 use crate::text_format::truncate_for_display;
 use playbook::TagKind;
@@ -35,8 +34,6 @@ const FORMATS: [(TagKind, Format); 7] = [
 /// The result of reading a whole table.
 pub struct InferredTypes {
     pub columns: Vec<ColumnType>,
-    /// The number of malformed records, which an import rejects, and the first of them.
-    pub malformed: Option<(u64, Reject)>,
 }
 
 /// What the cells of one column have in common.
@@ -60,16 +57,12 @@ impl InferredTypes {
     /// Reads all records of a table with `column_count` columns.
     pub fn read(mut records: TableReader, column_count: usize) -> io::Result<InferredTypes> {
         let mut columns = vec![ColumnType::default(); column_count];
-        let mut malformed = None;
         while let Some(record) = records.next_record()? {
-            match record {
-                TableRecord::Cells { line, cells, .. } => {
-                    columns.iter_mut().zip(cells.iter()).for_each(|(column, cell)| column.add(line, cell));
-                }
-                TableRecord::Unreadable(reject) => malformed.get_or_insert((0, reject)).0 += 1,
+            if let TableRecord::Cells { line, cells, .. } = record {
+                columns.iter_mut().zip(cells.iter()).for_each(|(column, cell)| column.add(line, cell));
             }
         }
-        Ok(InferredTypes { columns, malformed })
+        Ok(InferredTypes { columns })
     }
 }
 

@@ -41,9 +41,11 @@ pub fn currency_of_cell(cell: &str) -> Option<&'static str> {
     SYMBOLS.into_iter().map(|(code, _)| code).find(|code| denotes(mark, code))
 }
 
-/// The currency in a name such as `Price (USD)` or `price_usd`.
+/// The currency in a name such as `Price (USD)`, `price_usd` or `usd_monthly_pay`.
 pub fn currency_of_column(name: &str) -> Option<&'static str> {
-    currency_of_cell(name.trim_end_matches([')', ']']).rsplit_once([' ', '_', '(', '['])?.1)
+    let last = name.trim_end_matches([')', ']']).rsplit_once([' ', '_', '(', '['])?.1;
+    let first = name.split([' ', '_']).next().filter(|word| word.len() == 3);
+    currency_of_cell(last).or_else(|| currency_of_cell(first?))
 }
 
 pub(crate) fn is_outside_number(ch: char) -> bool {

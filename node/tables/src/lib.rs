@@ -44,7 +44,7 @@ pub mod list;
 pub mod ids;
 pub mod column_types;
 pub mod export;
-mod column_names;
+pub mod column_names;
 pub mod proposal;
 pub mod currency;
 pub mod products;

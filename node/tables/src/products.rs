@@ -6,6 +6,7 @@ mod json;
 pub mod new_mapping;
 pub(crate) mod sale;
 pub mod spreadsheet;
+mod variants;
 
 use crate::TableError;
 use crate::column_names::{letters, synonyms};
@@ -17,7 +18,7 @@ use crate::fields::{FieldKind, RowKind};
 use crate::input::{FileFormat, Input};
 use crate::mapping::{Column, Mapping, ValueColumn};
 use crate::proposal::{ProposedMapping, sample};
-use crate::row::{ReadyRow, Reject, Row};
+use crate::row::{Reject, Row};
 use crate::text_format::check_decompressed_size;
 use compiler::source::catalogues::{CellKind, cell_kind};
 use compiler::table::{ID, ROWS_MAX};
@@ -27,6 +28,7 @@ use playbook::vocabulary::OWN;
 use sale::SaleColumns;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, HashMap};
+use variants::{PARENT, Parents};
 
 /// An export has many columns that the table does not keep.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -67,11 +69,13 @@ pub struct Product {
 }
 
 /// Opens a table, a JSON array or lines of JSON.
-pub fn open(input: &Input, mapping: &Mapping) -> Result<Export, TableError> {
+pub(crate) fn open(
+    input: &Input,
+    open_table: &dyn Fn(&Input) -> Result<Export, TableError>,
+) -> Result<Export, TableError> {
     check_decompressed_size(&*input.texts[0].open, FILE_BYTES_MAX)?;
     let converted = json::convert(&input.texts[0])?.map(|table| Input::new(FileFormat::Converted, table, 1));
-    let export =
-        Export::open(converted.as_ref().unwrap_or(input), mapping, &TableSchema::plain(RowKind::Products))?;
+    let export = open_table(converted.as_ref().unwrap_or(input))?;
 
     if export.cells().nth(ROWS_MAX).is_some() {
         return Err(too_many_rows());
@@ -161,7 +165,7 @@ impl ProductFile {
             ..TableSchema::plain(RowKind::Products)
         };
         let table = export.table(&mapping, &schema)?;
-        columns.retain(|column| column != CURRENCY && !sale::is_field(column));
+        columns.retain(|column| column != CURRENCY && column != PARENT && !sale::is_field(column));
 
         let mut file = ProductFile {
             columns,
@@ -174,9 +178,16 @@ impl ProductFile {
             ..ProductFile::default()
         };
         let mut positions = HashMap::new();
+        let mut parents = Parents::default();
         for row in table.rows(export.reader()?) {
             match row? {
-                Row::Ready(row) => file.add(&row, &conventions.currency, &sale, &mut positions),
+                Row::Ready(row) => {
+                    let mut json: Json = serde_json::from_slice(&row.json).unwrap_or_default();
+                    if proposal.column_of(PARENT).is_some() {
+                        parents.complete(&mut json, &sale);
+                    }
+                    file.add((row.line, json), &conventions.currency, &sale, &mut positions);
+                }
                 Row::Rejected(reject) if reject.code == "bad_customer" => {
                     file.rejected.push(Reject {
                         code: "bad_id".to_owned(),
@@ -195,17 +206,16 @@ impl ProductFile {
 
     fn add(
         &mut self,
-        row: &ReadyRow,
+        (line, mut json): (u64, Json),
         currency: &str,
         sale: &SaleColumns,
         positions: &mut HashMap<String, usize>,
     ) {
-        let mut json: Json = serde_json::from_slice(&row.json).unwrap_or_default();
         if let Some(price) = sale.current_price(&json["data"]) {
             json["data"]["price"] = price.into();
         }
         let product = Product {
-            line: row.line,
+            line,
             id: json[ID].as_str().unwrap_or_default().to_owned(),
             cells: self.columns.iter().map(|column| to_cell(column, &json["data"][column])).collect(),
             is_available: sale.is_available(&json["data"]),
@@ -298,7 +308,7 @@ fn bind(
 
 /// The table's column for a mapping's field, which may be a short form such as `image`.
 fn resolve(field: &str, kpi: &str) -> Result<String, TableError> {
-    let (Err([problem, fix]), false) = (cell_kind(field), sale::is_field(field)) else {
+    let (Err([problem, fix]), false) = (cell_kind(field), sale::is_field(field) || field == PARENT) else {
         return Ok(field.to_owned());
     };
     match synonyms(RowKind::Products).filter(|(_, name)| *name == letters(field)).last() {

@@ -115,10 +115,15 @@ impl ProposedMapping {
     pub fn assign_states(&mut self, index: usize, states: Json, neutral: &BTreeSet<String>) {
         self.assign(index, "state");
         self.rules[index]["values"] = states;
-        self.conditions.push(format!("has({})", self.rule_name(index)));
+        self.leave_out_empty(index);
         if !neutral.is_empty() {
             self.leave_out(index, neutral);
         }
+    }
+
+    /// Makes `when` skip the rows without a cell in a column.
+    pub fn leave_out_empty(&mut self, index: usize) {
+        self.conditions.push(format!("has({})", self.rule_name(index)));
     }
 
     /// Sets those of the fields that no column has.
@@ -295,7 +300,7 @@ impl fmt::Display for ProposedMapping {
 }
 
 /// The first cells of a column that have a value.
-pub(crate) fn sample(export: &Export, index: usize) -> impl Iterator<Item = String> {
+pub fn sample(export: &Export, index: usize) -> impl Iterator<Item = String> {
     let cells = export.cells().take(SAMPLE_ROWS).map(move |cells| clean_cell(cells.get(index)).to_owned());
     cells.filter(|cell| !is_non_text_null(cell))
 }

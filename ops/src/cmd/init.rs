@@ -2,39 +2,43 @@
 //!
 //! It connects to no node. Apart from what the customers' table records, the commands grant consent only to a made-up customer.
 
+mod next_steps;
+mod questions;
+
 use crate::clock;
+use crate::cmd::import::catalogue::free_name;
 use crate::cmd::import::input_file::open_export;
 use crate::cmd::import::opened_file::table_failure;
 use crate::error::{Failure, file_failure};
 use crate::output::{Show, ask, print, print_status, shell_quote};
-use clap::Args;
+use clap::{ArgGroup, Args};
 use node_playbooks::PlaybookFiles;
 use node_playbooks::files::directory::{Directory, list_directory};
 use node_playbooks::files::product_tables::{conventions, read_table};
 use node_playbooks::recipes::setup::mappings::file_name;
-use node_playbooks::recipes::setup::{BASES, CATALOGUE, FileNames, Inputs, Mappings, Setup};
-use node_tables::column_plan::TableSchema;
-use node_tables::fields::RowKind;
+use node_playbooks::recipes::setup::questions::Answers;
+use node_playbooks::recipes::setup::{BASES, FileNames, Inputs, Mappings, Setup, SetupError};
+use node_tables::export::{Export, Role};
 use node_tables::mapping::Mapping;
 use node_tables::numbers::Decimal;
 use playbook::base::typed_text::decode;
+use questions::{AnswerArgs, is_interactive};
 use std::fs;
-use std::io::{IsTerminal, Read, stderr, stdin};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
-const TEST_CUSTOMER: &str = "test-customer";
 const ZONE: &str = "Europe/Berlin";
 /// Hidden, so that it is no part of the playbook.
 const REPLACED: &str = ".replaced";
 /// These bound the search for the other half of the orders.
 const NEIGHBOURS_MAX: usize = 200;
 const FIRST_LINE_BYTES_MAX: u64 = 4_096;
-const NO_CONSENT: &str = "\
-This grants no consent, so they get no offers yet. If they have consented, import that as `rapport import consents --help` says.
-If another lawful basis covers your marketing and profiling, run `init` again for a new directory, with `--basis legitimate_interest`.";
+/// Each answer settles a question for good, and there are fewer.
+const QUESTIONS_MAX: usize = 20;
 
 /// `rapport init`.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("offers").args(["plans", "products"]).multiple(true)))]
 pub struct InitArgs {
     /// The directory of the new playbook
     pub dir: PathBuf,
@@ -44,6 +48,9 @@ pub struct InitArgs {
     /// The table's column with the customer's id [default: one with a name such as Customer ID or MSISDN, or else the first]
     #[arg(long, value_name = "COLUMN", requires = "from")]
     pub id: Option<String>,
+    /// Make a catalogue from this table of plans, of which a customer has one. Each is offered only as an upgrade
+    #[arg(long, value_name = "FILE")]
+    pub plans: Option<PathBuf>,
     /// Make a catalogue of offers from this table of products
     #[arg(long, value_name = "FILE")]
     pub products: Option<PathBuf>,
@@ -54,11 +61,16 @@ pub struct InitArgs {
     #[arg(long, value_parser = BASES)]
     pub basis: Option<String>,
     /// The decimal separator of the products' prices, if their cells leave it open
-    #[arg(long, value_name = "SEPARATOR", value_parser = [".", ","], requires = "products")]
+    #[arg(long, value_name = "SEPARATOR", value_parser = [".", ","], requires = "offers")]
     pub decimal: Option<String>,
+    /// The sheet of a workbook with the customers, plans, products or purchases, such as products=Sheet2 [default: by their links]
+    #[arg(long, value_name = "WHAT=NAME", value_parser = parse_sheet)]
+    pub sheet: Vec<(Role, String)>,
     /// Derive the directory's playbook again from its edited mappings. The files that change are kept in .replaced
     #[arg(long)]
     pub update: bool,
+    #[command(flatten)]
+    pub answers: AnswerArgs,
 }
 
 /// Writes nothing unless the tables can be read. Only `--update` replaces a file.
@@ -79,8 +91,8 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
         return Err(occupied());
     }
 
-    let inputs = read_inputs(args, &existing.files)?;
-    let setup = derive(args, &inputs)?;
+    let mut inputs = read_inputs(args, &existing.files)?;
+    let setup = derive(args, &mut inputs)?;
     let mut files = setup.files.clone();
     files.push(("playbook.test.yaml".to_owned(), setup.scenarios.clone()));
     if !args.update {
@@ -95,33 +107,53 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
     files.iter().try_for_each(|(name, text)| write_file(dir, name, text))?;
     setup.notes.iter().for_each(|note| print_status(&note.show()));
     setup.warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
-    print(&next_steps(args, &setup, &inputs.zone));
+    print(&next_steps::describe(args, &inputs, &setup));
     Ok(())
 }
 
+fn parse_sheet(text: &str) -> Result<(Role, String), &'static str> {
+    let pair = text.split_once('=').and_then(|(role, name)| Some((Role::from_name(role)?, name.to_owned())));
+    pair.ok_or("write customers, plans, products or purchases, then = and the sheet's name")
+}
+
 fn read_inputs(args: &InitArgs, existing: &PlaybookFiles) -> Result<Inputs, Failure> {
-    let open = |kind| {
-        let mut mapping =
-            Mapping { customer: args.id.clone().filter(|_| kind == RowKind::Tags), ..Mapping::default() };
-        if let Some(text) = mapping_text(args, file_name(kind)) {
+    let open = |role: Role, path: &Option<PathBuf>| {
+        let mut mapping = Mapping {
+            customer: args.id.clone().filter(|_| role == Role::Customers),
+            sheet: args.sheet.iter().rfind(|(other, _)| *other == role).map(|(_, name)| name.clone()),
+            ..Mapping::default()
+        };
+        if let Some(text) = mapping_text(args, &file_name(role)) {
             mapping = Mapping::parse(&text)
-                .map_err(|error| Failure::Usage(format!("{}: {error}", file_name(kind))))?;
+                .map_err(|error| Failure::Usage(format!("{}: {error}", file_name(role))))?;
         }
-        args.path_of(kind).map(|path| open_export(path, &mapping, &TableSchema::plain(kind))).transpose()
+        path.as_ref().map(|path| open_export(path, &mapping, role)).transpose()
     };
+
+    // A script answers that its products are plans by naming their file again.
+    let plans = open(Role::Plans, &args.plans)?;
+    let is_plans = |products: &Export| {
+        args.plans == args.products && plans.iter().any(|plans| plans.text.sheet == products.text.sheet)
+    };
+    let products = open(Role::Products, &args.products)?.filter(|products| !is_plans(products));
 
     // An update keeps the settings that the user was asked to fill in.
     let kept = (!existing.is_empty()).then(|| conventions(existing));
-    let table_file = read_table(existing, CATALOGUE).ok().map(|(name, _)| name);
+    let table_file = |role: Role| {
+        read_table(existing, role.as_str())
+            .map_or_else(|_| free_name(&args.dir, role.as_str(), "csv"), |(name, _)| name)
+    };
     Ok(Inputs {
-        customers: open(RowKind::Tags)?,
+        customers: open(Role::Customers, &args.from)?,
         customer_id: args.id.clone(),
-        products: open(RowKind::Products)?,
-        purchases: open(RowKind::Purchases)?,
+        plans,
+        products,
+        purchases: open(Role::Purchases, &args.purchases)?,
         file_names: file_names(args),
-        table_file: table_file
-            .unwrap_or_else(|| super::import::catalogue::free_name(&args.dir, CATALOGUE, "csv")),
+        answers: Answers(args.answers.to_answers()),
+        table_files: [Role::Plans, Role::Products].map(table_file),
         zone: kept.as_ref().and_then(|kept| kept.zone.iana_name()).unwrap_or(ZONE).to_owned(),
+        country: None,
         currency: kept.map(|kept| kept.currency),
         decimal: args.decimal.as_deref().and_then(Decimal::parse),
         basis: args.basis.clone(),
@@ -129,17 +161,41 @@ fn read_inputs(args: &InitArgs, existing: &PlaybookFiles) -> Result<Inputs, Fail
     })
 }
 
-fn derive(args: &InitArgs, inputs: &Inputs) -> Result<Setup, Failure> {
-    let setup = if args.update {
-        let mappings = Mappings::parse(inputs, &|name| mapping_text(args, name));
-        Setup::from_mappings(
-            inputs,
-            mappings.map_err(|error| Failure::Usage(format!("{}: {error}", args.dir.display())))?,
-        )
-    } else {
-        Setup::new(inputs)
-    };
-    setup.map_err(|(kind, error)| table_failure(args.path_of(kind).unwrap_or(&args.dir), error))
+/// Adds the user's answers to the inputs.
+fn derive(args: &InitArgs, inputs: &mut Inputs) -> Result<Setup, Failure> {
+    for _ in 0..QUESTIONS_MAX {
+        let result = if args.update {
+            let mappings = Mappings::parse(inputs, &|name| mapping_text(args, name));
+            let mappings =
+                mappings.map_err(|error| Failure::Usage(format!("{}: {error}", args.dir.display())))?;
+            Setup::from_mappings(inputs, mappings)
+        } else {
+            Setup::new(inputs)
+        };
+
+        match result {
+            Ok(setup) => return Ok(setup),
+            Err(SetupError::Unusable(role, error)) => {
+                let sheet = inputs
+                    .export(role)
+                    .and_then(|export| export.text.sheet.as_ref().filter(|_| export.sheets.len() > 1));
+                if let Some(sheet) = sheet {
+                    let role = role.as_str();
+                    print_status(&format_args!(
+                        "the {role} are read from the sheet {}; --sheet {role}=NAME names another",
+                        sheet.show()
+                    ));
+                }
+                return Err(table_failure(args.path_of(role).unwrap_or(&args.dir), error));
+            }
+            Err(SetupError::Open(question)) => {
+                questions::ask(args, inputs, &question)?
+                    .into_iter()
+                    .for_each(|answer| inputs.add_answer(answer));
+            }
+        }
+    }
+    Err(Failure::Failed("nothing was written, because the answers contradict each other".to_owned()))
 }
 
 fn mapping_text(args: &InitArgs, name: &str) -> Option<String> {
@@ -150,7 +206,7 @@ fn mapping_text(args: &InitArgs, name: &str) -> Option<String> {
 fn file_names(args: &InitArgs) -> FileNames {
     let Some(purchases) = &args.purchases else { return FileNames::default() };
     let is_given = |path: &Path| {
-        [&args.from, &args.products, &args.purchases]
+        [&args.from, &args.plans, &args.products, &args.purchases]
             .into_iter()
             .flatten()
             .any(|given| given.file_name() == path.file_name())
@@ -174,9 +230,7 @@ fn file_names(args: &InitArgs) -> FileNames {
 
 /// A script only gets the warning.
 fn confirm_basis(setup: &Setup) -> Result<(), Failure> {
-    let Some(columns) =
-        setup.overridden_columns.as_ref().filter(|_| stdin().is_terminal() && stderr().is_terminal())
-    else {
+    let Some(columns) = setup.overridden_columns.as_ref().filter(|_| is_interactive()) else {
         return Ok(());
     };
 
@@ -207,94 +261,15 @@ fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
 }
 
 impl InitArgs {
-    fn path_of(&self, kind: RowKind) -> Option<&Path> {
-        match kind {
-            RowKind::Products => self.products.as_deref(),
-            RowKind::Purchases => self.purchases.as_deref(),
-            _ => self.from.as_deref(),
+    /// On a terminal, the user may have answered that the products are plans.
+    fn path_of(&self, role: Role) -> Option<&Path> {
+        match role {
+            Role::Customers => self.from.as_deref(),
+            Role::Plans => self.plans.as_deref().or(self.products.as_deref()),
+            Role::Products => self.products.as_deref(),
+            Role::Purchases => self.purchases.as_deref(),
         }
     }
-
-    /// Empty without an export.
-    fn describe_update(&self) -> String {
-        let files = [("from", &self.from), ("products", &self.products), ("purchases", &self.purchases)];
-        let files = files
-            .into_iter()
-            .filter_map(|(flag, path)| Some(format!(" --{flag} {}", shell_argument(path.as_ref()?))));
-        let files = String::from_iter(files);
-        if files.is_empty() {
-            return files;
-        }
-
-        let basis = self.basis.as_ref().map(|basis| format!(" --basis {basis}")).unwrap_or_default();
-        format!(
-            "\nIf a column is misread, correct its mapping and run `rapport init {} --update{files}{basis}`.",
-            shell_argument(&self.dir)
-        )
-    }
-}
-
-fn next_steps(args: &InitArgs, setup: &Setup, zone: &str) -> String {
-    let dir = shell_argument(&args.dir);
-    // A node's files must not be read as part of the playbook, which skips hidden directories.
-    let is_here = args.dir.canonicalize().ok() == Path::new(".").canonicalize().ok();
-    let data_dir = if is_here { " --data-dir .data" } else { "" };
-    let import = |kind: &str, file: &Path, mapping: &str| {
-        let mapping = shell_argument(&args.dir.join(format!("{mapping}.mapping.yaml")));
-        format!("    rapport import {kind} {} --mapping {mapping}\n", shell_argument(file))
-    };
-
-    let mut text = format!(
-        "{}\nThe playbook uses the time zone {zone} and {}; set yours at the top of playbook.yaml.\n",
-        args.describe_update(),
-        setup.currency
-    );
-    text += &match args.products {
-        Some(_) => "Start a node and leave it running:\n\n".to_owned(),
-        None => {
-            format!("Test it, then start a node and leave it running:\n\n    rapport playbook test {dir}\n")
-        }
-    };
-    text += &format!("    rapport node --playbook {dir}{data_dir}\n\nContinue in a second terminal. ");
-
-    if let Some(file) = &args.from {
-        let tags = import("tags", file, "customers");
-        text += &if !setup.mappings.consents.is_empty() {
-            let consents = import("consents", file, "consents");
-            format!(
-                "Check that the consents were read correctly, and import your customers:\n\n{tags}{consents}\n"
-            )
-        } else if args.basis.is_some() {
-            format!("Import your customers. If you keep opt-outs elsewhere, import those first:\n\n{tags}\n")
-        } else {
-            format!("Import your customers:\n\n{tags}\n{NO_CONSENT}\n\n")
-        };
-    }
-    if let Some(file) = &args.purchases {
-        text += &format!(
-            "Learn from their purchases:\n\n{}    rapport learning history\n\n",
-            import("purchases", file, "purchases")
-        );
-    }
-
-    text += &match setup.example_customer.as_ref().filter(|id| !id.starts_with('-')) {
-        Some(id) => format!(
-            "Ask what the app should offer:\n\n    rapport customer decide {} --channel app\n\n",
-            shell_quote(id)
-        ),
-        None => format!(
-            "Let a made-up customer consent, and ask what the app should offer:\n\n    \
-             printf 'customer,purpose,channel,state,at\\n{TEST_CUSTOMER},marketing,any,granted,{}\\n' | rapport import consents /dev/stdin\n    \
-             rapport customer decide {TEST_CUSTOMER} --channel app\n\n",
-            clock::now()
-        ),
-    };
-    if args.products.is_some() {
-        text += &format!(
-            "`rapport import offers FILE --out {dir} --catalogue {CATALOGUE}` refreshes the products.\n"
-        );
-    }
-    text + "`rapport recipe list` shows the programmes that you can add."
 }
 
 fn shell_argument(path: &Path) -> String {

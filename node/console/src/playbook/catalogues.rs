@@ -17,10 +17,9 @@ use node_playbooks::files::product_tables::refresh::Refresh;
 use node_playbooks::files::product_tables::{
     catalogues, conventions, declaration, first_defaults, read_table,
 };
-use node_playbooks::recipes::setup::CATALOGUE;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::export::Export;
+use node_tables::export::{Export, Role};
 use node_tables::fields::RowKind;
 use node_tables::ids::unique_slug;
 use node_tables::mapping::Mapping;
@@ -85,7 +84,7 @@ pub(super) async fn upload(context: PageContext, payload: web::Payload) -> Resul
                 unique_slug(&id, |stem| files.iter().any(|(name, _)| name.split('.').next() == Some(stem)));
             files.push((
                 format!("{stem}.yaml"),
-                declaration(&id, &format!("{stem}.csv"), &first_defaults(&file, &conventions.kpi)),
+                declaration(&[(&id, &format!("{stem}.csv"), first_defaults(&file, &conventions.kpi))]),
             ));
         }
 
@@ -176,7 +175,7 @@ fn list_page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErro
     for offer in active_playbook(context)?.offers.iter().filter(|offer| offer.is_table_row()) {
         *counts.entry(offer.catalogue().map_or("", |id| id)).or_default() += 1;
     }
-    let choices = counts.keys().copied().chain(counts.is_empty().then_some(CATALOGUE));
+    let choices = counts.keys().copied().chain(counts.is_empty().then_some(Role::Products.as_str()));
 
     let body = html! {
         @for (id, count) in &counts {

@@ -75,9 +75,11 @@ pub fn first_defaults(file: &ProductFile, kpi: &str) -> Json {
     json!({"value": {kpi: value}, "content": {"default": {"title": "{{ title }}"}}})
 }
 
-/// The text of a section that declares one catalogue.
-pub fn declaration(id: &str, file: &str, defaults: &Json) -> String {
-    let section = new_file("catalogues", &json!([{"id": id, "file": file, "defaults": defaults}]));
+/// The text of a section that declares catalogues, each given by its id, its file and its defaults.
+pub fn declaration(catalogues: &[(&str, &str, Json)]) -> String {
+    let entries =
+        catalogues.iter().map(|(id, file, defaults)| json!({"id": id, "file": file, "defaults": defaults}));
+    let section = new_file("catalogues", &entries.collect());
     format!(
         "# The defaults may have any key of an offer, such as order, lasts or rules. A cell of the table takes precedence.\n{section}"
     )

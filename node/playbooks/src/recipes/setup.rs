@@ -3,38 +3,44 @@
 //! `rapport init` writes the result into a directory, and the console publishes it. Every guess is reported in a note.
 
 pub mod mappings;
+pub mod questions;
 mod attributes;
 mod customer_table;
 mod consents;
+mod plans;
 mod shop;
 mod purchases;
 mod history;
 mod links;
+mod rejects;
+mod trial;
 #[cfg(test)]
 mod tests;
 
 use crate::PlaybookFiles;
 use attributes::Attributes;
 use customer_table::CustomerTable;
+use engine::profile::tags::TagPatch;
+use history::History;
 pub use links::FileNames;
 pub use mappings::Mappings;
 use node_tables::TableError;
-use node_tables::export::Export;
-use node_tables::fields::RowKind;
+use node_tables::export::{Export, Role};
 use node_tables::id_column::IdDoubt;
 use node_tables::numbers::Decimal;
 use node_tables::proposal::ProposedMapping;
 use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+pub use questions::SetupError;
+use questions::{Answer, Answers, Topic, list_some};
 use shop::Shop;
+use std::collections::HashMap;
+pub use trial::Example;
+use trial::Trial;
 
-/// The id of the catalogue that the products become.
-pub const CATALOGUE: &str = "products";
 /// The lawful bases that can replace a consent to marketing and profiling.
 pub const BASES: [&str; 3] = ["legitimate_interest", "contract", "public_task"];
 const PLAYBOOK_FILE: &str = "playbook.yaml";
-
-/// The kind of the export that can't be used, and why.
-pub type SetupError = (RowKind, TableError);
 
 /// The operator's files and choices.
 #[derive(Clone)]
@@ -42,13 +48,17 @@ pub struct Inputs {
     pub customers: Option<Export>,
     /// The name of the column with the customers' ids.
     pub customer_id: Option<String>,
+    pub plans: Option<Export>,
     pub products: Option<Export>,
     pub purchases: Option<Export>,
     pub file_names: FileNames,
-    /// The name for the catalogue's table.
-    pub table_file: String,
+    pub answers: Answers,
+    /// The names for the tables of the catalogues `plans` and `products`.
+    pub table_files: [String; 2],
     /// An IANA name.
     pub zone: String,
+    /// The ISO 3166 code of the country of national phone numbers.
+    pub country: Option<String>,
     /// `None`: that of the prices, or else EUR.
     pub currency: Option<String>,
     /// The decimal separator of the prices, if the user states it.
@@ -59,9 +69,40 @@ pub struct Inputs {
 }
 
 impl Inputs {
+    pub fn export(&self, role: Role) -> Option<&Export> {
+        match role {
+            Role::Customers => self.customers.as_ref(),
+            Role::Plans => self.plans.as_ref(),
+            Role::Products => self.products.as_ref(),
+            Role::Purchases => self.purchases.as_ref(),
+        }
+    }
+
+    /// Whether there are offers to make.
+    pub fn has_offers(&self) -> bool {
+        self.plans.is_some() || self.products.is_some()
+    }
+
+    /// After the answer that the products are plans, they are.
+    pub fn add_answer(&mut self, answer: Answer) {
+        if answer.0 == Topic::Plans {
+            self.plans = self.plans.take().or_else(|| self.products.take());
+            self.answers.0.retain(|(topic, _)| ![Topic::NoPlans, Topic::PlanCategory].contains(topic));
+        }
+        self.answers.0.push(answer);
+    }
+
+    fn has_plans(&self) -> bool {
+        self.plans.is_some() || self.answers.has(Topic::PlanCategory)
+    }
+
+    fn table_file(&self, role: Role) -> &str {
+        &self.table_files[usize::from(role == Role::Products)]
+    }
+
     /// A table of customers alone is read as attributes.
     fn needs_consents(&self) -> bool {
-        self.products.is_some() || self.purchases.is_some() || self.basis.is_some()
+        self.has_offers() || self.purchases.is_some() || self.basis.is_some()
     }
 }
 
@@ -77,6 +118,8 @@ pub struct Setup {
     pub overridden_columns: Option<String>,
     /// One who may be given the most personal offers.
     pub example_customer: Option<String>,
+    /// What the playbook does for some of the customers, if they consent.
+    pub examples: Vec<Example>,
     pub notes: Vec<String>,
     /// What the user has to settle.
     pub warnings: Vec<String>,
@@ -95,7 +138,7 @@ impl Setup {
         let attributes = match inputs.customers.as_ref().zip(mappings.customers.as_mut()) {
             Some((export, mapping)) => setup
                 .add_customers(export, mapping, &mut mappings.consents, inputs)
-                .map_err(|error| (RowKind::Tags, error))?,
+                .map_err(SetupError::of(Role::Customers))?,
             None => Attributes::without_table(),
         };
         let mut sections =
@@ -103,32 +146,21 @@ impl Setup {
         if let Some((export, mapping)) = inputs.purchases.as_ref().zip(mappings.purchases.as_mut()) {
             sections += &setup.add_purchases(export, mapping, inputs);
         }
+        let (history, tags) = setup.read_rows(inputs, &mappings, &attributes)?;
 
-        // The users' texts are inserted last, so that nothing in them is replaced.
-        let playbook = |currency: &str, offers: &str| {
-            let template = include_str!("setup/playbook.yaml")
-                .replace("ZONE", &inputs.zone)
-                .replace("CURRENCY", currency);
-            let (head, tail) = template.split_once("ATTRIBUTES").expect("the template has a place for them");
-            // The console's page of a customer asks for the offers of the help desk.
-            let tail = if inputs.products.is_some() {
-                tail.replace("  sms:", "  desk: {kind: inbound}\n  sms:")
-            } else {
-                tail.to_owned()
-            };
-            vec![(
-                PLAYBOOK_FILE.to_owned(),
-                [head, &attributes.declarations(), &tail.replace("OFFERS", offers), &sections].concat(),
-            )]
-        };
-        if let Some((export, mapping)) = inputs.products.as_ref().zip(mappings.products.as_mut()) {
-            let purchases = inputs.purchases.as_ref().zip(mappings.purchases.as_ref());
-            let shop = Shop { export, purchases, channels: attributes.channels() };
-            setup
-                .add_products(&shop, mapping, inputs, &playbook)
-                .map_err(|error| (RowKind::Products, error))?;
+        let currency = setup.currency.clone();
+        let playbook = |offers: &str| playbook_files(inputs, &currency, &attributes, &[offers, &sections]);
+        if inputs.has_offers() {
+            plans::check_products(inputs, &mappings, &history)?;
+            setup.warnings.extend(plans::present::check(inputs, &mappings)?);
+
+            let shop =
+                Shop { inputs, history: &history, channels: attributes.channels(), playbook: &playbook };
+            let trial = Trial::run(setup.add_offers(&shop, &mut mappings)?, tags, &history, inputs.now);
+            trial.check(inputs, &mappings)?;
+            setup.examples = trial.examples();
         } else {
-            setup.files = playbook(&setup.currency, include_str!("setup/example.yaml"));
+            setup.files = playbook(include_str!("setup/example.yaml"));
             include_str!("setup/playbook.test.yaml").clone_into(&mut setup.scenarios);
         }
 
@@ -142,9 +174,32 @@ impl Setup {
         Ok(Setup { mappings, ..setup })
     }
 
+    /// Reads the purchases and the customers as their imports will, and keeps a sample. If one can't be read yet, a warning has said why.
+    fn read_rows(
+        &mut self,
+        inputs: &Inputs,
+        mappings: &Mappings,
+        attributes: &Attributes,
+    ) -> Result<(History, HashMap<CustomerId, TagPatch>), SetupError> {
+        let mut history =
+            History::new(&trial::first_customers(inputs, mappings, self.example_customer.as_deref()));
+        if let Some((export, mapping)) = mappings.with_export(inputs, Role::Purchases) {
+            drop(history.read(export, mapping, &self.currency));
+        }
+
+        let customers = mappings.with_export(inputs, Role::Customers);
+        let (tags, rejects) = customers
+            .map(|table| trial::read_tags(table, &attributes.schema(), &history.sample))
+            .unwrap_or_default();
+        self.warnings.extend(rejects.check(Role::Customers)?);
+        self.warnings.extend(history.rejects.check(Role::Purchases)?);
+        Ok((history, tags))
+    }
+
     /// Says what a mapping reads, and what it may have missed.
     fn report(&mut self, label: &str, export: &Export, mapping: &ProposedMapping) {
         let labelled = |line: &String| format!("{label}: {line}");
+        self.notes.extend(describe_sheet(export).as_ref().map(labelled));
         self.notes.extend([mapping.describe()].iter().chain(&mapping.notes).map(labelled));
         self.warnings.extend(mapping.warnings.iter().map(labelled));
 
@@ -161,6 +216,7 @@ impl Setup {
         consents: &mut [ProposedMapping],
         inputs: &Inputs,
     ) -> Result<Attributes, TableError> {
+        self.notes.extend(describe_sheet(export).map(|sheet| format!("customers: {sheet}")));
         let id_name = mapping.id.map(|index| export.columns()[index].clone());
         let mut table = CustomerTable::read(export.clone(), id_name)?;
         if inputs.purchases.is_some() && table.id_doubt == Some(IdDoubt::CountsRows) {
@@ -182,10 +238,35 @@ impl Setup {
             )
         }));
 
-        let attributes = Attributes::from_mapping(&table, mapping);
+        let attributes = Attributes::from_mapping(&table, mapping, inputs);
         self.notes.extend(mapping.notes.iter().cloned());
         self.notes.extend(attributes.choices());
         self.warnings.extend(attributes.check(&table, mapping));
         Ok(attributes)
     }
+}
+
+/// `None` unless there was a choice.
+fn describe_sheet(export: &Export) -> Option<String> {
+    let sheet = export.text.sheet.as_ref().filter(|_| export.sheets.len() > 1)?;
+    Some(format!("read from the sheet {sheet}, of {}", list_some(export.sheets.iter().cloned())))
+}
+
+/// The users' texts are inserted last, so that nothing in them is replaced.
+fn playbook_files(
+    inputs: &Inputs,
+    currency: &str,
+    attributes: &Attributes,
+    [offers, sections]: &[&str; 2],
+) -> PlaybookFiles {
+    let country = inputs.country.as_ref().map(|code| format!(", country: {code}")).unwrap_or_default();
+    let template = include_str!("setup/playbook.yaml")
+        .replace("ZONE", &inputs.zone)
+        .replace("CURRENCY", &format!("{currency}{country}"));
+    let (head, tail) = template.split_once("ATTRIBUTES").expect("the template has a place for them");
+
+    // The console's page of a customer asks for the offers of the help desk.
+    let desk = if inputs.has_offers() { "  desk: {kind: inbound}\n  sms:" } else { "  sms:" };
+    let tail = tail.replace("  sms:", desk).replace("OFFERS", offers);
+    vec![(PLAYBOOK_FILE.to_owned(), [head, &attributes.declarations(), &tail, sections].concat())]
 }

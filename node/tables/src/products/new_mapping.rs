@@ -1,6 +1,6 @@
 //! Proposes the first mapping for an export of products. It guesses more than a refresh, whose columns must keep their meaning.
 
-use super::{propose, sale, usual_currency};
+use super::{propose, sale, usual_currency, variants};
 use crate::TableError;
 use crate::cell_values::is_null;
 use crate::column_names::{has_part, letters};
@@ -10,6 +10,7 @@ use crate::export::Export;
 use crate::mapping::Mapping;
 use crate::numbers::{Decimal, read_number};
 use crate::proposal::consents::spellings;
+use crate::proposal::links::first_key;
 use crate::proposal::{ProposedMapping, holds_times, sample};
 use serde_json::json;
 
@@ -24,12 +25,12 @@ const POINT_CURRENCIES: [&str; 4] = ["USD", "GBP", "INR", "JPY"];
 const FALLBACKS: [(&str, &str, &str); 3] = [
     (
         "title",
-        "name title label bezeichnung nombre nome",
+        "name title label bezeichnung nombre nome nama nom libell наимен назван",
         "brand categor supplier vendor manufactur file colo length lenght",
     ),
     (
         "price",
-        "price preis prix precio msrp mrp fee charge amount",
+        "price preis prix precio preco preço prezzo цена msrp mrp fee charge amount",
         "cost buy purchase wholesale compare ship tax discount activation setup connection onetime install deposit anschluss",
     ),
     ("family", "categor family productline range genre type class", "mime tax"),
@@ -38,6 +39,13 @@ const FALLBACKS: [(&str, &str, &str); 3] = [
 /// Completes `given`, which may have the id's column and the decimal separator. Fails if an amount is ambiguous.
 pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<ProposedMapping, TableError> {
     let mut proposal = propose(export, given, kpi)?;
+    if proposal.id.is_none() {
+        let no_key =
+            || TableError::Format("no column has an id that differs from row to row; add one".to_owned());
+        let key = first_key(export).ok_or_else(no_key)?;
+        proposal.rules[key] = json!(null);
+        proposal.id = Some(key);
+    }
     assign_sale_columns(export, &mut proposal);
 
     for (field, parts, others) in FALLBACKS {
@@ -53,6 +61,7 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
         proposal.assign(index, "price");
     }
 
+    variants::assign_parent(export, &mut proposal);
     proposal.mark_excel_days(export);
     if let Some(decimal) =
         given.decimal.map_or_else(|| settle_decimal(export, &proposal), |given| Ok(Some(given)))?
@@ -64,7 +73,7 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
 
 /// For a new catalogue. An existing one keeps the columns that a file lacks.
 pub fn warn_of_missing(export: &Export, proposal: &mut ProposedMapping) {
-    let is_named_by_id = proposal.id.is_some_and(|id| has_part(&export.columns()[id], "name title"));
+    let is_named_by_id = proposal.id.is_some_and(|id| has_part(&export.columns()[id], FALLBACKS[0].1));
     if proposal.column_of("title").is_none() && !is_named_by_id {
         proposal.warnings.push(
             "no column is named like their title, so customers see their ids; call one Name".to_owned(),
@@ -180,7 +189,8 @@ fn settle_decimal(export: &Export, proposal: &ProposedMapping) -> Result<Option<
     )))
 }
 
-fn amount(cell: &str, decimal: Decimal) -> Option<f64> {
+/// The number in a cell, which may have a currency.
+pub fn amount(cell: &str, decimal: Decimal) -> Option<f64> {
     read_number(cell.trim_matches(is_outside_number), decimal)?.parse().ok()
 }
 

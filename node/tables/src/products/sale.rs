@@ -74,6 +74,11 @@ impl SaleColumns {
         })
     }
 
+    /// The fields that hold a status, and no stock.
+    pub fn status_fields(&self) -> impl Iterator<Item = &str> {
+        self.statuses.iter().filter(|column| !column.is_stock).map(|column| column.field.as_str())
+    }
+
     /// The sale price, if it is positive, lower than the price, and current.
     pub fn current_price(&self, row: &Json) -> Option<f64> {
         let time = |field: &str, clock: &str| {

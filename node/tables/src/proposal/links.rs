@@ -2,7 +2,7 @@
 
 use super::{SAMPLE_ROWS, holds_times, sample};
 use crate::cell_values::bare_id;
-use crate::column_names::{has_part, is_order_name, letters};
+use crate::column_names::{has_part, is_order_name, letters, split_words};
 use crate::export::Export;
 use std::collections::HashSet;
 
@@ -11,6 +11,10 @@ const CHANCE_MAX: u32 = 1_000_000;
 /// Parts of the names of measures, which may be unique in a small table.
 const MEASURE_PARTS: &str = "price preis amount cost total quantity qty weight unnamed";
 const ID_SUFFIXES: [&str; 8] = ["id", "no", "nr", "number", "nummer", "key", "code", "ref"];
+/// Where the word for an id comes first, as in `id_forfait`.
+const ID_PREFIXES: [&str; 8] = ["id", "cod", "code", "codigo", "código", "cle", "clé", "код"];
+/// Of links that match this many percent fewer rows than the best, the one with the likeliest name is still taken.
+const MATCHED_PERCENT_SLACK: usize = 5;
 
 /// What is known about a link before the cells are compared.
 pub struct LinkHints {
@@ -36,7 +40,8 @@ pub struct Link {
     pub unmatched_percent: usize,
 }
 
-/// The expected column is linked if any of its cells match, and another only if most of them do.
+/// The expected column is linked if any of its cells match, and another only if most of them do. Of several, it takes the one that
+/// links the most rows: guests have an e-mail address, and no customer number.
 pub fn find_link(table: &Export, referring: &Export, hints: &LinkHints) -> Option<Link> {
     let others = (0..table.columns().len()).filter(|key| !hints.preferred.contains(key));
     let others = others.filter(|key| hints.allows_other_keys && may_be_key(table, *key));
@@ -77,7 +82,23 @@ pub fn find_link(table: &Export, referring: &Export, hints: &LinkHints) -> Optio
             links.push(((!is_doubtful, is_expected, is_similar, count), link));
         }
     }
+
+    let certain = links.iter().filter(|(_, link)| !link.is_doubtful);
+    if let Some(least) = certain.map(|(_, link)| link.unmatched_percent).min() {
+        links.retain(|(_, link)| link.unmatched_percent <= least + MATCHED_PERCENT_SLACK);
+    }
     links.into_iter().rev().max_by_key(|(rank, _)| *rank).map(|(_, link)| link)
+}
+
+/// The column that identifies a table's rows: one that is named like an id, or else the first with texts or a counter, or else any.
+pub fn first_key(table: &Export) -> Option<usize> {
+    let rank = |index: &usize| {
+        let name = &table.columns()[*index];
+        let is_measure =
+            sample(table, *index).next().is_some_and(|cell| cell != "1" && is_small_number(&cell));
+        (subject(name) == letters(name), is_measure)
+    };
+    (0..table.columns().len()).filter(|index| may_be_key(table, *index)).min_by_key(rank)
 }
 
 /// Whether a column's first cells are unique, apart from a few duplicates, and are no measures.
@@ -104,19 +125,27 @@ fn numbers_lines<'a>(cells: impl Iterator<Item = &'a str>) -> bool {
     second_lines > 1
 }
 
-fn is_small_number(id: &str) -> bool {
+pub fn is_small_number(id: &str) -> bool {
     id.parse().is_ok_and(|number: u32| number < CHANCE_MAX)
 }
 
 /// `CustKey` and `buying_customer_id` are not, but each is similar to `Customer no`. Two columns called `id` are not either.
-fn are_similar(first: &str, second: &str) -> bool {
-    let [first, second] = [first, second].map(|name| {
-        let key = letters(name);
-        ID_SUFFIXES.iter().find_map(|suffix| key.strip_suffix(suffix)).unwrap_or(&key).to_owned()
-    });
+pub fn are_similar(first: &str, second: &str) -> bool {
+    let are_ids = [first, second].iter().all(|name| subject(name) != letters(name));
+    let [first, second] = [first, second].map(subject);
     let (short, long) = if first.len() < second.len() { (first, second) } else { (second, first) };
-    let is_abbreviation = ["cust", "prod"].contains(&short.as_str()) && long.starts_with(&short);
+
+    let may_continue = are_ids || ["cust", "prod"].contains(&short.as_str());
     short.len() > 2
         && !["index", "row"].contains(&short.as_str())
-        && (long.ends_with(&short) || is_abbreviation)
+        && (long.ends_with(&short) || may_continue && long.starts_with(&short))
+}
+
+/// What a column identifies: `plan` for `Plan no` and for `id_plan`.
+fn subject(name: &str) -> String {
+    let key = letters(name);
+    let first_word = split_words(name).swap_remove(0);
+    let without_prefix = key.strip_prefix(&first_word).filter(|_| ID_PREFIXES.contains(&first_word.as_str()));
+    let without_suffix = || ID_SUFFIXES.iter().find_map(|suffix| key.strip_suffix(suffix));
+    without_prefix.or_else(without_suffix).unwrap_or(&key).to_owned()
 }

@@ -10,8 +10,7 @@ use crate::output::{Show, Table, print, print_json, print_status, shell_quote};
 use node_playbooks::files::directory::{is_visible_path, list_directory};
 use node_playbooks::files::product_tables::refresh::Refresh;
 use node_playbooks::files::product_tables::{catalogues, conventions, declaration, first_defaults};
-use node_tables::column_plan::TableSchema;
-use node_tables::fields::RowKind;
+use node_tables::export::Role;
 use node_tables::ids::unique_slug;
 use node_tables::products::{Conventions, ProductFile};
 use serde_json::json;
@@ -40,11 +39,11 @@ pub fn run(catalogue: &str, args: &OffersArgs) -> Result<(), Failure> {
         ));
         files.push((
             name,
-            declaration(
+            declaration(&[(
                 catalogue,
                 &free_name(dir, catalogue, "csv"),
-                &first_defaults(&file, &conventions.kpi),
-            ),
+                first_defaults(&file, &conventions.kpi),
+            )]),
         ));
     }
 
@@ -101,7 +100,7 @@ fn read(catalogue: &str, args: &OffersArgs, conventions: &Conventions) -> Result
     let kept_mapping = Some(args.out.join(format!("{catalogue}.mapping.yaml"))).filter(|path| path.is_file());
     let mapping = TableArgs { mapping: args.table.mapping.clone().or(kept_mapping), ..args.table.clone() }
         .read_mapping()?;
-    let export = open_export(&args.file, &mapping, &TableSchema::plain(RowKind::Products))?;
+    let export = open_export(&args.file, &mapping, Role::Products)?;
     if let Some(id) = mapping.customer.as_ref().filter(|_| args.table.mapping.is_some())
         && !export.columns().iter().any(|name| mapping.is_id_column(name))
     {

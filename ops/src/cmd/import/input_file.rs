@@ -5,11 +5,9 @@ use super::transfer::core_count;
 use crate::error::{Failure, file_failure};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use node_tables::column_plan::TableSchema;
-use node_tables::export::Export;
-use node_tables::fields::RowKind;
+use node_tables::export::{Export, Role};
 use node_tables::input::{FileFormat, Input, Opener, Resources, Text, file_opener};
 use node_tables::mapping::Mapping;
-use node_tables::products;
 use parking_lot::Mutex;
 use std::fs::File;
 use std::io::{self, Cursor, Read};
@@ -76,12 +74,9 @@ pub fn open_input(
 }
 
 /// Opens a file whose columns are still to be interpreted.
-pub fn open_export(path: &Path, mapping: &Mapping, schema: &TableSchema) -> Result<Export, Failure> {
+pub fn open_export(path: &Path, mapping: &Mapping, role: Role) -> Result<Export, Failure> {
     let (input, _) = open_input(path, mapping, PipedLines::Copy)?;
-    let export = match schema.kind {
-        RowKind::Products => products::open(&input, mapping),
-        _ => Export::open(&input, mapping, schema),
-    };
+    let export = Export::open_as(&input, mapping, &TableSchema::plain(role.kind()), Some(role));
     export.map_err(|error| table_failure(path, error))
 }
 

@@ -2,9 +2,12 @@ use super::refresh::Refresh;
 use super::*;
 use crate::files::edits::{apply_all, end_offers, find_item, item_changes};
 use node_api::playbook_edit::ItemEdit;
+use node_tables::column_plan::TableSchema;
+use node_tables::export::Export;
+use node_tables::fields::RowKind;
 use node_tables::input::{Input, Resources, opener};
 use node_tables::mapping::Mapping;
-use node_tables::products::{self, spreadsheet};
+use node_tables::products::spreadsheet;
 use playbook::Timestamp;
 
 const PLAYBOOK: &str = "tags: [{id: age, type: int}]
@@ -22,7 +25,7 @@ fn refresh(files: &PlaybookFiles, export: impl AsRef<[u8]>) -> Refresh {
     let input =
         Input::detect(opener(export.as_ref().to_vec()), &mapping, &Resources::on_node(&std::env::temp_dir()))
             .unwrap();
-    let export = products::open(&input, &mapping).unwrap();
+    let export = Export::open(&input, &mapping, &TableSchema::plain(RowKind::Products)).unwrap();
     let now = Timestamp::parse(NOW).unwrap();
     let file = ProductFile::read(&export, &mapping, &conventions(files), now).unwrap();
     Refresh::new(files, "shop", file, now).unwrap()
@@ -137,9 +140,13 @@ fn a_status_applies_only_if_the_mapping_names_it_and_a_product_returns_with_its_
         let input =
             Input::detect(opener(text.into_bytes()), &mapping, &Resources::on_node(&std::env::temp_dir()))
                 .unwrap();
-        let file =
-            ProductFile::read(&products::open(&input, &mapping).unwrap(), &mapping, &conventions(files), now)
-                .unwrap();
+        let file = ProductFile::read(
+            &Export::open(&input, &mapping, &TableSchema::plain(RowKind::Products)).unwrap(),
+            &mapping,
+            &conventions(files),
+            now,
+        )
+        .unwrap();
         (file.description.clone(), Refresh::new(files, "shop", file, now).unwrap())
     };
     let files = playbook("id,title\na,A\nb,B\n");

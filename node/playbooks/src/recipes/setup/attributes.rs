@@ -2,7 +2,9 @@
 //!
 //! A column that matches an attribute of the recipes gets their declaration. Any other gets an id that no recipe uses.
 
+use super::Inputs;
 use super::customer_table::CustomerTable;
+use super::plans::present::is_plan_tag;
 use crate::recipes::SHARED;
 use node_tables::column_plan::TableSchema;
 use node_tables::column_types::ColumnType;
@@ -38,7 +40,7 @@ impl Attributes {
     }
 
     /// An attribute for each column.
-    pub fn guess(table: &CustomerTable) -> Attributes {
+    pub fn guess(table: &CustomerTable, is_reserved: &dyn Fn(&str) -> bool) -> Attributes {
         let mut known = known_attributes();
         let mut taken: HashSet<String> = known.iter().map(|attribute| name_key(&attribute.id)).collect();
         // In a mapping, this target stands for the id.
@@ -48,7 +50,9 @@ impl Attributes {
             let attribute = match known.iter().position(|attribute| attribute.matches(name, column_type)) {
                 Some(index) => known.remove(index),
                 None => {
-                    let id = attribute_id(name, |id| taken.contains(&name_key(id)));
+                    let id = attribute_id(name, |id| {
+                        taken.contains(&name_key(id)) || is_reserved(&id.replace('-', "_"))
+                    });
                     taken.insert(name_key(&id));
                     Attribute::new(id, name, column_type.kind())
                 }
@@ -66,14 +70,18 @@ impl Attributes {
     }
 
     /// The tags that the mapping sets, and those that messages need.
-    pub fn from_mapping(table: &CustomerTable, mapping: &ProposedMapping) -> Attributes {
+    pub fn from_mapping(table: &CustomerTable, mapping: &ProposedMapping, inputs: &Inputs) -> Attributes {
         let mut known = known_attributes();
         let mut attributes = Vec::new();
         for (index, rule) in mapping.rules.iter().enumerate() {
             let Some(id) = mapping.target(index).filter(|id| *id != "as_of") else { continue };
             let (name, column_type) = table.column(index);
-            let stated = stated_kind(rule);
+            if inputs.has_plans() && is_plan_tag(id) {
+                attributes.push(Attribute::present_plan(id).with_column(name));
+                continue;
+            }
 
+            let stated = stated_kind(rule);
             let fits = |kind| stated.map_or(column_type.fits(kind), |stated| stated == kind);
             let attribute =
                 match known.iter().position(|attribute| attribute.id == id && fits(attribute.kind)) {
@@ -148,13 +156,11 @@ impl Attributes {
     pub fn check(&self, table: &CustomerTable, mapping: &mut ProposedMapping) -> Vec<String> {
         let doubt =
             table.id_doubt.map(|doubt| format!("column {}, the customer's id, {doubt}", table.id().0));
-        let mut warnings = Vec::from_iter(doubt.into_iter().chain(table.warnings.iter().cloned()));
-        warnings.extend(
-            mapping
-                .settle_formats(&table.export, &self.schema())
-                .err()
-                .map(|error| format!("before you import: {error}")),
-        );
+        let mut warnings = Vec::from_iter(doubt);
+        if self.0.iter().any(|attribute| attribute.column.is_some()) {
+            let error = mapping.settle_formats(&table.export, &self.schema()).err();
+            warnings.extend(error.map(|error| format!("before you import: {error}")));
+        }
         if self.0.iter().any(|attribute| attribute.id == "phone" && attribute.column.is_none()) {
             warnings.push(
                 "no column became the attribute phone, which SMS need; if one has it, change the mapping"
@@ -164,10 +170,11 @@ impl Attributes {
         warnings
     }
 
-    fn schema(&self) -> TableSchema {
+    pub fn schema(&self) -> TableSchema {
         let fields =
             self.0.iter().map(|attribute| (attribute.id.clone(), FieldKind::from_tag_kind(attribute.kind)));
-        TableSchema { declared_fields: fields.collect(), ..TableSchema::plain(RowKind::Tags) }
+        let defaults = vec![("source", "setup".to_owned())];
+        TableSchema { declared_fields: fields.collect(), defaults, ..TableSchema::plain(RowKind::Tags) }
     }
 }
 
@@ -187,6 +194,16 @@ impl Attribute {
         let text = if id == column { String::new() } else { format!(", text: {}", json!(column)) };
         let declaration = format!("  - {{id: {}, type: {}{text}}}", json!(id), kind.as_str());
         Attribute { id, kind, declaration, column: None, reason: None }
+    }
+
+    fn present_plan(id: &str) -> Attribute {
+        Attribute {
+            id: id.to_owned(),
+            kind: TagKind::Text,
+            declaration: format!("  - {{id: {id}, type: string, owns: true}}"),
+            column: None,
+            reason: Some("it names the plan that the customer holds".to_owned()),
+        }
     }
 
     /// No reason or script names a column of the customers' table until the user writes a reason for it.

@@ -22,8 +22,6 @@ pub struct CustomerTable {
     pub skipped: Vec<usize>,
     pub id_column: IdColumn,
     pub id_doubt: Option<IdDoubt>,
-    /// About rows that an import would reject.
-    pub warnings: Vec<String>,
     columns: Vec<(String, ColumnType)>,
 }
 
@@ -110,19 +108,12 @@ impl CustomerTable {
             )));
         }
 
-        let mut warnings = Vec::new();
         let types = InferredTypes::read(export.records()?, names.len())?;
         if types.columns[id_column.index].is_empty() {
             return Err(TableError::Format(format!("no row has a customer's id in the column {id_name}")));
         }
-        if let Some((count, first)) = types.malformed {
-            warnings.push(format!(
-                "rows that an import will reject: {count}, the first in line {}: {}",
-                first.line, first.detail
-            ));
-        }
         let columns = names.iter().cloned().zip(types.columns).collect();
-        Ok(CustomerTable { export, skipped: Vec::new(), id_column, id_doubt, warnings, columns })
+        Ok(CustomerTable { export, skipped: Vec::new(), id_column, id_doubt, columns })
     }
 }
 

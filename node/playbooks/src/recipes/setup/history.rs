@@ -1,7 +1,10 @@
-//! Finds out from past purchases which products are not to be offered to their owners, and which [replace each other](plans).
+//! Reads the purchases once, as their import will: to find the products that are not to be offered to their owners, and the orders of a
+//! sample of customers.
 
-mod plans;
-
+use super::rejects::Rejects;
+use super::trial::SAMPLE_HALF;
+use engine::profile::products::ImportedPurchase;
+use node_api::purchase::PurchaseLine;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::dates::DateStyle;
@@ -10,12 +13,12 @@ use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::products::ProductFile;
 use node_tables::proposal::ProposedMapping;
-use node_tables::row::Row;
+use node_tables::row::{ReadyRow, Row};
 use node_tables::table::Table;
-use plans::CurrentHoldings;
 use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
 
 /// Bounds the memory. Repeats of these pairs of customer and product are found in the whole file.
 const PAIRS_MAX: usize = 5_000_000;
@@ -23,18 +26,27 @@ const PAIRS_MAX: usize = 5_000_000;
 const REPEATERS_ONE_IN: u64 = 10;
 /// So many buyers, or repeaters, are evidence.
 const EVIDENCE_MIN: u64 = 5;
-/// Bounds the memory for products that the table lacks.
-const UNKNOWN_PRODUCTS_MAX: usize = 10_000;
+/// In a shorter history, nobody has had the time to buy again.
+const HISTORY_DAYS_MIN: i32 = 90;
+/// Bound the memory. The first is twice a catalogue's limit.
+const PRODUCTS_MAX: usize = 200_000;
+const SAMPLED_PURCHASES_MAX: usize = 2_000;
 
-/// What the purchases say about the products.
+/// What the purchases say.
 #[derive(Default)]
-pub(super) struct Findings {
-    /// For each product, whether its owners have no use for another.
-    pub lasting: Vec<bool>,
-    /// The families of which a customer holds one product at a time.
-    pub plan_families: BTreeSet<String>,
-    /// The products that somebody still owns and the table lacks, each with its number of rows.
-    pub unknown_products: BTreeMap<String, u64>,
+pub(super) struct History {
+    /// Some customers, without repeats.
+    pub sample: Vec<CustomerId>,
+    /// Those of the sample.
+    pub purchases: HashMap<CustomerId, Vec<ImportedPurchase>>,
+    pub rejects: Rejects,
+    positions: HashMap<String, usize>,
+    /// By the position of a product.
+    tallies: Vec<Tally>,
+    /// By the hash of a customer and the position of a product: the day of the first row, and whether another day has one.
+    first_days: HashMap<(u64, usize), (i32, bool)>,
+    /// The first day and the last.
+    days: Option<(i32, i32)>,
 }
 
 /// The purchases of a product, or of several.
@@ -54,10 +66,8 @@ impl Tally {
         self.has_ends |= other.has_ends;
     }
 
-    fn is_lasting(&self) -> bool {
-        self.has_ends
-            || self.repeaters * REPEATERS_ONE_IN < self.buyers
-            || self.repeaters == 1 && self.buyers >= EVIDENCE_MIN
+    fn has_few_repeats(&self) -> bool {
+        self.repeaters * REPEATERS_ONE_IN < self.buyers || self.repeaters == 1 && self.buyers >= EVIDENCE_MIN
     }
 
     /// Such as the ink among printers.
@@ -77,82 +87,123 @@ pub(super) fn check(
     export.table(&mapping, &TableSchema::plain(RowKind::Purchases))
 }
 
-/// `is_monthly` says that the products' prices recur.
-pub(super) fn examine(
-    export: &Export,
-    mapping: &ProposedMapping,
-    file: &ProductFile,
-    is_monthly: bool,
-    now: Timestamp,
-) -> Result<Findings, TableError> {
-    // Whether two days differ does not depend on the order of day and month.
-    let day_first = Mapping { dates: Some(DateStyle::default()), ..Mapping::default() };
-    let table = check(export, mapping, Mapping::default()).or_else(|_| check(export, mapping, day_first))?;
-    let mut holdings = CurrentHoldings::new(now, is_monthly);
-    let mut unknown_products = BTreeMap::new();
-    let tallies = count(export, &table, file, &mut holdings, &mut unknown_products)?;
-
-    let plan_families = holdings.plan_families(file);
-    Ok(Findings { lasting: find_lasting(&tallies, file), plan_families, unknown_products })
-}
-
-/// Most products have too few purchases to show whether they last, so their family decides.
-fn find_lasting(tallies: &[Tally], file: &ProductFile) -> Vec<bool> {
-    let column = file.columns.iter().position(|column| column == "family");
-    let families = file.products.iter().map(|product| column.map(|index| &product.cells[index]));
-    let mut by_family = HashMap::<_, Tally>::new();
-    let mut total = Tally::default();
-    for (family, tally) in families.clone().zip(tallies).filter(|(_, tally)| tally.buyers > 0) {
-        by_family.entry(family).or_default().add(tally);
-        total.add(tally);
+impl History {
+    /// Without purchases.
+    pub fn new(sample: &[CustomerId]) -> History {
+        let mut history = History::default();
+        sample.iter().for_each(|customer| history.add_to_sample(customer));
+        history
     }
 
-    let sums = families.map(|family| by_family.get(&family).unwrap_or(&total));
-    sums.zip(tallies).map(|(sum, tally)| sum.is_lasting() && !tally.is_consumed()).collect()
-}
+    /// Adds the first buyers to the sample.
+    pub fn read(
+        &mut self,
+        export: &Export,
+        mapping: &ProposedMapping,
+        currency: &str,
+    ) -> Result<(), TableError> {
+        let stated = Mapping { currency: Some(currency.to_owned()), ..Mapping::default() };
+        // Whether two days differ does not depend on the order of day and month.
+        let day_first = Mapping { dates: Some(DateStyle::default()), ..stated.clone() };
+        let table = check(export, mapping, stated).or_else(|_| check(export, mapping, day_first))?;
 
-/// Two rows of one day are one purchase.
-fn count(
-    export: &Export,
-    table: &Table,
-    file: &ProductFile,
-    holdings: &mut CurrentHoldings,
-    unknown_products: &mut BTreeMap<String, u64>,
-) -> Result<Vec<Tally>, TableError> {
-    let positions: HashMap<&str, usize> =
-        file.products.iter().map(|product| product.id.as_str()).zip(0..).collect();
-    let mut tallies = vec![Tally::default(); positions.len()];
-    let mut first_days = HashMap::new();
+        let sample_size = self.sample.len() + SAMPLE_HALF;
+        for row in table.rows(export.reader()?) {
+            let row = row?;
+            self.rejects.count(&row);
+            let Row::Ready(row) = row else { continue };
 
-    for row in table.rows(export.reader()?) {
-        let Row::Ready(row) = row? else { continue };
-        let purchase: Json = serde_json::from_slice(&row.json).unwrap_or_default();
-        let Some(id) = purchase["product"].as_str().filter(|_| purchase["state"] != "undone") else {
-            continue;
-        };
-        let [start, end] =
-            ["at", "ended_at"].map(|field| purchase[field].as_str().and_then(Timestamp::parse));
-        let Some(&product) = positions.get(id) else {
-            if holdings.is_current(end) && unknown_products.len() < UNKNOWN_PRODUCTS_MAX {
-                *unknown_products.entry(id.to_owned()).or_default() += 1;
+            if self.sample.len() < sample_size {
+                self.add_to_sample(&row.customer);
             }
-            continue;
-        };
-        let day = start.map(Timestamp::utc_day);
-        holdings.lists_contracts |= purchase.get("ends").is_some();
+            if let Some(purchases) = self.purchases.get_mut(&row.customer)
+                && purchases.len() < SAMPLED_PURCHASES_MAX
+                && let Ok(line) = serde_json::from_slice::<PurchaseLine>(&row.json)
+            {
+                purchases.extend(line.into_purchase());
+            }
+            self.count(&row);
+        }
+        Ok(())
+    }
 
-        let tally = &mut tallies[product];
+    /// For each product, whether its owners have no use for another. Most have too few purchases to show that, so their family decides.
+    pub fn find_lasting(&self, file: &ProductFile) -> Vec<bool> {
+        let column = file.columns.iter().position(|column| column == "family");
+        let families = file.products.iter().map(|product| column.map(|index| &product.cells[index]));
+        let tally_of = |id: &str| self.positions.get(id).map(|position| self.tallies[*position]);
+        let tallies =
+            Vec::from_iter(file.products.iter().map(|product| tally_of(&product.id).unwrap_or_default()));
+
+        let mut by_family = HashMap::<_, Tally>::new();
+        let mut total = Tally::default();
+        for (family, tally) in families.clone().zip(&tallies).filter(|(_, tally)| tally.buyers > 0) {
+            by_family.entry(family).or_default().add(tally);
+            total.add(tally);
+        }
+
+        let is_long = self.days.is_some_and(|(first, last)| last - first >= HISTORY_DAYS_MIN);
+        let is_lasting = |(sum, tally): (&Tally, &Tally)| {
+            (sum.has_ends || is_long && sum.has_few_repeats()) && !tally.is_consumed()
+        };
+        families
+            .map(|family| by_family.get(&family).unwrap_or(&total))
+            .zip(&tallies)
+            .map(is_lasting)
+            .collect()
+    }
+
+    /// Whether rows have ends, or customers mostly pay for one product again and again.
+    pub fn has_contracts(&self) -> bool {
+        let mut total = Tally::default();
+        self.tallies.iter().for_each(|tally| total.add(tally));
+        let customers: HashSet<u64> = self.first_days.keys().map(|(customer, _)| *customer).collect();
+
+        let has_payments = total.repeaters >= EVIDENCE_MIN
+            && 2 * total.repeaters > total.buyers
+            && total.buyers < 2 * customers.len() as u64;
+        total.has_ends || has_payments
+    }
+
+    /// Each product with the number of its buyers.
+    pub fn products(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.positions.iter().map(|(id, position)| (id.as_str(), self.tallies[*position].buyers))
+    }
+
+    fn add_to_sample(&mut self, customer: &CustomerId) {
+        if !self.purchases.contains_key(customer) {
+            self.purchases.insert(customer.clone(), Vec::new());
+            self.sample.push(customer.clone());
+        }
+    }
+
+    /// Two rows of one day are one purchase.
+    fn count(&mut self, row: &ReadyRow) {
+        let purchase: Json = serde_json::from_slice(&row.json).unwrap_or_default();
+        let is_taken_back =
+            purchase["state"] == "undone" || purchase["quantity"].as_f64().is_some_and(|count| count < 0.0);
+        let start = purchase["at"].as_str().and_then(Timestamp::parse);
+        let Some((id, day)) =
+            purchase["product"].as_str().zip(start.map(Timestamp::utc_day)).filter(|_| !is_taken_back)
+        else {
+            return;
+        };
+
+        if self.tallies.len() < PRODUCTS_MAX && !self.positions.contains_key(id) {
+            self.positions.insert(id.to_owned(), self.tallies.len());
+            self.tallies.push(Tally::default());
+        }
+        let Some(&product) = self.positions.get(id) else { return };
+        self.days = Some(self.days.map_or((day, day), |(first, last)| (first.min(day), last.max(day))));
+
+        let tally = &mut self.tallies[product];
         tally.has_ends |= purchase["ended_at"].is_string();
         let pair = (row.customer.hash64(), product);
-        if let Some((first_day, has_repeated)) = first_days.get_mut(&pair) {
+        if let Some((first_day, has_repeated)) = self.first_days.get_mut(&pair) {
             tally.repeaters += u64::from(*first_day != day && !std::mem::replace(has_repeated, true));
-        } else if first_days.len() < PAIRS_MAX {
-            first_days.insert(pair, (day, false));
+        } else if self.first_days.len() < PAIRS_MAX {
+            self.first_days.insert(pair, (day, false));
             tally.buyers += 1;
-        } else {
-            continue;
         }
-        holdings.add(pair, start, end);
     }
-    Ok(tallies)
 }

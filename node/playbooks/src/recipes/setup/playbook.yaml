@@ -1,5 +1,5 @@
 # Quiet hours, caps and reports follow this time zone.
-tenant: {zone: ZONE, currency: CURRENCY}
+tenant: {zone: ZONE, currency: CURRENCY, phone_tag: phone, email_tag: email}
 # Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.
 kpi: {active: clv}
 

@@ -1,10 +1,13 @@
 mod corrections;
 mod exports;
+mod plans;
+mod sheets;
 mod warnings;
 
 use super::*;
 use crate::files::edits::find_item;
 use node_tables::column_plan::TableSchema;
+use node_tables::fields::RowKind;
 use node_tables::input::{FileFormat, Input, Text, opener};
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
@@ -37,11 +40,14 @@ fn inputs() -> Inputs {
     Inputs {
         customers: Some(open(CUSTOMERS, RowKind::Tags)),
         customer_id: None,
+        plans: None,
         products: Some(open(PRODUCTS, RowKind::Products)),
         purchases: Some(open(PURCHASES, RowKind::Purchases)),
         file_names: FileNames::default(),
-        table_file: "products.csv".to_owned(),
+        answers: Answers::default(),
+        table_files: ["plans.csv", "products.csv"].map(str::to_owned),
         zone: "UTC".to_owned(),
+        country: None,
         currency: None,
         decimal: None,
         basis: None,
@@ -82,6 +88,12 @@ fn the_exports_are_linked_by_their_cells_and_refunds_are_undone() {
 
     let lasts = ["tv", "day", "week"]
         .map(|id| find_item(&setup.files, "offers", id).unwrap().1["lasts"] == "forever");
+    assert_eq!(lasts, [false; 3], "four days show no repeats");
+
+    let longer = open(&format!("{PURCHASES}1005,491705550003,tv,46200,paid\n"), RowKind::Purchases);
+    let files = Setup::new(&Inputs { purchases: Some(longer), ..inputs() }).unwrap().files;
+    let lasts =
+        ["tv", "day", "week"].map(|id| find_item(&files, "offers", id).unwrap().1["lasts"] == "forever");
     assert_eq!(lasts, [true, false, false]);
 }
 

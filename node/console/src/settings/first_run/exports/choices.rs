@@ -1,4 +1,4 @@
-//! The review's choice for each column of the three files, and for each value of a status.
+//! The review's choice for each column of the files, and for each value of a status.
 
 use crate::form::Form;
 use crate::formatting::id_label;
@@ -8,6 +8,7 @@ use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use maud::{Html, html};
 use node_playbooks::recipes::setup::Mappings;
+use node_tables::export::Role;
 use node_tables::fields::RowKind;
 use node_tables::ids::attribute_id;
 use node_tables::proposal::{ProposedMapping, SKIP};
@@ -23,6 +24,7 @@ const CUSTOMER_CHOICES: &[(&str, &str)] = &[
     ("email", "E-mail address"),
     ("first_name", "First name"),
     ("language", "Language"),
+    ("plan", "Present plan"),
     ("+consent marketing any", "Consent to marketing"),
     ("+consent marketing sms", "Consent to marketing by SMS"),
     ("+consent marketing email", "Consent to marketing by e-mail"),
@@ -33,6 +35,7 @@ const PRODUCT_CHOICES: &[(&str, &str)] = &[
     ("id", "Product ID"),
     ("title", "Name"),
     ("price", "Price"),
+    ("period", "Period of the price"),
     ("sale_price", "Reduced price"),
     ("value.clv", "Margin"),
     ("family", "Category"),
@@ -48,10 +51,8 @@ const PRODUCT_CHOICES: &[(&str, &str)] = &[
 
 /// The choices for one file.
 pub(super) struct FileChoices<'a> {
-    /// The form's field with the file.
-    field: &'static str,
+    role: Role,
     upload: &'a Upload,
-    kind: RowKind,
     /// Each column's index with its guess.
     guesses: Vec<(usize, String)>,
     meanings: Vec<Meanings>,
@@ -59,33 +60,30 @@ pub(super) struct FileChoices<'a> {
 
 impl<'a> FileChoices<'a> {
     /// Proposes the choices that the form lacks, and applies all to the guessed mappings. Contradictions become form errors.
+    /// After a new guess, the form's choices are about other columns or tables, and are dropped.
     pub(super) async fn apply(
-        (field, kind, upload): (&'static str, RowKind, &'a Upload),
+        (role, upload): (Role, &'a Upload),
+        is_new_guess: bool,
         mappings: &mut Mappings,
         form: &mut Form,
     ) -> FileChoices<'a> {
         let named =
             (0..upload.columns().len().min(COLUMNS_MAX)).filter(|index| !upload.columns()[*index].is_empty());
-        let guesses = Vec::from_iter(named.map(|index| (index, guess(mappings, kind, index))));
-        let mut choices = FileChoices { field, upload, kind, guesses, meanings: Vec::new() };
+        let guesses = Vec::from_iter(named.map(|index| (index, guess(mappings, role, index))));
+        let mut choices = FileChoices { role, upload, guesses, meanings: Vec::new() };
         for (index, guess) in &choices.guesses {
-            if !form.has(&choices.field_of(*index)) {
+            if is_new_guess || !form.has(&choices.field_of(*index)) {
                 form.set(&choices.field_of(*index), guess);
             }
         }
 
-        let Mappings { customers, consents, products, purchases } = mappings;
-        let mut with_statuses: Vec<&mut ProposedMapping> = match (kind, customers) {
-            (RowKind::Tags, Some(customers)) => {
-                choices.choose_columns(customers, form);
-                choices.choose_consents(customers.id, consents, form);
-                consents.iter_mut().collect()
-            }
-            _ => {
-                let mapping = if kind == RowKind::Products { products } else { purchases };
-                mapping.iter_mut().for_each(|mapping| choices.choose_columns(mapping, form));
-                mapping.iter_mut().collect()
-            }
+        mappings.of_mut(role).into_iter().for_each(|mapping| choices.choose_columns(mapping, form));
+        let mut with_statuses: Vec<&mut ProposedMapping> = if role == Role::Customers {
+            let id = mappings.customers.as_ref().and_then(|customers| customers.id);
+            choices.choose_consents(id, &mut mappings.consents, form);
+            mappings.consents.iter_mut().collect()
+        } else {
+            mappings.of_mut(role).into_iter().collect()
         };
 
         for mapping in &mut with_statuses {
@@ -102,10 +100,10 @@ impl<'a> FileChoices<'a> {
     }
 
     pub(super) fn card(&self, form: &Form) -> Html {
-        let usual = match self.kind {
-            RowKind::Tags => CUSTOMER_CHOICES,
-            RowKind::Products => PRODUCT_CHOICES,
-            _ => PURCHASE_CHOICES,
+        let usual = match self.role {
+            Role::Customers => CUSTOMER_CHOICES,
+            Role::Plans | Role::Products => PRODUCT_CHOICES,
+            Role::Purchases => PURCHASE_CHOICES,
         };
         let options = |guess: &str| {
             let mut options =
@@ -128,7 +126,7 @@ impl<'a> FileChoices<'a> {
             }
             div.fields { @for meanings in &self.meanings { (meanings.fields(form)) } }
         };
-        ui::card(&format!("Columns of the {}", self.field), body)
+        ui::card(&format!("Columns of the {}", self.role.as_str()), body)
     }
 
     fn choose_columns(&self, mapping: &mut ProposedMapping, form: &Form) {
@@ -152,7 +150,7 @@ impl<'a> FileChoices<'a> {
         if let Err((index, problem)) = mapping.choose(&self.upload.export, &targets) {
             form.fail(&self.field_of(index), problem);
         } else if mapping.id.is_none() {
-            form.fail("", format!("Choose the column of the {} that has the ID.", self.field));
+            form.fail("", format!("Choose the column of the {} that has the ID.", self.role.as_str()));
         }
     }
 
@@ -177,13 +175,13 @@ impl<'a> FileChoices<'a> {
     }
 
     fn field_of(&self, index: usize) -> String {
-        format!("{}-{index}", self.field)
+        format!("{}-{index}", self.role.as_str())
     }
 }
 
-fn guess(mappings: &Mappings, kind: RowKind, index: usize) -> String {
-    let choice = mappings.of_kind(kind).first().map_or(SKIP, |mapping| mapping.choice(index));
-    if kind != RowKind::Tags {
+fn guess(mappings: &Mappings, role: Role, index: usize) -> String {
+    let choice = mappings.of(role).map_or(SKIP, |mapping| mapping.choice(index));
+    if role != Role::Customers {
         return choice.to_owned();
     }
 

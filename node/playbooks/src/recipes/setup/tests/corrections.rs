@@ -1,6 +1,6 @@
 //! The playbook follows the mappings, whether they were guessed, edited or chosen.
 
-use super::exports::{of, on_sale, refusal};
+use super::exports::{describe, of, on_sale, refusal};
 use super::*;
 use node_tables::proposal::{QUANTITY, SKIP, UNIT_PRICE};
 
@@ -10,7 +10,7 @@ const ORDERS: &str =
     "Kunde,SKU,Datum,Menge,Preis,Retoure\nann,s,2026-01-05,3,0.1,Nein\nben,m,2026-01-06,1,9,Ja\n";
 
 /// Derives the playbook again from the files of the mappings, after replacing texts in them.
-fn edited(inputs: &Inputs, edits: &[(&str, &str)]) -> Result<Setup, String> {
+pub(super) fn edited(inputs: &Inputs, edits: &[(&str, &str)]) -> Result<Setup, String> {
     let files = Setup::new(inputs).unwrap().mappings.files();
     assert!(edits.iter().all(|(from, _)| files.iter().any(|(_, text)| text.contains(from))), "{files:?}");
 
@@ -18,7 +18,7 @@ fn edited(inputs: &Inputs, edits: &[(&str, &str)]) -> Result<Setup, String> {
         let (_, text) = files.iter().find(|(other, _)| other == name)?;
         Some(edits.iter().fold(text.clone(), |text, (from, to)| text.replace(from, to)))
     };
-    Setup::from_mappings(inputs, Mappings::parse(inputs, &text_of)?).map_err(|(_, error)| error.to_string())
+    Setup::from_mappings(inputs, Mappings::parse(inputs, &text_of)?).map_err(describe)
 }
 
 fn purchases(mapping: &ProposedMapping, orders: &str) -> Vec<String> {
@@ -148,6 +148,6 @@ fn orders_that_need_a_join_get_its_command() {
     };
 
     let error = refusal(&Inputs { file_names, ..of(PEOPLE, PLANS, "SKU,Order ID\ns,007\n") });
-    let command = r#"duckdb -c 'COPY (SELECT * FROM read_csv($$lines.csv$$, all_varchar = true) JOIN read_csv($$Ann'\''s heads.csv$$, all_varchar = true) USING ("Order ID")) TO $$orders-joined.csv$$'"#;
+    let command = r#"duckdb -c 'COPY (SELECT * FROM read_csv($$lines.csv$$, all_varchar = true) AS given JOIN read_csv($$Ann'\''s heads.csv$$, all_varchar = true) AS other USING ("Order ID")) TO $$orders-joined.csv$$'"#;
     assert!(error.contains(command), "{error}");
 }

@@ -5,7 +5,6 @@ use crate::files::product_tables::refresh::Refresh;
 use compiler::compile::compile;
 use node_tables::products::{Product, ProductFile};
 use playbook::Dictionary;
-use playbook::base::splitmix::SplitMix64;
 use std::fmt::Write;
 
 const BUYERS: &str = "Customer ID,Email\nann,ann@home.example\nben,ben@home.example\n";
@@ -22,8 +21,20 @@ pub(super) fn of(customers: &str, products: &str, purchases: &str) -> Inputs {
     }
 }
 
+/// With the answer that the products are no plans.
+pub(super) fn of_goods(customers: &str, products: &str, purchases: &str) -> Inputs {
+    Inputs { answers: Answers(vec![(Topic::NoPlans, String::new())]), ..of(customers, products, purchases) }
+}
+
 pub(super) fn refusal(inputs: &Inputs) -> String {
-    Setup::new(inputs).unwrap_err().1.to_string()
+    describe(Setup::new(inputs).unwrap_err())
+}
+
+pub(super) fn describe(error: SetupError) -> String {
+    match error {
+        SetupError::Unusable(role, error) => format!("{}: {error}", role.as_str()),
+        SetupError::Open(question) => question.text,
+    }
 }
 
 /// The title and the price of each offer that is on sale.
@@ -69,8 +80,9 @@ fn keys_are_found_by_their_values_and_small_numbers_need_a_name_too() {
 
 #[test]
 fn only_what_is_for_sale_is_offered_at_its_current_price() {
-    let check =
-        |products: &str, expected: &str| assert_eq!(on_sale(&of("", products, "")), expected, "{products}");
+    let check = |products: &str, expected: &str| {
+        assert_eq!(on_sale(&of_goods("", products, "")), expected, "{products}")
+    };
     check("SKU,Name,Price,Discontinued\na,A,1,1\nb,B,2,0\nc,C,3,\n", "B 2, C 3");
     check(
         "SKU,Name,Price,Status,Units in stock\na,A,1,archived,5\nb,B,2,active,0\nc,C,3,active,\nd,D,4,,7\n",
@@ -114,7 +126,7 @@ fn a_family_decides_whether_owners_are_offered_a_product_again() {
         writeln!(orders, "c{number},cable,2026-01-01,\nc{number},cable,2026-03-01,").unwrap();
     }
 
-    let setup = Setup::new(&of("", products, &orders)).unwrap();
+    let setup = Setup::new(&of_goods("", products, &orders)).unwrap();
     let lasts = ["pc", "new", "cable", "tea", "plan"]
         .map(|id| find_item(&setup.files, "offers", id).unwrap().1["lasts"] == "forever");
     assert_eq!(lasts, [true, true, false, false, true]);
@@ -233,59 +245,55 @@ fn a_family_that_is_sold_out_does_not_shorten_the_list() {
 #[test]
 fn a_misspelled_id_is_blamed_on_the_customers_and_not_on_their_orders() {
     let exports = of(BUYERS, LAMPS, "Customer,SKU,Date\nann,lamp,2026-01-05\n");
-    let (kind, error) =
-        Setup::new(&Inputs { customer_id: Some("Custmer".to_owned()), ..exports }).unwrap_err();
-
-    assert_eq!(kind, RowKind::Tags);
-    assert_eq!(error.to_string(), "no column is called Custmer; the file has Customer ID, Email");
+    assert_eq!(
+        refusal(&Inputs { customer_id: Some("Custmer".to_owned()), ..exports }),
+        "customers: no column is called Custmer; the file has Customer ID, Email"
+    );
 }
 
 #[test]
-fn plans_replace_each_other_and_add_ons_do_not() {
-    let products = "Code,Name,Category,Monthly fee,Status\nold,Classic,Mobile,25,discontinued\ns,S,Mobile,10,active\n\
-        m,M,Mobile,20,active\nl,L,Mobile,30,active\ndsl,DSL,Internet,30,active\nfibre,Fibre,Internet,45,active\n\
-        music,Music,Extras,5,active\ncloud,Cloud,Extras,3,active\ncover,Cover,Extras,7,active\n\
-        day,Day pass,Passes,3,active\nweek,Week pass,Passes,9,active\n";
+fn orders_are_linked_by_the_column_that_most_of_them_fill() {
+    let orders = "Customer ID,Email,SKU,Date\nann,ann@home.example,lamp,2026-01-05\n,ben@home.example,lamp,2026-01-06\n";
+    let mappings = Setup::new(&of(BUYERS, LAMPS, orders)).unwrap().mappings;
+    assert_eq!([mappings.customers.unwrap().id, mappings.purchases.unwrap().id], [Some(1); 2]);
 
-    for seed in 0..20 {
-        let mut rng = SplitMix64::new(seed);
-        let mut contracts = "Customer,Code,Start,Contract end\n".to_owned();
-        for number in 0..1_000 {
-            let mut row =
-                |product: &str, dates: &str| writeln!(contracts, "c{number},{product},{dates}").unwrap();
-            row("s", "2024-01-01,2025-03-01");
-            row(["old", "s", "m", "l", "forgotten"][rng.below(5) as usize], "2025-03-01,");
+    let with_guest = "Customer ID,SKU,Date\nann,lamp,2026-01-05\n,lamp,2026-01-06\n";
+    let mapping = Setup::new(&of(BUYERS, LAMPS, with_guest)).unwrap().mappings.purchases.unwrap().to_string();
+    assert_eq!(
+        rows(with_guest, RowKind::Purchases, &mapping, ["customer", "product", "state"]),
+        ["ann lamp -"]
+    );
+}
 
-            let contract = if number % 2 == 0 { "2025-06-01,2027-06-01" } else { "2025-06-01," };
-            let internet = ["dsl", "fibre"][rng.below(2) as usize];
-            let pass = ["day", "week"][rng.below(2) as usize];
-            for (product, share, dates) in [
-                ("m", 0.03, contract),
-                (internet, 0.1, contract),
-                ("music", 0.1, contract),
-                ("cloud", 0.08, contract),
-                ("cover", 0.05, contract),
-                (pass, 0.2, "2027-01-01,2027-01-07"),
-            ] {
-                if rng.random_bool(share) {
-                    row(product, dates);
-                }
-            }
-        }
+#[test]
+fn what_an_import_would_mostly_reject_or_not_find_stops_the_setup() {
+    let check = |customers, purchases, expected: &str| {
+        let error = refusal(&of(customers, LAMPS, purchases));
+        assert!(error.starts_with(expected), "{error}");
+    };
+    check("Customer ID,Age\n12001.0,30\n12002.0,40\n", "", "customers: an import will reject 2 of 2 rows");
+    check("Customer ID,Marketing consent\n12001.0,yes\n", "", "customers: an import will reject 1 of 1 rows");
+    check(
+        "",
+        "Customer ID,SKU,Date\n12001.0,lamp,2026-01-05\n",
+        "purchases: an import will reject 1 of 1 rows",
+    );
+    check(
+        BUYERS,
+        "Customer ID,SKU,Date\nann,lamp,2026-01-05\nann,desk,2026-01-05\nben,rug,2026-01-05\n",
+        "purchases: in 66 % of the rows, SKU is not in",
+    );
+}
 
-        let setup = Setup::new(&of("", products, &contracts)).unwrap();
-        let playbook = compile(&setup.files, &Dictionary::default()).unwrap().playbook;
-        let mut plans = Vec::from_iter(
-            playbook.offers.iter().filter(|offer| offer.replaces_family()).map(|offer| &*offer.id),
-        );
-        plans.sort_unstable();
-        assert_eq!(plans, ["dsl", "fibre", "l", "m", "old", "s"], "seed {seed}");
-
-        let old = playbook.offer("old").unwrap();
-        assert_eq!((old.price, old.valid.to().is_some()), (Some(25.0), true));
-        assert!(setup.notes.concat().contains("the products of Internet, Mobile have `replaces: family`"));
-        assert!(setup.warnings.concat().contains("the table lacks: forgotten ("), "{:?}", setup.warnings);
-    }
+#[test]
+fn variants_take_the_title_and_the_status_of_their_product() {
+    let check =
+        |products: &str, expected: &str| assert_eq!(on_sale(&of("", products, "")), expected, "{products}");
+    check(
+        "Handle,Title,Variant SKU,Variant Price,Status\ncap,Cap,c1,5,active\ncap,,c2,6,\nhat,Hat,h1,7,archived\nhat,,h2,8,\n",
+        "Cap 5, Cap 6",
+    );
+    check("SKU,Name,Price,Belongs to\nc,Cap,5,\nh,Hat,7,\nc2,,6,c\n", "Cap 5, Cap 6, Hat 7");
 }
 
 #[test]

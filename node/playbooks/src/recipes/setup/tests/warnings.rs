@@ -1,6 +1,6 @@
 //! What no built-in word explains is named by its shape.
 
-use super::exports::{of, on_sale, refusal};
+use super::exports::{of_goods as of, on_sale, refusal};
 use super::*;
 
 const PEOPLE: &str = "Customer ID,Mobile,Marketing consent,Profiling consent\n\
