@@ -24,6 +24,7 @@ mod search;
 mod settings;
 mod steering;
 mod strategy;
+mod tariffs;
 mod uploads;
 mod visitors;
 mod week_two;

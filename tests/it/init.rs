@@ -1,5 +1,7 @@
 //! `rapport init`: the commands that it prints lead from an ordinary export to a first decision.
 
+mod advice;
+
 use crate::harness::manual::{serve, shell_with};
 use crate::harness::node::free_port;
 use crate::harness::{Client, Home, binary, rapport};
@@ -51,7 +53,7 @@ fn the_id_is_found_in_any_column_and_the_next_file_fits_the_types() {
         "column MSISDN: attribute phone",
         "attribute credit of type string, because `open` in line 2",
         "attribute joined of type string, because its years have two digits",
-        "will reject: 1, the first in line 4",
+        "will reject 1 of 3 rows, the first in line 4",
     ] {
         assert!(output.stderr.contains(choice), "{choice}: {output:?}");
     }

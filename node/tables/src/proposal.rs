@@ -305,7 +305,7 @@ pub fn sample(export: &Export, index: usize) -> impl Iterator<Item = String> {
     cells.filter(|cell| !is_non_text_null(cell))
 }
 
-pub(crate) fn holds_times(export: &Export, index: usize) -> bool {
+pub fn holds_times(export: &Export, index: usize) -> bool {
     let mut column = ColumnType::default();
     sample(export, index).for_each(|cell| column.add(0, &cell));
     column.kind() == TagKind::Time && !letters(&export.columns()[index]).contains("birth")

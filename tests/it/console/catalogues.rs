@@ -26,6 +26,7 @@ fn three_exports_become_recommendations_and_their_table_is_maintained() {
         browser.upload(label, &home.path().join(file));
     }
     browser.fill("Time zone", "Europe/Berlin");
+    browser.choose("Country", "Germany");
     browser.check_page("setup-files");
     browser.press("Upload");
     browser.see("consent to profiling");

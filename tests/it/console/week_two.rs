@@ -90,6 +90,7 @@ fn set_up(browser: &Browser, dir: &Path) {
     // It is noon there, so no quiet hours apply.
     let hour = now().ms() % DAY_MS / 3_600_000;
     browser.fill("Time zone", &format!("Etc/GMT{:+}", hour - 12));
+    browser.choose("Country", "Germany");
     browser.choose("Lawful basis of marketing and profiling", "Legitimate interest");
     browser.press("Upload");
 

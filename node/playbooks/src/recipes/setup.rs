@@ -24,7 +24,6 @@ use engine::profile::tags::TagPatch;
 use history::History;
 pub use links::FileNames;
 pub use mappings::Mappings;
-use node_tables::TableError;
 use node_tables::export::{Export, Role};
 use node_tables::id_column::IdDoubt;
 use node_tables::numbers::Decimal;
@@ -85,6 +84,10 @@ impl Inputs {
 
     /// After the answer that the products are plans, they are.
     pub fn add_answer(&mut self, answer: Answer) {
+        if answer.0 == Topic::Id {
+            self.customer_id = Some(answer.1);
+            return;
+        }
         if answer.0 == Topic::Plans {
             self.plans = self.plans.take().or_else(|| self.products.take());
             self.answers.0.retain(|(topic, _)| ![Topic::NoPlans, Topic::PlanCategory].contains(topic));
@@ -136,9 +139,9 @@ impl Setup {
         setup.warnings.extend(links::check(inputs, &mappings)?);
 
         let attributes = match inputs.customers.as_ref().zip(mappings.customers.as_mut()) {
-            Some((export, mapping)) => setup
-                .add_customers(export, mapping, &mut mappings.consents, inputs)
-                .map_err(SetupError::of(Role::Customers))?,
+            Some((export, mapping)) => {
+                setup.add_customers(export, mapping, &mut mappings.consents, inputs)?
+            }
             None => Attributes::without_table(),
         };
         let mut sections =
@@ -215,7 +218,7 @@ impl Setup {
         mapping: &mut ProposedMapping,
         consents: &mut [ProposedMapping],
         inputs: &Inputs,
-    ) -> Result<Attributes, TableError> {
+    ) -> Result<Attributes, SetupError> {
         self.notes.extend(describe_sheet(export).map(|sheet| format!("customers: {sheet}")));
         let id_name = mapping.id.map(|index| export.columns()[index].clone());
         let mut table = CustomerTable::read(export.clone(), id_name)?;
@@ -224,7 +227,8 @@ impl Setup {
             table.id_doubt = None;
         }
         if inputs.needs_consents() {
-            self.add_consents(export, table.id_column.index, consents, inputs.basis.is_some())?;
+            self.add_consents(export, table.id_column.index, consents, inputs.basis.is_some())
+                .map_err(SetupError::of(Role::Customers))?;
         }
 
         self.warnings.extend(mapping.warnings.iter().map(|warning| format!("customers: {warning}")));

@@ -13,7 +13,10 @@ use crate::proposal::consents::spellings;
 use crate::proposal::links::first_key;
 use crate::proposal::{ProposedMapping, holds_times, sample};
 use serde_json::json;
+use std::collections::HashSet;
 
+/// A longer text is a description.
+const TITLE_BYTES_MAX: usize = 80;
 const SALE_PRICE_PARTS: &str = "saleprice specialprice discountprice discountedprice pricediscounted promoprice offerprice \
     finalprice reducedprice aktionspreis angebotspreis sonderpreis";
 const STATUS_PARTS: &str =
@@ -33,7 +36,7 @@ const FALLBACKS: [(&str, &str, &str); 3] = [
         "price preis prix precio preco preço prezzo цена msrp mrp fee charge amount",
         "cost buy purchase wholesale compare ship tax discount activation setup connection onetime install deposit anschluss",
     ),
-    ("family", "categor family productline range genre type class", "mime tax"),
+    ("family", "categor famil productline range genre type class", "mime tax"),
 ];
 
 /// Completes `given`, which may have the id's column and the decimal separator. Fails if an amount is ambiguous.
@@ -48,6 +51,11 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
     }
     assign_sale_columns(export, &mut proposal);
 
+    // A description serves as the title only if no column is named like one.
+    let description =
+        proposal.column_of("title").filter(|index| has_part(&export.columns()[*index], "description"));
+    description.into_iter().for_each(|index| proposal.rules[index] = json!(null));
+
     for (field, parts, others) in FALLBACKS {
         for part in parts.split(' ') {
             proposal.assign_first(field, |index, name| {
@@ -59,6 +67,11 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
     }
     if let Some(index) = proposal.column_of(sale::PRICE).filter(|_| proposal.column_of("price").is_none()) {
         proposal.assign(index, "price");
+    }
+    proposal.assign_first("title", |index, _| Some(index) == description);
+    proposal.assign_first("content.default.text", |index, _| Some(index) == description);
+    if !is_named_by_id(export, &proposal) {
+        proposal.assign_first("title", |index, _| holds_titles(export, index));
     }
 
     variants::assign_parent(export, &mut proposal);
@@ -73,8 +86,7 @@ pub fn new_mapping(export: &Export, given: &Mapping, kpi: &str) -> Result<Propos
 
 /// For a new catalogue. An existing one keeps the columns that a file lacks.
 pub fn warn_of_missing(export: &Export, proposal: &mut ProposedMapping) {
-    let is_named_by_id = proposal.id.is_some_and(|id| has_part(&export.columns()[id], FALLBACKS[0].1));
-    if proposal.column_of("title").is_none() && !is_named_by_id {
+    if proposal.column_of("title").is_none() && !is_named_by_id(export, proposal) {
         proposal.warnings.push(
             "no column is named like their title, so customers see their ids; call one Name".to_owned(),
         );
@@ -130,8 +142,10 @@ fn assign_sale_columns(export: &Export, proposal: &mut ProposedMapping) {
 
     for index in Vec::from_iter(proposal.free_columns()) {
         let name = &export.columns()[index];
-        let is_stock = has_part(name, "stock inventory bestand existencia estoque onhand quantity qty")
-            && !has_part(name, "safety low min max reorder code id manage outof per pack photo sold");
+        // Any other quantity may be what a bundle includes.
+        let is_stock = has_part(name, "stock inventory bestand existencia estoque onhand")
+            && !has_part(name, "safety low min max reorder code id manage outof per pack photo sold")
+            || ["quantity", "qty"].contains(&letters(name).replace("available", "").as_str());
 
         if is_stock && holds_counts(export, index) {
             proposal.rules[index] = json!({"field": sale::STOCK});
@@ -198,6 +212,19 @@ fn holds_amounts(export: &Export, index: usize) -> bool {
     let is_amount = |cell: &str| amount(cell, Decimal::Point).or(amount(cell, Decimal::Comma)).is_some();
     sample(export, index).take(1).all(|cell| is_amount(&cell))
         && !has_part(&export.columns()[index], "date start end")
+}
+
+fn is_named_by_id(export: &Export, proposal: &ProposedMapping) -> bool {
+    proposal.id.is_some_and(|id| has_part(&export.columns()[id], FALLBACKS[0].1))
+}
+
+/// Whether most cells are a few words that no other row has.
+fn holds_titles(export: &Export, index: usize) -> bool {
+    let is_phrase = |cell: &String| {
+        cell.contains(' ') && cell.starts_with(char::is_alphabetic) && cell.len() <= TITLE_BYTES_MAX
+    };
+    let cells = Vec::from_iter(sample(export, index));
+    2 * cells.iter().filter(|cell| is_phrase(cell)).collect::<HashSet<_>>().len() > cells.len().max(2)
 }
 
 /// A shop that does not count its stock exports zeros.

@@ -102,7 +102,7 @@ pub fn first_key(table: &Export) -> Option<usize> {
 }
 
 /// Whether a column's first cells are unique, apart from a few duplicates, and are no measures.
-fn may_be_key(table: &Export, index: usize) -> bool {
+pub fn may_be_key(table: &Export, index: usize) -> bool {
     let cells = Vec::from_iter(sample(table, index));
     let has_fraction = cells.iter().any(|cell| cell.parse::<f64>().is_ok_and(|number| number.fract() != 0.0));
     let is_unique = 10 * cells.iter().collect::<HashSet<_>>().len() > 9 * cells.len();

@@ -30,8 +30,11 @@ pub struct AnswerArgs {
     #[arg(long, value_name = "PERIOD")]
     period: Vec<String>,
     /// The plans' column that says what each price pays for
-    #[arg(long, value_name = "COLUMN", conflicts_with = "period")]
+    #[arg(long, value_name = "COLUMN")]
     period_column: Option<String>,
+    /// The purchases' column with the day on which a customer gives up a plan, or `none`
+    #[arg(long, value_name = "COLUMN")]
+    end_column: Option<String>,
     /// This column of the purchases refers to another file, although its numbers could match by chance
     #[arg(long, value_name = "COLUMN")]
     link: Vec<String>,
@@ -45,6 +48,7 @@ impl AnswerArgs {
             (Topic::PriceColumn, self.price_column.as_slice()),
             (Topic::Period, &self.period),
             (Topic::PeriodColumn, self.period_column.as_slice()),
+            (Topic::EndColumn, self.end_column.as_slice()),
             (Topic::Link, &self.link),
         ];
         let answers = with_values

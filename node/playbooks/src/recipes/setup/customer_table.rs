@@ -1,13 +1,14 @@
 //! Reads the table that attributes are derived from: its id column, and the types of its columns.
 
-use node_tables::TableError;
+use super::questions::{CHOICES_MAX, Choice, Question, SetupError, Topic};
 use node_tables::column_plan::TableSchema;
 use node_tables::column_types::{ColumnType, InferredTypes};
-use node_tables::export::Export;
+use node_tables::export::{Export, Role};
 use node_tables::fields::RowKind;
 use node_tables::id_column::{IdColumn, IdDoubt};
 use node_tables::mapping::Mapping;
 use node_tables::proposal::has_stem;
+use node_tables::proposal::links::may_be_key;
 use node_tables::proposal::shapes::ColumnShape;
 use std::collections::HashSet;
 
@@ -84,41 +85,58 @@ impl CustomerTable {
         })
     }
 
-    /// Reads the whole file.
-    pub fn read(export: Export, id_name: Option<String>) -> Result<CustomerTable, TableError> {
-        let mapping = &Mapping { customer: id_name, ..Mapping::default() };
-        let layout = &export.layout;
-        let names = &layout.columns;
-        if names.len() < 2 || layout.header.starts_with(['{', '[']) {
-            return Err(not_a_table());
+    pub fn check_columns(export: &Export) -> Result<(), SetupError> {
+        let names = export.columns();
+        if names.len() < 2 || export.layout.header.starts_with(['{', '[']) {
+            return Err(unusable(
+                "expected a table with a column for the customer's id and one for each attribute",
+            ));
         }
+
+        let mut seen = HashSet::new();
+        let repeated = names.iter().find(|name| !name.is_empty() && !seen.insert(*name));
+        repeated.map_or(Ok(()), |name| Err(unusable(format!("two columns are called {name}; rename one"))))
+    }
+
+    /// Reads the whole file.
+    pub fn read(export: Export, id_name: Option<String>) -> Result<CustomerTable, SetupError> {
+        let mapping = &Mapping { customer: id_name, ..Mapping::default() };
+        let names = export.columns();
+        let records =
+            || export.records().map_err(|error| SetupError::Unusable(Role::Customers, error.into()));
 
         let id_column =
-            IdColumn::find(names, mapping, &TableSchema::plain(RowKind::Tags)).map_err(TableError::Format)?;
+            IdColumn::find(names, mapping, &TableSchema::plain(RowKind::Tags)).map_err(unusable)?;
         let id_name = &names[id_column.index];
-        let mut seen = HashSet::new();
-        if let Some(name) = names.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
-            return Err(TableError::Format(format!("two columns are called {name}; rename one")));
-        }
-
-        let id_doubt = id_column.doubt(export.records()?);
+        let id_doubt = id_column.doubt(records()?);
         if let Some(doubt) = id_doubt.filter(|_| id_column.is_guess) {
-            return Err(TableError::Format(format!(
-                "column {id_name} {doubt}, so it is not taken as the customer's id; name the column with the id: --id COLUMN"
-            )));
+            return Err(ask_for_id(&export, &format!("column {id_name} {doubt}")));
         }
 
-        let types = InferredTypes::read(export.records()?, names.len())?;
+        let types = InferredTypes::read(records()?, names.len());
+        let types = types.map_err(|error| SetupError::Unusable(Role::Customers, error.into()))?;
         if types.columns[id_column.index].is_empty() {
-            return Err(TableError::Format(format!("no row has a customer's id in the column {id_name}")));
+            return Err(unusable(format!("no row has a customer's id in the column {id_name}")));
         }
         let columns = names.iter().cloned().zip(types.columns).collect();
         Ok(CustomerTable { export, skipped: Vec::new(), id_column, id_doubt, columns })
     }
 }
 
-fn not_a_table() -> TableError {
-    TableError::Format(
-        "expected a table with a column for the customer's id and one for each attribute".to_owned(),
-    )
+/// Offers the columns whose cells hardly repeat.
+fn ask_for_id(export: &Export, finding: &str) -> SetupError {
+    let keys = export.columns().iter().enumerate().filter(|(index, _)| may_be_key(export, *index));
+    let choices = Vec::from_iter(keys.take(CHOICES_MAX).map(|(_, name)| Choice::new(name, Topic::Id, name)));
+    if choices.is_empty() {
+        return unusable(format!(
+            "{finding}, so it is not taken as the customer's id; name the column with the id: --id COLUMN"
+        ));
+    }
+
+    let text = format!("{finding}. Which column has an id that stays the same from export to export?");
+    SetupError::Open(Question { role: Role::Customers, text, choices, allows_several: false })
+}
+
+fn unusable(problem: impl Into<String>) -> SetupError {
+    SetupError::new(Role::Customers, problem)
 }

@@ -1,6 +1,8 @@
 //! Reads the purchases once, as their import will: to find the products that are not to be offered to their owners, and the orders of a
 //! sample of customers.
 
+use super::Inputs;
+use super::questions::Topic;
 use super::rejects::Rejects;
 use super::trial::SAMPLE_HALF;
 use engine::profile::products::ImportedPurchase;
@@ -128,7 +130,7 @@ impl History {
     }
 
     /// For each product, whether its owners have no use for another. Most have too few purchases to show that, so their family decides.
-    pub fn find_lasting(&self, file: &ProductFile) -> Vec<bool> {
+    pub fn find_lasting(&self, file: &ProductFile, inputs: &Inputs) -> Vec<bool> {
         let column = file.columns.iter().position(|column| column == "family");
         let families = file.products.iter().map(|product| column.map(|index| &product.cells[index]));
         let tally_of = |id: &str| self.positions.get(id).map(|position| self.tallies[*position]);
@@ -142,9 +144,11 @@ impl History {
             total.add(tally);
         }
 
-        let is_long = self.days.is_some_and(|(first, last)| last - first >= HISTORY_DAYS_MIN);
+        // Bundles are bought again, however seldom the same one.
+        let shows_repeats = self.days.is_some_and(|(first, last)| last - first >= HISTORY_DAYS_MIN)
+            && !inputs.answers.has(Topic::NoPlans);
         let is_lasting = |(sum, tally): (&Tally, &Tally)| {
-            (sum.has_ends || is_long && sum.has_few_repeats()) && !tally.is_consumed()
+            (sum.has_ends || shows_repeats && sum.has_few_repeats()) && !tally.is_consumed()
         };
         families
             .map(|family| by_family.get(&family).unwrap_or(&total))

@@ -2,7 +2,7 @@
 
 use super::attributes::Attributes;
 use super::customer_table::CustomerTable;
-use super::plans::{self, present};
+use super::plans::{self, ends, present};
 use super::questions::SetupError;
 use super::shop::KPI;
 use super::{Inputs, consents, links};
@@ -32,9 +32,11 @@ impl Mappings {
         let mut mappings = Mappings::default();
         let mut keys = links::Keys { customer: inputs.customer_id.clone(), ..links::Keys::default() };
 
+        inputs.customers.iter().try_for_each(CustomerTable::check_columns)?;
         if let Some(export) = &inputs.purchases {
             let mut mapping = ProposedMapping::new(export, &TableSchema::plain(RowKind::Purchases));
             keys = links::link(inputs, export, &mut mapping)?;
+            ends::apply_answer(inputs, export, &mut mapping)?;
             mappings.purchases = Some(mapping);
         }
         let given = |id| Mapping { customer: id, decimal: inputs.decimal, ..Mapping::default() };
@@ -110,6 +112,10 @@ impl Mappings {
         self.customers.iter().flat_map(|mapping| &mapping.rules).any(|rule| rule["tag"].is_string())
     }
 
+    pub(super) fn has_present_plans(&self) -> bool {
+        self.customers.iter().any(|mapping| mapping.column_of(present::TAG).is_some())
+    }
+
     pub(super) fn with_export<'a>(
         &'a self,
         inputs: &'a Inputs,
@@ -132,7 +138,7 @@ impl Mappings {
         inputs: &Inputs,
         id: Option<String>,
     ) -> Result<(), SetupError> {
-        let mut table = CustomerTable::read(export.clone(), id).map_err(SetupError::of(Role::Customers))?;
+        let mut table = CustomerTable::read(export.clone(), id)?;
         if inputs.needs_consents() {
             self.consents = consents::guess(export, table.id_column.index);
             table.skipped = consents::read_columns(&self.consents);

@@ -1,15 +1,16 @@
 //! Plans are products of which a customer has one. Prepaid bundles look the same and are held together, so plans are never guessed:
 //! a table that looks like them leads to a question.
 
+pub(super) mod ends;
 pub(super) mod periods;
 pub(super) mod present;
 
 use super::history::History;
-use super::questions::{Choice, Question, SetupError, Topic, list_some};
+use super::questions::{CHOICES_MAX, Choice, Question, SetupError, Topic, list_some};
 use super::shop::KPI;
 use super::{Inputs, Mappings};
 use node_tables::cell_values::{bare_id, clean_cell};
-use node_tables::column_names::{PLAN_STEMS, has_part, has_stem};
+use node_tables::column_names::{PLAN_STEMS, has_part, has_stem, split_words};
 use node_tables::export::{Export, Role};
 use node_tables::mapping::Mapping;
 use node_tables::numbers::Decimal;
@@ -20,8 +21,6 @@ use std::collections::BTreeSet;
 
 /// The family of all rows in a table of plans.
 pub(super) const FAMILY: &str = "plans";
-/// Keeps a question to a screen.
-const CHOICES_MAX: usize = 20;
 
 const PRICE_PARTS: &str = "price preis prix precio preco preço prezzo fee charge cost pay rent amount valor gebühr gebuehr \
     cuota harga fiyat цена плата стоимость";
@@ -131,7 +130,7 @@ fn find_price(export: &Export, mapping: &ProposedMapping) -> Result<usize, Setup
 }
 
 fn has_other_price_word(name: &str) -> bool {
-    let words = node_tables::column_names::split_words(name);
+    let words = split_words(name);
     OTHER_PRICE_STEMS.split_whitespace().any(|other| words.iter().any(|word| word == other))
 }
 

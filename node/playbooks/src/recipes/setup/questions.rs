@@ -4,13 +4,15 @@ use node_tables::TableError;
 use node_tables::export::Role;
 use serde::{Deserialize, Serialize};
 
-/// The answer that no column holds the present plan.
+/// The answer that no column has what was asked for.
 pub const NO_COLUMN: &str = "none";
 
 playbook::string_enum! {
     /// Each is named after the flag of `rapport init`.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Topic {
+        /// The column of the customers with their ids.
+        Id = "id",
         /// The table of products is one of plans.
         Plans = "plans",
         NoPlans = "no-plans",
@@ -22,10 +24,15 @@ playbook::string_enum! {
         /// What the prices of all plans pay for, or as `ID=PERIOD` that of one.
         Period = "period",
         PeriodColumn = "period-column",
+        /// The column of the purchases with the day on which a plan is given up, or [`NO_COLUMN`].
+        EndColumn = "end-column",
         /// A column of the purchases that refers to another file, although its numbers could match by chance.
         Link = "link",
     }
 }
+
+/// Keeps a question to a screen.
+pub(super) const CHOICES_MAX: usize = 20;
 
 /// A flag with its value, which may be empty.
 pub type Answer = (Topic, String);

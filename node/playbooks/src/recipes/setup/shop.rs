@@ -125,7 +125,7 @@ impl Setup {
         if role == Role::Plans {
             defaults["lasts"] = "forever".into();
         } else if !file.columns.iter().any(|column| column == "lasts") {
-            let mut lasting = shop.history.find_lasting(file);
+            let mut lasting = shop.history.find_lasting(file, inputs);
             for (is_lasting, product) in lasting.iter_mut().zip(&file.products) {
                 *is_lasting |= plans::is_plan(inputs, role, cell(file, product, "family"));
             }
@@ -146,9 +146,7 @@ impl Setup {
 
     /// The owner of an old tariff that the table lacks would be offered cheaper ones. If only plans are sold, it gets a row without a price.
     fn cover_unknown_products(&mut self, shop: &Shop<'_>, mappings: &Mappings, catalogues: &mut [Catalogue]) {
-        let has_present_plans =
-            mappings.customers.iter().any(|mapping| mapping.column_of(plans::present::TAG).is_some());
-        if has_present_plans || plans::declared(shop.inputs, mappings).is_empty() {
+        if mappings.has_present_plans() || !shop.inputs.has_plans() {
             return;
         }
 

@@ -2,13 +2,12 @@
 //! the setup whatever the columns are called. Everybody counts as consenting, and nothing is learned yet.
 
 use super::history::History;
-use super::plans::{self, present};
+use super::plans::{self, ends, present};
 use super::questions::{Choice, NO_COLUMN, Question, SetupError, Topic};
 use super::rejects::Rejects;
 use super::{Inputs, Mappings};
 use engine::inputs::Turn;
 use engine::profile::tags::TagPatch;
-use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::{Command, Reply};
@@ -24,7 +23,9 @@ use node_tables::row::{Row, validated_row};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::timestamp::DAY_MS;
 use playbook::base::version::ClusterVersion;
+use playbook::offer::Offer;
 use playbook::plan_families::Period;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{HashMap, HashSet};
@@ -107,6 +108,7 @@ struct Decided {
     id: CustomerId,
     holdings: Vec<Name>,
     offers: Vec<Name>,
+    has_purchases: bool,
 }
 
 impl Trial {
@@ -141,7 +143,8 @@ impl Trial {
             let StoredEntry::Customer(customer) = StoredEntry::open(id, &snapshot) else { return None };
             Some(Decided {
                 id: id.clone(),
-                holdings: Customer::owned_product_names(&customer, &playbook, now),
+                has_purchases: history.purchases.get(id).is_some_and(|purchases| !purchases.is_empty()),
+                holdings: customer.owned_product_names(&playbook, now),
                 offers: logged.decision.items.iter().map(|item| Name::clone(&item.offer)).collect(),
             })
         };
@@ -165,8 +168,23 @@ impl Trial {
         ranked.iter().take(EXAMPLE_COUNT).map(example).collect()
     }
 
-    /// Asks if many are offered what their own row names, unless the user has said which columns have the present plan.
+    /// Asks if many customers may be offered their own plan.
     pub fn check(&self, inputs: &Inputs, mappings: &Mappings) -> Result<(), SetupError> {
+        self.check_own_rows(inputs, mappings)?;
+
+        let contracts = mappings.with_export(inputs, Role::Purchases);
+        let Some(contracts) = contracts.filter(|_| inputs.has_plans() && !mappings.has_present_plans())
+        else {
+            return Ok(());
+        };
+        let is_plan = |id: &Name| self.playbook.offer(id).is_some_and(Offer::replaces_family);
+        let buyers = Vec::from_iter(self.customers.iter().filter(|customer| customer.has_purchases));
+        let lapsed_count = buyers.iter().filter(|customer| !customer.holdings.iter().any(is_plan)).count();
+        ends::check(inputs, contracts, [lapsed_count, buyers.len()])
+    }
+
+    /// Unless the user has said which columns have the present plan.
+    fn check_own_rows(&self, inputs: &Inputs, mappings: &Mappings) -> Result<(), SetupError> {
         let customers = mappings.with_export(inputs, Role::Customers);
         let Some((export, mapping)) = customers.filter(|_| !inputs.answers.has(Topic::PlanColumn)) else {
             return Ok(());
@@ -214,7 +232,7 @@ impl Trial {
             let period =
                 offer.period().map(|period| match Period::NAMES.iter().find(|(_, named)| *named == period) {
                     Some((name, _)) => format!(" per {name}"),
-                    None => format!(" per {} days", period.length_ms() / playbook::base::timestamp::DAY_MS),
+                    None => format!(" per {} days", period.length_ms() / DAY_MS),
                 });
             match offer.price {
                 Some(price) => format!("{} ({price} {currency}{})", offer.title, period.unwrap_or_default()),

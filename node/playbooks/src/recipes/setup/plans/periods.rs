@@ -2,13 +2,12 @@
 //!
 //! Only a column with the cycle of billing settles it. A validity may be a minimum term, and a title may mention one.
 
-use super::CHOICES_MAX;
-use crate::recipes::setup::questions::{Choice, Question, SetupError, Topic, list_some};
+use crate::recipes::setup::questions::{CHOICES_MAX, Choice, Question, SetupError, Topic, list_some};
 use crate::recipes::setup::{Inputs, Mappings};
 use node_tables::cell_values::{bare_id, clean_cell, is_null};
 use node_tables::column_names::{has_part, split_words};
 use node_tables::export::{Export, Role};
-use node_tables::proposal::ProposedMapping;
+use node_tables::proposal::{ProposedMapping, SKIP, sample};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const MONTH: &str = "month";
@@ -70,11 +69,13 @@ impl Reading {
         BTreeSet::from_iter(plans.iter().map(|plan| self.period_of(&plan.id))).len() <= 1
     }
 
-    /// Such as `as their names say: T-M per year; the others per month`.
+    /// Such as `as their names say: Saver (100) per year; the others per month`.
     pub fn describe(&self, plans: &[Plan]) -> String {
         let others = plans.iter().filter(|plan| self.period_of(&plan.id) != MONTH);
-        let others =
-            Vec::from_iter(others.map(|plan| format!("{} per {}", plan.title, self.period_of(&plan.id))));
+        let describe = |plan: &Plan| {
+            format!("{} ({}) per {}", plan.title, plan.price.unwrap_or_default(), self.period_of(&plan.id))
+        };
+        let others = Vec::from_iter(others.map(describe));
         match others.len() {
             0 => "all per month".to_owned(),
             count if count == plans.len() => format!("{}: {}", self.source, list_some(others)),
@@ -98,6 +99,12 @@ pub(crate) fn settle(
     let (export, mapping) = mappings.with_export(inputs, role).expect("the plans were read from it");
     let answered_column = inputs.answers.columns(Topic::PeriodColumn, export.columns());
     if let Some(index) = answered_column.map_err(SetupError::of(role))?.pop() {
+        if inputs.answers.has(Topic::Period) {
+            return Err(SetupError::new(
+                role,
+                "the periods come either from a column or from your answers; choose one of the two",
+            ));
+        }
         let problem =
             format!("column {} has cells that are no period, such as month or 28", export.columns()[index]);
         return read_column(export, mapping, index).ok_or_else(|| SetupError::new(role, problem));
@@ -107,12 +114,10 @@ pub(crate) fn settle(
     }
 
     let price_period = mapping.column_of("price").and_then(|index| parse_within(&export.columns()[index]));
-    let skipped =
-        (0..export.columns().len()).filter(|index| mapping.choice(*index) == node_tables::proposal::SKIP);
+    let skipped = (0..export.columns().len()).filter(|index| mapping.choice(*index) == SKIP);
     let may_have_periods = |index: &usize| {
         let name = &export.columns()[*index];
-        let has_words =
-            node_tables::proposal::sample(export, *index).all(|cell| cell.parse::<f64>().is_err());
+        let has_words = sample(export, *index).all(|cell| cell.parse::<f64>().is_err());
         !has_part(name, "trial notice grace")
             && (has_words || has_part(name, TERM_PARTS) || has_part(name, CYCLE_PARTS))
     };
@@ -131,11 +136,14 @@ pub(crate) fn settle(
         return Ok(readings.swap_remove(position));
     }
 
-    let names = plans.iter().filter_map(|plan| {
-        Some((plan.id.clone(), parse_within(&plan.title).or_else(|| parse_within(&plan.id))?))
-    });
-    readings.push(Reading::new(names.collect(), "as their names say"));
     readings.retain(|reading| !reading.is_uniform(plans));
+    if readings.is_empty() {
+        let named = |plan: &Plan| {
+            Some((plan.id.clone(), parse_within(&plan.title).or_else(|| parse_within(&plan.id))?))
+        };
+        readings.push(Reading::new(plans.iter().filter_map(named).collect(), "as their names say"));
+        readings.retain(|reading| !reading.is_uniform(plans));
+    }
 
     let cheapest =
         plans.iter().filter_map(|plan| plan.price).filter(|price| *price > 0.0).fold(f64::MAX, f64::min);
@@ -163,16 +171,18 @@ fn question(export: &Export, role: Role, plans: &[Plan], readings: &[Reading], d
         choices.push(Choice { label: reading.describe(plans), answers });
     }
 
-    let single_choices = dear.iter().take(CHOICES_MAX).filter(|_| readings.is_empty()).map(|plan| {
-        let label = format!("{} costs {} per year", plan.title, plan.price.unwrap_or_default());
+    // Nobody may have bought a yearly plan, and its name may not say so.
+    let is_open = |plan: &&&Plan| readings.iter().all(|reading| !reading.periods.contains_key(&plan.id));
+    let single_choices = Vec::from_iter(dear.iter().filter(is_open).take(CHOICES_MAX).map(|plan| {
+        let also = if readings.is_empty() { "" } else { "also " };
+        let label = format!("{also}{} ({}) per year", plan.title, plan.price.unwrap_or_default());
         Choice::new(label, Topic::Period, format!("{}=year", plan.id))
-    });
-    choices.extend(single_choices);
+    }));
     Question {
         role,
         text: "plans are compared by the month, and these may have different periods. What time does each price pay for?".to_owned(),
-        choices,
-        allows_several: readings.is_empty() && dear.len() > 1,
+        allows_several: !single_choices.is_empty(),
+        choices: [choices, single_choices].concat(),
     }
 }
 

@@ -1,7 +1,9 @@
 //! Finds the column of the customers that names the plan which each of them holds.
 
-use super::{CHOICES_MAX, Named};
-use crate::recipes::setup::questions::{Choice, NO_COLUMN, Question, SetupError, Topic, list_some};
+use super::Named;
+use crate::recipes::setup::questions::{
+    CHOICES_MAX, Choice, NO_COLUMN, Question, SetupError, Topic, list_some,
+};
 use crate::recipes::setup::{Inputs, Mappings};
 use node_tables::cell_values::{clean_cell, is_null};
 use node_tables::column_names::{PLAN_STEMS, has_stem};
@@ -126,6 +128,16 @@ pub(crate) fn check(inputs: &Inputs, mappings: &Mappings) -> Result<Vec<String>,
     else {
         return Ok(Vec::new());
     };
+
+    let answered = inputs.answers.columns(Topic::PlanColumn, customers.columns());
+    let mut answered = answered.map_err(SetupError::of(Role::Customers))?.into_iter();
+    if let Some(index) = answered.find(|index| !mapping.target(*index).is_some_and(is_plan_tag)) {
+        let name = &customers.columns()[index];
+        let problem = format!(
+            "column {name} has the present plan, but is not mapped so; give it `{{tag: {TAG}}}`, or change that answer"
+        );
+        return Err(SetupError::new(Role::Customers, problem));
+    }
 
     let mut columns = read_columns(inputs, mappings, customers, &plans);
     columns.retain(|column| mapping.target(column.index).is_some_and(is_plan_tag));

@@ -90,6 +90,9 @@ fn only_what_is_for_sale_is_offered_at_its_current_price() {
     );
     check("SKU,Name,Price,Stock\na,A,1,0\nb,B,2,0\n", "A 1, B 2");
     check("SKU,Name,Price,Availability\na,A,1,Out of stock\nb,B,2,In stock\n", "B 2");
+    check("SKU,Name,Price,SMS qty,Qty\na,A,1,0,5\nb,B,2,100,0\n", "A 1");
+    check("SKU,Description,Plan name,Price\na,It is good,A,9\n", "A 9");
+    check("SKU,Towar,Price\na,Mała lampa,9\nb,Duża lampa,19\n", "Duża lampa 19, Mała lampa 9");
     check("SKU,Caption label,Monthly fee\na,A,9\n", "A 9");
     check("SKU,Name,Price\na,A,\"$1,299\"\n", "A 1299");
     check(
@@ -126,7 +129,9 @@ fn a_family_decides_whether_owners_are_offered_a_product_again() {
         writeln!(orders, "c{number},cable,2026-01-01,\nc{number},cable,2026-03-01,").unwrap();
     }
 
-    let setup = Setup::new(&of_goods("", products, &orders)).unwrap();
+    let mut with_plan = of("", products, &orders);
+    with_plan.add_answer((Topic::PlanCategory, "Tariffs".to_owned()));
+    let setup = Setup::new(&with_plan).unwrap();
     let lasts = ["pc", "new", "cable", "tea", "plan"]
         .map(|id| find_item(&setup.files, "offers", id).unwrap().1["lasts"] == "forever");
     assert_eq!(lasts, [true, true, false, false, true]);

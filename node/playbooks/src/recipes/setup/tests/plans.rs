@@ -144,7 +144,7 @@ fn a_yearly_price_is_settled_by_a_cycle_of_billing_or_asked_about() {
         with_plans(HOLDERS, &plans("data", "Small for a year", ["x"; 3]), ""),
         "as their names say",
     ));
-    check(&answered(with_plans(HOLDERS, &plain, ""), "Saver costs 100 per year"));
+    check(&answered(with_plans(HOLDERS, &plain, ""), "Saver (100) per year"));
     assert_eq!(results(&answered(validity(), "all per month"))[0], "ann Large > Saver");
 
     let inputs = answered(validity(), "as column validity says");
@@ -196,4 +196,22 @@ fn offering_many_their_own_plan_stops_the_setup() {
 
     let skipped = edited(&with_plans(HOLDERS, TARIFFS, ""), &[(r#"tag: "plan""#, r#"tag: "tariff""#)]);
     assert!(skipped.unwrap_err().contains("as ann would Large"));
+}
+
+#[test]
+fn an_end_that_leaves_subscribers_without_a_plan_is_asked_about() {
+    let contracts = "Customer ID,plan_id,Start,Trial end,Left\nann,L,2026-01-01,2026-01-15,\nben,S,2026-01-02,2026-01-16,\n\
+        cat,M,2026-01-02,2026-01-16,2026-06-30\n";
+    let inputs = || with_plans(PEOPLE, TARIFFS, contracts);
+    assert!(refusal(&inputs()).starts_with("by column Trial end, 3 of 3 sampled subscribers hold no plan"));
+
+    assert_eq!(results(&answered(inputs(), "Left")), UPGRADES);
+    assert_eq!(results(&answered(inputs(), "none"))[2], "cat Medium > Large");
+    assert_eq!(results(&answered(inputs(), "Trial end"))[0], "ann > Large Medium Small");
+}
+
+#[test]
+fn an_id_that_counts_the_rows_is_asked_about() {
+    let numbered = with_plans("Abonent,Tariff\n1,L\n2,S\n", TARIFFS, "");
+    assert_eq!(results(&answered(numbered, "Abonent")), ["1 Large >", "2 Small > Large Medium"]);
 }
