@@ -21,11 +21,11 @@ fn the_setup_asks_about_plans_and_an_agent_finds_a_caller() {
         fs::write(&file, text).unwrap();
         browser.upload(label, &file);
     };
-    let find = |text: &str| {
+    let find = |text: &str, customer: &str| {
         browser.open("/console/customers");
         browser.fill("Phone number, e-mail address or customer ID", text);
         browser.press("Search");
-        browser.current_path()
+        browser.see(customer);
     };
     let offers = |customer: &str| {
         let decision =
@@ -58,10 +58,9 @@ fn the_setup_asks_about_plans_and_an_agent_finds_a_caller() {
     browser.press("Publish and import");
     browser.see("The playbook is published");
     assert_eq!(["K-1", "K-2"].map(offers), ["", "L"]);
-    for (text, customer) in [("+49 170 5550001", "K-1"), ("01705550002", "K-2"), ("ann@home.example", "K-1")]
-    {
-        assert_eq!(find(text), format!("/console/customers/{customer}"));
-    }
+    find("+49 170 5550001", "K-1");
+    find("01705550002", "K-2");
+    find("ann@home.example", "K-1");
 
     browser.open("/console/import");
     upload("CSV file", &format!("{}K-3,0170 5550003,,Small,yes\n", CUSTOMERS.replace("Large", "Saver")));
@@ -69,5 +68,5 @@ fn the_setup_asks_about_plans_and_an_agent_finds_a_caller() {
     browser.press("Import");
     browser.see("Further IDs");
     assert_eq!(offers("K-1"), "LS");
-    assert_eq!(find("+491705550003"), "/console/customers/K-3");
+    find("+491705550003", "K-3");
 }

@@ -111,8 +111,8 @@ fn a_script_gets_the_flags_for_each_answer_and_next_weeks_file_moves_the_plan() 
 fn a_terminal_is_asked() {
     tests::needs!("script");
     let terminal = Terminal::new(&[("c.csv", CUSTOMERS), ("p.csv", PLANS)]);
-    let printed = terminal
-        .run(r"printf '9\n1\n2\n' | script -qec 'rapport init op --from c.csv --products p.csv' /dev/null");
+    let init = format!("{} init op --from c.csv --products p.csv", binary::path().display());
+    let printed = terminal.run(&format!(r"printf '9\n1\n2\n' | script -qec '{init}' /dev/null"));
 
     assert_eq!(printed.matches("Enter a number").count(), 3, "{printed}");
     let update = "`rapport init op --update --from c.csv --plans p.csv --period-column 'durée'`";

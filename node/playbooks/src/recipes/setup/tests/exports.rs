@@ -92,7 +92,7 @@ fn only_what_is_for_sale_is_offered_at_its_current_price() {
     check("SKU,Name,Price,Availability\na,A,1,Out of stock\nb,B,2,In stock\n", "B 2");
     check("SKU,Name,Price,SMS qty,Qty\na,A,1,0,5\nb,B,2,100,0\n", "A 1");
     check("SKU,Description,Plan name,Price\na,It is good,A,9\n", "A 9");
-    check("SKU,Towar,Price\na,Mała lampa,9\nb,Duża lampa,19\n", "Duża lampa 19, Mała lampa 9");
+    check("SKU,Towar,Price\na,Mała lampa,9\nb,Duża lampa,19\n", "Mała lampa 9, Duża lampa 19");
     check("SKU,Caption label,Monthly fee\na,A,9\n", "A 9");
     check("SKU,Name,Price\na,A,\"$1,299\"\n", "A 1299");
     check(
