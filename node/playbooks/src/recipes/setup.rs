@@ -152,7 +152,9 @@ impl Setup {
         let (history, tags) = setup.read_rows(inputs, &mappings, &attributes)?;
 
         let currency = setup.currency.clone();
-        let playbook = |offers: &str| playbook_files(inputs, &currency, &attributes, &[offers, &sections]);
+        let channels = further_channels(inputs, &mappings);
+        let playbook =
+            |offers: &str| playbook_files(inputs, &currency, &attributes, &[&channels, offers, &sections]);
         if inputs.has_offers() {
             plans::check_products(inputs, &mappings, &history)?;
             setup.warnings.extend(plans::present::check(inputs, &mappings)?);
@@ -256,12 +258,25 @@ fn describe_sheet(export: &Export) -> Option<String> {
     Some(format!("read from the sheet {sheet}, of {}", list_some(export.sheets.iter().cloned())))
 }
 
+/// The console's page of a customer asks for the offers of the help desk. An opt-out of an undeclared channel would count for all.
+fn further_channels(inputs: &Inputs, mappings: &Mappings) -> String {
+    let has_push = mappings
+        .consents
+        .iter()
+        .any(|mapping| mapping.constant("channel").is_some_and(|name| name == "push"));
+    let lines = [
+        (inputs.has_offers(), "  desk: {kind: inbound}\n"),
+        (has_push, "  push: {kind: file, path: push.ndjson}\n"),
+    ];
+    lines.into_iter().filter_map(|(is_needed, line)| is_needed.then_some(line)).collect()
+}
+
 /// The users' texts are inserted last, so that nothing in them is replaced.
 fn playbook_files(
     inputs: &Inputs,
     currency: &str,
     attributes: &Attributes,
-    [offers, sections]: &[&str; 2],
+    [channels, offers, sections]: &[&str; 3],
 ) -> PlaybookFiles {
     let country = inputs.country.as_ref().map(|code| format!(", country: {code}")).unwrap_or_default();
     let template = include_str!("setup/playbook.yaml")
@@ -269,8 +284,6 @@ fn playbook_files(
         .replace("CURRENCY", &format!("{currency}{country}"));
     let (head, tail) = template.split_once("ATTRIBUTES").expect("the template has a place for them");
 
-    // The console's page of a customer asks for the offers of the help desk.
-    let desk = if inputs.has_offers() { "  desk: {kind: inbound}\n  sms:" } else { "  sms:" };
-    let tail = tail.replace("  sms:", desk).replace("OFFERS", offers);
+    let tail = tail.replace("  sms:", &format!("{channels}  sms:")).replace("OFFERS", offers);
     vec![(PLAYBOOK_FILE.to_owned(), [head, &attributes.declarations(), &tail, sections].concat())]
 }

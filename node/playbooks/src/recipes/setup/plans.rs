@@ -113,7 +113,7 @@ fn find_price(export: &Export, mapping: &ProposedMapping) -> Result<usize, Setup
     if numbers.is_empty() {
         return Err(SetupError::new(
             Role::Plans,
-            "no column has a price, by which plans are compared; add one",
+            "no column has prices such as 9.99 or 9,99 EUR, by which plans are compared; add one",
         ));
     }
 
@@ -161,13 +161,13 @@ pub(super) fn check_products(
     }
 
     let is_plan_word =
-        |text: &str| has_stem(text, PLAN_STEMS) && !has_stem(text, "plant plank planet planner");
+        |text: &str| has_stem(text, PLAN_STEMS) && !has_stem(text, "plant plank plane planner");
     let titled_count = products.iter().filter(|row| is_plan_word(&row.title)).count();
     let reason = if let Some(name) = export.columns().iter().find(|name| is_plan_word(name)) {
         format!("they have a column {name}")
     } else if let Some(category) = categories.iter().find(|name| is_plan_word(name)) {
         format!("they have a category {category}")
-    } else if titled_count > 1 {
+    } else if titled_count > 1 && 10 * titled_count >= products.len() {
         format!("{titled_count} of them are called so")
     } else if let Some(column) = present::naming_columns(inputs, mappings, &products).first() {
         format!("the customers' column {} names them", column.name)

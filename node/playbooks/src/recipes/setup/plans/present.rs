@@ -15,6 +15,8 @@ use std::collections::{BTreeSet, HashMap};
 
 /// The rows by which a column is judged.
 const SAMPLE_ROWS: usize = 10_000;
+/// Bounds the memory for a wide table.
+const OTHERS_MAX: usize = 100;
 /// A table with more rows is a shop's, whose customers may well have a favourite product.
 const PLANS_MAX: usize = 2_000;
 
@@ -35,19 +37,16 @@ pub(crate) struct NamingColumn {
     pub name: String,
     /// For each row, the position of the product that it names.
     products: Vec<Option<usize>>,
-    /// The cells that name none.
-    others: Vec<String>,
+    /// The rows whose cell names none, and some of these cells.
+    other_count: usize,
+    others: BTreeSet<String>,
     /// Only small numbers match, and the column's name does not.
     is_doubtful: bool,
 }
 
 impl NamingColumn {
     fn names_mostly_products(&self) -> bool {
-        self.products.iter().flatten().count() > self.others.len()
-    }
-
-    fn describe_others(&self) -> String {
-        list_some(BTreeSet::from_iter(self.others.iter().cloned()))
+        self.products.iter().flatten().count() > self.other_count
     }
 }
 
@@ -151,7 +150,7 @@ pub(crate) fn check(inputs: &Inputs, mappings: &Mappings) -> Result<Vec<String>,
             "column {} names plans that the table lacks, or has twice: {}. Their holders are offered no plan. \
             Add each with its price, and mark it as not for sale if it is an old one",
             column.name,
-            column.describe_others()
+            list_some(column.others.iter().cloned())
         );
         if !column.names_mostly_products() {
             return Err(SetupError::new(Role::Customers, format!("in most rows, {problem}")));
@@ -188,7 +187,8 @@ fn read_columns(
             index,
             name: name.clone(),
             products: Vec::new(),
-            others: Vec::new(),
+            other_count: 0,
+            others: BTreeSet::new(),
             is_doubtful: !are_similar(&id_name, name) && !has_stem(name, PLAN_STEMS)
                 || has_stem(name, "month mensu monat"),
         }));
@@ -198,7 +198,10 @@ fn read_columns(
             let product = positions.get(&cell.to_lowercase()).copied().flatten().filter(|_| !is_null(cell));
             column.products.push(product);
             column.is_doubtful &= product.is_none() || is_small_number(cell);
-            column.others.extend((product.is_none() && !is_null(cell)).then(|| cell.to_owned()));
+            if product.is_none() && !is_null(cell) {
+                column.other_count += 1;
+                column.others.extend((column.others.len() < OTHERS_MAX).then(|| cell.to_owned()));
+            }
         }
     }
     columns.retain(|column| Some(column.index) != id);

@@ -291,6 +291,13 @@ fn what_an_import_would_mostly_reject_or_not_find_stops_the_setup() {
 }
 
 #[test]
+fn the_channel_of_an_opt_out_is_declared_so_that_it_bars_no_other() {
+    let has_push =
+        |customers| Setup::new(&of(customers, LAMPS, "")).unwrap().files[0].1.contains("  push: {");
+    assert_eq!([has_push("Customer ID,push_opt_in\nann,no\n"), has_push(BUYERS)], [true, false]);
+}
+
+#[test]
 fn variants_take_the_title_and_the_status_of_their_product() {
     let check =
         |products: &str, expected: &str| assert_eq!(on_sale(&of("", products, "")), expected, "{products}");
