@@ -1,7 +1,8 @@
 //! Weights from purchases and imported responses: what they recommend, and what they may not read.
 
 use crate::fixture::{ExplainExactly, Subject, at, playbook_of};
-use engine::decision::Decision;
+use engine::decision::{Decision, Revision};
+use engine::forecast::preflight::{Extent, Preflight};
 use engine::profile::products::ImportedPurchase;
 use engine::turn::Command;
 use learning::InteractionTable;
@@ -371,4 +372,25 @@ fn fewer_than_twenty_customers_teach_nothing() {
     assert!(
         train(&playbook, 19, &[], sequence).0.is_none() && train(&playbook, 20, &[], sequence).0.is_some()
     );
+}
+
+#[test]
+fn a_preflight_ranks_with_the_learned_model() {
+    let never_shown = |ann: &Subject| {
+        let mut preflight = Preflight::new(ann.active.clone(), Revision::R7);
+        preflight.count_rules(&ann.customer(), ann.now);
+        preflight.decide(&ann.customer(), ann.now);
+        let findings = preflight.report(Extent::All).findings;
+        findings
+            .iter()
+            .any(|finding| finding.code == "never_shown" && finding.offer.as_deref() == Some("p19"))
+    };
+    let playbook = catalogue(40, 0.0, |n| format!("lever: {}", if n == 19 { -10 } else { 0 }));
+    let table = published(train(&playbook, 3_000, &[], sequence).0);
+    let mut ann = owner("ann", &playbook, &table, &["p9"]);
+    assert_eq!(&*decide(&mut ann).items[0].offer, "p19");
+    assert!(!never_shown(&ann));
+
+    ann.active = learning::active::PlaybookState::new(playbook, ann.now);
+    assert!(never_shown(&ann), "only the model finds it");
 }

@@ -6,6 +6,7 @@ use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::own_value;
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::stages::replacement::OwnedPlans;
 use crate::decision::stages::{extras, relations};
 use crate::decision::{DecisionEnv, decide};
 use crate::effects::Basis;
@@ -39,6 +40,10 @@ pub struct Preflight {
     eligible_offers: Bits,
     /// The tags that offers read, and for which no counted customer has a value.
     empty_tags: BTreeSet<TagNumber>,
+    /// The offers with `replaces` that are an upgrade for none of the counted customers.
+    no_upgrades: Bits,
+    /// The customers whose present plan is not in the playbook.
+    unknown_plans: u64,
     calendar_overlaps: CalendarOverlaps,
     coverage: Coverage,
     limits: PreflightLimits,
@@ -106,7 +111,7 @@ pub struct Report {
 pub struct Finding {
     pub severity: FindingSeverity,
     /// `unreachable`, `audience_below_min`, `no_decision`, `wide_rule`, `never_shown`, `not_finite`, `needs_moment`,
-    /// `no_customers`, `no_data`, `reach_below_min`, `too_many_starved`.
+    /// `no_customers`, `no_data`, `unknown_plan`, `reach_below_min`, `too_many_starved`.
     pub code: &'static str,
     pub offer: Option<Name>,
     /// A description of the problem and how to fix it.
@@ -141,7 +146,7 @@ impl Preflight {
         self
     }
 
-    /// Only the coverage report uses the learned models of `active`, so that passing does not depend on them.
+    /// Ranks with the learned models of `active`, as decisions will. Its sending pauses are ignored, since they pass.
     pub fn new(active: PlaybookState, revision: Revision) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
@@ -152,9 +157,15 @@ impl Preflight {
                 .extend(Layer::ALL.iter().filter_map(|layer| layer.rule(offer)).flat_map(Rule::reads_tags));
             empty_tags.extend(sizing_tags(offer));
         }
+        let mut no_upgrades = Bits::empty(counts.len());
+        for (ix, _) in (0..).zip(&active.playbook.offers).filter(|(_, offer)| offer.replaces_family()) {
+            no_upgrades.insert(ix);
+        }
         Preflight {
             empty_tags,
-            active: PlaybookState::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
+            active: PlaybookState { holds: std::sync::Arc::default(), ..active.clone() },
+            no_upgrades,
+            unknown_plans: 0,
             coverage: Coverage::new(active, &channels, revision),
             revision,
             channels,
@@ -232,6 +243,20 @@ impl Preflight {
             self.counts[ix as usize].not_finite += u64::from(*result == Err(ExclusionReason::NotFinite));
         }
 
+        self.unknown_plans += u64::from(customer.unknown_plan_tag(playbook).is_some());
+        let mut owned_by_family = HashMap::new();
+        for ix in Vec::from_iter(self.eligible_offers.iter_common(&self.no_upgrades)) {
+            let offer = &playbook.offers[ix as usize];
+            let owned = owned_by_family
+                .entry(&offer.family)
+                .or_insert_with(|| OwnedPlans::in_family(&offer.family, &inputs));
+            let added =
+                own_value(&inputs.with_offer(offer), offer).and_then(|value| owned.added_value(offer, value));
+            if added.is_ok_and(|added| added > 0.0) {
+                self.no_upgrades.remove(ix);
+            }
+        }
+
         let is_business_as_usual = |ix: u32| {
             let offer = &playbook.offers[ix as usize];
             offer.campaign().is_none() && !is_service(&offer.purpose) && offer.kind != OfferKind::Nothing
@@ -306,6 +331,13 @@ impl Preflight {
                 None,
                 "there are no customers to evaluate".into(),
             );
+        }
+        if self.unknown_plans > 0 {
+            let text = format!(
+                "{} of {} customers have a plan that is not in the playbook, and are offered no other: add it, with a `valid.to` if it is no longer sold",
+                self.unknown_plans, self.customers
+            );
+            add_finding(FindingSeverity::Warn, "unknown_plan", None, text);
         }
         if self.decisions > 0 && self.empty_decisions == self.decisions {
             // With enough customers this is a failure, even if they are only a sample.
@@ -420,7 +452,10 @@ impl Preflight {
             }
         }
         if count.eligible > count.not_finite && count.shown == 0 && self.decisions > 0 {
-            let (severity, reason) = match untestable_reason(offer, self.now) {
+            let ix = self.active.playbook.offer_ix(&offer.id);
+            let is_no_upgrade = ix.is_some_and(|ix| self.no_upgrades.contains(ix as u32));
+            let no_upgrade = is_no_upgrade.then_some("it is an upgrade for none of them");
+            let (severity, reason) = match untestable_reason(offer, self.now).or(no_upgrade) {
                 Some(reason) => (FindingSeverity::Note, reason),
                 None => (
                     FindingSeverity::Warn,
