@@ -5,6 +5,8 @@ use crate::fixture::{ExplainExactly, Subject, playbook_of, response};
 use crate::history::{buy, decide};
 use crate::pair::{ANN, BOB, Pair};
 use compiler::compile::compile;
+use engine::decision::Revision;
+use engine::forecast::preflight::{Extent, FindingSeverity, Preflight};
 use engine::inputs::response::Response;
 use engine::profile::tags::TagPatch;
 use engine::sending::dispatch_report::DispatchResult;
@@ -296,6 +298,37 @@ offers:
         pair.unmerge();
         assert_eq!(pair.people.each_mut().map(owned), ["l", "m"]);
     }
+}
+
+#[test]
+fn a_preflight_warns_of_unknown_plans_and_not_of_those_that_are_no_upgrade() {
+    let mut ann = customer();
+    let mut preflight = Preflight::new(ann.active.clone(), Revision::R7);
+    for plan in ["s", "Gigantic"] {
+        set_plan(&mut ann, plan);
+        preflight.count_rules(&ann.customer(), ann.now);
+        preflight.decide(&ann.customer(), ann.now);
+    }
+    let mut findings = preflight.report(Extent::All).findings;
+    findings.retain(|finding| finding.severity != FindingSeverity::Note);
+    assert_eq!(Vec::from_iter(findings.iter().map(|finding| finding.code)), ["unknown_plan"], "{findings:?}");
+}
+
+#[test]
+fn payments_for_a_held_plan_are_no_new_purchases() {
+    let check = |payments: &[(&str, i32)], expected: &[i32]| {
+        let mut ann = customer();
+        payments.iter().rev().for_each(|(product, age)| pay(&mut ann, product, *age));
+        let customer = ann.customer();
+        let purchases = customer.new_purchases(&ann.active.playbook, ann.now);
+        let days = purchases.get(payments[0].0).unwrap().days();
+        assert_eq!(Vec::from_iter(days.iter().map(|day| ann.now.utc_day() - day)), expected, "{payments:?}");
+    };
+    check(&[("l", 90), ("l", 60), ("l", 30), ("l", 0)], &[90]);
+    check(&[("l", 90), ("s", 75), ("l", 60), ("s", 45), ("l", 30), ("s", 15)], &[90]);
+    check(&[("l", 150), ("l", 120), ("s", 90), ("s", 60), ("l", 30), ("l", 0)], &[150, 30]);
+    check(&[("cover", 60), ("cover", 30)], &[60, 30]);
+    check(&Vec::from_iter((0..60).rev().map(|month| ("l", 30 * month))), &[30 * 59]);
 }
 
 #[test]

@@ -258,7 +258,7 @@ impl Customer {
             missed_journey: self.journeys.missed().cloned(),
             orders: self.orders().all().to_vec(),
             purchases: self
-                .latest_purchases()
+                .new_purchases(playbook, now)
                 .iter()
                 .map(|(product, purchase)| PurchaseView {
                     product: Name::clone(product),

@@ -337,12 +337,15 @@ fn customer_history(
         return None;
     }
 
-    let purchases = customer.latest_purchases().iter();
+    let purchases = customer.new_purchases(playbook, now);
     let responses = customer.past_responses.iter();
     Some(CustomerHistory {
         hash: CustomerId::hash_of(customer.id()),
         tags: training_tags(customer, playbook, now),
-        purchases: purchases.map(|(product, purchase)| (product.clone(), purchase.days().to_vec())).collect(),
+        purchases: purchases
+            .iter()
+            .map(|(product, purchase)| (product.clone(), purchase.days().to_vec()))
+            .collect(),
         last_reported_day: customer.holdings.last_reported_day(now),
         responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
         eligible: sample.needs_eligibility().then(|| eligible_offers(customer, playbook, now)),

@@ -201,8 +201,9 @@ pub fn history_features(model: &HistoryModel, inputs: &DecisionInputs<'_>) -> Hi
         return HistoryFeatures::default();
     }
 
-    let purchases = inputs.customer.latest_purchases().iter();
-    let purchases = purchases.filter_map(|(product, purchase)| LatestPurchase::new(product, purchase.days()));
+    let purchases = inputs.customer.new_purchases(inputs.playbook, inputs.now);
+    let purchases =
+        purchases.iter().filter_map(|(product, purchase)| LatestPurchase::new(product, purchase.days()));
     model.customer_features(inputs.now.utc_day(), purchases, |tag| inputs.training_tag(tag))
 }
 

@@ -91,6 +91,15 @@ impl Holdings {
         self.products.get(product).map(ProductReports::purchase_days).unwrap_or_default()
     }
 
+    pub(crate) fn purchase_days_where(&self, product: &str, is_counted: &dyn Fn(&Report) -> bool) -> Days {
+        self.products.get(product).map(|reports| reports.purchase_days_where(is_counted)).unwrap_or_default()
+    }
+
+    /// The end of the holding that one of the product's reports begins.
+    pub(crate) fn end_of(&self, product: &str, report: &Report, now: Timestamp) -> Option<Timestamp> {
+        self.products.get(product)?.end_of(report, now)
+    }
+
     /// The latest day (since 1970) with a purchase that a file or an event has reported.
     pub fn last_reported_day(&self, now: Timestamp) -> Option<i32> {
         use ReportKind::{Event, Import, Inventory};

@@ -57,6 +57,20 @@ fn the_variants_of_a_file_give_the_same_offers() {
 }
 
 #[test]
+fn a_mapping_translates_the_words_of_a_period() {
+    let mapping = "customer: SKU\ncolumns: {Fee: {field: price}, Cycle: {field: period, values: {Annual: year, Monthly: month}}}";
+    let mapping = Mapping::parse(mapping).unwrap();
+    let export = b"SKU,Fee,Cycle\na,100,Annual\nb,40,Monthly\n".to_vec();
+    let input = Input::detect(opener(export), &mapping, &Resources::on_node(&std::env::temp_dir())).unwrap();
+    let (files, now) = (playbook("id\n"), Timestamp::parse(NOW).unwrap());
+    let file =
+        ProductFile::read(&products::open(&input, &mapping).unwrap(), &mapping, &conventions(&files), now);
+    let refreshed = Refresh::new(&files, "shop", file.unwrap(), now).unwrap();
+    assert_eq!(refreshed.errors.len(), 0);
+    assert_eq!(["a", "b"].map(|id| item(&refreshed.files, id)["period"].clone()), ["year", "month"]);
+}
+
+#[test]
 fn a_refresh_objects_to_what_looks_like_a_broken_export() {
     for (old, new, ended, objection) in [
         ("a,A,10\n", "", 1, ""),

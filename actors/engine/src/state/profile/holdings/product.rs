@@ -176,8 +176,16 @@ impl ProductReports {
 
     /// The latest [`DAYS_MAX`] distinct days, ascending.
     pub fn purchase_days(&self) -> Days {
-        let mut days: Days =
-            self.0.iter().filter(|report| self.is_purchase(report)).map(|report| report.day).collect();
+        self.purchase_days_where(&|_| true)
+    }
+
+    pub fn purchase_days_where(&self, is_counted: &dyn Fn(&Report) -> bool) -> Days {
+        let mut days: Days = self
+            .0
+            .iter()
+            .filter(|report| self.is_purchase(report) && is_counted(report))
+            .map(|report| report.day)
+            .collect();
         days.sort_unstable();
         days.dedup();
         days.drain(..days.len().saturating_sub(DAYS_MAX));
