@@ -14,6 +14,7 @@ mod status;
 mod profile;
 mod attributes;
 mod privacy;
+pub mod identifiers;
 mod actions;
 mod call;
 
@@ -144,7 +145,8 @@ async fn render(
             div {
                 (plans)
                 @if let Ok(preview) = &preview { (attributes::telling(context, customer, preview)) }
-                (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer)) (data)
+                (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer))
+                (identifiers::card(context, customer)) (data)
             }
         }
         (attributes::all(context, customer))

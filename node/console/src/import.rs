@@ -7,6 +7,7 @@ mod dry_run;
 pub mod delivery;
 
 use crate::api_client::ApiError;
+use crate::customer::identifiers;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, pluralize, with_code_spans};
 use crate::layout::{MenuItem, error_notice};
@@ -428,7 +429,9 @@ pub async fn import_aliases(
 ) -> Html {
     let Some(table) = alias_table(context, upload, form, columns, imported).await else { return html! {} };
     match context.api.post_table("/v1/imports/aliases", table.as_bytes()).await {
-        Ok(report) => result("Further IDs", &report),
+        Ok(report) => {
+            html! { (result("Further IDs", &report)) (identifiers::links_to_holders(&table, &report)) }
+        }
         Err(error) => error_notice("The result for further IDs", &error),
     }
 }

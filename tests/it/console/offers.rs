@@ -19,6 +19,7 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     browser.screenshot("offer-new");
     browser.fill("Name", "Weekend 10 GB");
     browser.fill("Price", "4,99");
+    browser.choose("Billing period", "Every week");
     browser.fill("Value (CLV)", "5000");
     browser.choose("Attribute 1", "Kind of contract");
     browser.choose("Value 1", "prepaid");
@@ -57,6 +58,7 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     browser.screenshot("offer-review-new");
     browser.press("Publish");
     browser.see("Published: Create offer Weekend 10 GB");
+    browser.see("EUR 4.99 a week");
     browser.check_page("offer");
     assert_eq!(item(&sample, "holdouts/weekend-10-gb-control")["share"], 0.1);
     assert_eq!(item(&sample, "offers/weekend-10-gb")["channels"], json!(["sms", "app"]));

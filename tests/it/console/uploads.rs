@@ -128,6 +128,45 @@ fn opt_outs_reach_their_customers_after_a_dry_run() {
 }
 
 #[test]
+fn an_upload_leads_to_the_former_owner_of_a_number_where_it_is_retired() {
+    tests::needs!("browser");
+    let tags = "aliases: [{kind: phone, country: DE}]\ntags: [{id: mobile, type: string}]";
+    let (_node, client, _gateway) = start(&PLAYBOOK.replace("tags: [{id: age, type: int}]", tags));
+    let dir = tempfile::tempdir().unwrap();
+    let browser = Browser::start(client.server());
+    let upload = |rows: &str| {
+        let file = dir.path().join("crm.csv");
+        std::fs::write(&file, format!("customer,mobile\n{rows}")).unwrap();
+        browser.open("/console/import");
+        browser.upload("CSV file", &file);
+        browser.press("Upload");
+        browser.press("Import");
+        browser.see("Further IDs");
+    };
+    let holders = || client.get("/v1/customers/%2B491701111111/matches").ok()["customers"].take();
+
+    upload("ann,+491701111111\nbob,+491702222222\n");
+    let next_week = "bob,+491702222222\ncyd,+491701111111\ndan,+491703333333\n";
+    upload(next_week);
+    browser.see("retire it on the page of its former owner");
+    browser.check_page("upload-number-taken");
+    browser.press("+491701111111");
+    browser.see("Retire a number or an address");
+    browser.check_page("customer-further-ids");
+
+    browser.press("Retire");
+    browser.see("Retire this ID?");
+    browser.check_page("customer-retire");
+    assert_eq!(holders(), json!(["ann"]));
+    browser.press("Retire ID");
+    browser.see("The ID is retired");
+    assert!(browser.current_path().starts_with("/console/customers/ann"));
+
+    upload(next_week);
+    assert_eq!(holders(), json!(["cyd"]));
+}
+
+#[test]
 fn a_table_is_uploaded_in_every_format() {
     tests::needs!("browser");
     let (_node, client, _gateway) = start(PLAYBOOK);

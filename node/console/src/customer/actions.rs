@@ -2,7 +2,7 @@
 //!
 //! Each form has an idempotency key. The decision and the response both carry it, so a double click has no further effect.
 
-use super::{DESK, api_path, call, display_name};
+use super::{DESK, api_path, call, display_name, identifiers};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize, id_label};
@@ -67,6 +67,7 @@ pub(super) async fn perform(
     let channel = form.text("channel");
     let (result, message) = match form.text("do") {
         "call" => return call::report(context, form).await,
+        "retire" => return identifiers::retire(context, form, customer).await,
         "accepted" => (respond(context, form, ResponseWord::Accepted).await, "The acceptance is recorded."),
         "rejected" => (respond(context, form, ResponseWord::Rejected).await, "The rejection is recorded."),
         "later" => (

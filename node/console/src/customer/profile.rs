@@ -26,8 +26,11 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Html 
     };
     let text = |ids: &[&'static str]| tag(ids).and_then(|(_, value)| value.as_str());
     let is_plan = |id: &str| {
-        let offer = formatter.playbook().and_then(|playbook| playbook.offer(id));
-        offer.is_some_and(|offer| offer.family.split(['-', '_']).any(|word| word == "plan"))
+        let Some(playbook) = formatter.playbook() else { return false };
+        playbook.offer(id).is_some_and(|offer| {
+            playbook.plan_families.family_of(offer).is_some()
+                || offer.family.split(['-', '_']).any(|word| word == "plan")
+        })
     };
     let owned = customer.products.iter().map(|id| &**id).find(|id| is_plan(id));
     let plan = text(&["plan", "tariff"]).or(owned).map(|id| capitalize(&formatter.offer(id)));

@@ -129,7 +129,11 @@ pub(super) fn prefill_kept(
     prefill_constants(mapping, form);
     for (index, _) in mappable(upload).filter(|(index, _)| !new_columns.contains(index)) {
         form.set(&field(index), mapping.choice(index));
-        if mapping.kind() == RowKind::Tags && address_tags.iter().any(|tag| ***tag == *mapping.choice(index))
+        let attribute =
+            context.formatter.playbook().and_then(|playbook| usual_or_address(playbook, upload, index));
+        let is_address = matches!(attribute, Some("phone" | "email")) && mapping.choice(index) != SKIP;
+        if mapping.kind() == RowKind::Tags
+            && (is_address || address_tags.iter().any(|tag| ***tag == *mapping.choice(index)))
         {
             form.add("alias", index);
         }

@@ -255,7 +255,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["title"] => "Name",
         ["order"] => "Order on acceptance",
         ["cost"] => "Cost per acceptance",
-        ["period"] => "Price is paid",
+        ["period"] => "Billing period",
         ["valid", "from"] => "First day",
         ["valid", "to"] => "Last day",
         ["rules", "eligible"] => "Eligibility",
