@@ -63,8 +63,12 @@ fn a_mapping_translates_the_words_of_a_period() {
     let export = b"SKU,Fee,Cycle\na,100,Annual\nb,40,Monthly\n".to_vec();
     let input = Input::detect(opener(export), &mapping, &Resources::on_node(&std::env::temp_dir())).unwrap();
     let (files, now) = (playbook("id\n"), Timestamp::parse(NOW).unwrap());
-    let file =
-        ProductFile::read(&products::open(&input, &mapping).unwrap(), &mapping, &conventions(&files), now);
+    let file = ProductFile::read(
+        &Export::open(&input, &mapping, &TableSchema::plain(RowKind::Products)).unwrap(),
+        &mapping,
+        &conventions(&files),
+        now,
+    );
     let refreshed = Refresh::new(&files, "shop", file.unwrap(), now).unwrap();
     assert_eq!(refreshed.errors.len(), 0);
     assert_eq!(["a", "b"].map(|id| item(&refreshed.files, id)["period"].clone()), ["year", "month"]);
