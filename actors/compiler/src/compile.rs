@@ -17,6 +17,7 @@ mod call_reasons;
 mod catalogues;
 mod offers;
 mod models;
+mod formulas;
 mod texts;
 mod shared_texts;
 mod mails;
@@ -362,6 +363,7 @@ fn compile_sections(
     let (mut offers, mut affinities) = offers::offers(source, &offer_dependencies, &mut cx);
     let models = models::models(source, &mut cx);
     models::apply_to_offers(&models, &mut offers, &mut affinities);
+    cx.computed = formulas::computed_tags(source, &models, &derived, &mut cx);
 
     let languages = languages::languages(source, cx.section("languages"));
     let replies = replies::replies(source, cx.section("replies"));
@@ -417,6 +419,7 @@ fn compile_sections(
     // The context borrows the declared tags, which only now learn how they are derived.
     let large_contents = std::mem::take(&mut cx.large_contents);
     let has_unsubscribe_links = cx.has_unsubscribe_links;
+    let computed = std::mem::take(&mut cx.computed);
     drop(cx);
     for (tag, origin) in derived {
         if let Some(tag) = declared.get_mut(&tag) {
@@ -457,6 +460,7 @@ fn compile_sections(
         learning,
         objective,
         models,
+        computed,
         family_max,
         approvals,
         campaign_approvals,
@@ -507,6 +511,7 @@ fn compile_sections(
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.plan_families = PlanFamilies::new(&playbook.offers, &playbook.tags);
     playbook.read_tags = read_tags(&playbook);
+    formulas::link(&mut playbook);
     playbook
 }
 
@@ -515,11 +520,10 @@ fn classify_tags(playbook: &mut Playbook) {
     playbook.month_series = month_series::group_tags(playbook);
 
     for tag in playbook.tags.values() {
-        if matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. })) {
+        if tag.derived.as_ref().is_some_and(playbook::Derived::reads_calendar) {
             playbook.has_calendar_tags = true;
         }
         if matches!(tag.derived, Some(playbook::Derived::PerPeriod(_))) {
-            playbook.has_calendar_tags = true;
             playbook.period_tags.push(tag.number);
         }
         if tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some()) {

@@ -63,9 +63,11 @@ pub fn referenced_audiences(rule: &str) -> BTreeSet<Name> {
                     referenced.insert(Name::from(id.as_str()));
                 }
             }
-            RuleTree::All(inner) | RuleTree::Any(inner) => stack.extend(inner),
-            RuleTree::Not(inner) => stack.push(*inner),
-            RuleTree::Compare(_, left, right) | RuleTree::In(left, right) => stack.extend([*left, *right]),
+            RuleTree::All(inner) | RuleTree::Any(inner) | RuleTree::Call(_, inner) => stack.extend(inner),
+            RuleTree::Not(inner) | RuleTree::Negate(inner) => stack.push(*inner),
+            RuleTree::Compare(_, left, right)
+            | RuleTree::Arithmetic(_, left, right)
+            | RuleTree::In(left, right) => stack.extend([*left, *right]),
             _ => {}
         }
     }

@@ -77,6 +77,19 @@ impl JourneyCatalogue {
         minutes
     }
 
+    /// Lets a change of a formula's inputs trigger the entries that read the formula.
+    pub fn listen_to_inputs(&mut self, computed: &crate::computed::ComputedTags) {
+        for tag in computed.all() {
+            let Some(listeners) = self.by_tag.get(&tag.number).cloned() else { continue };
+            for input in computed.formula_inputs(tag.number) {
+                let all = self.by_tag.entry(*input).or_default();
+                all.extend(&listeners);
+                all.sort_unstable();
+                all.dedup();
+            }
+        }
+    }
+
     /// Whether a change of this tag can trigger entry into a journey.
     pub fn listens_to(&self, tag: TagNumber) -> bool {
         self.by_tag.contains_key(&tag)

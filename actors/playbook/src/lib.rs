@@ -45,6 +45,7 @@ pub mod audiences;
 pub mod web;
 pub mod affinity;
 pub mod models;
+pub mod computed;
 mod governance;
 pub mod lawful;
 pub mod contents;
@@ -84,7 +85,9 @@ pub use orders::OrderTemplate;
 pub use replies::Replies;
 pub use rules::{Formula, Rule, RuleInputs, Scalar, Verdict};
 pub use sources::EventSource;
-pub use updates::{DataField, Derived, EventChange, EventType, FoldOp, MonthSelector, Update, WindowFold};
+pub use updates::{
+    DataField, Derived, EventChange, EventType, FoldOp, MonthSelector, Statistic, Update, WindowFold,
+};
 pub use use_cases::UseCase;
 pub use vocabulary::Vocabulary;
 pub use vouchers::VoucherPool;
@@ -155,6 +158,8 @@ pub struct Playbook {
     pub objective: Objective,
     /// Models that were trained elsewhere, sorted by the id of their tag.
     pub models: Vec<models::ImportedModel>,
+    /// The tags of models and formulas.
+    pub computed: computed::ComputedTags,
     /// At most this many offers of one family in a decision.
     pub family_max: usize,
     /// How many people besides its author have to approve the playbook that follows this one.
@@ -307,6 +312,8 @@ pub struct Tag {
     pub derived: Option<Derived>,
     /// Events accumulate into it (`add`, `max`, `min`), and nothing in the playbook sets it.
     pub is_accumulated: bool,
+    /// A formula computes it, so nothing can write it.
+    pub has_formula: bool,
 }
 
 impl Tag {

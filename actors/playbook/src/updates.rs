@@ -46,6 +46,31 @@ pub enum Derived {
         /// Restricts the tag to geofences of this group.
         group: Option<Name>,
     },
+    /// The total of this many complete days before today, in the customer's zone.
+    Days(u8),
+    /// A statistic of the latest events within `window_ms`.
+    Usual { window_ms: i64, statistic: Statistic },
+}
+
+impl Derived {
+    /// Whether it depends on the customer's zone or billing day.
+    pub fn reads_calendar(&self) -> bool {
+        use Derived::{Crosses, Days, Months, PerPeriod, Usual};
+        matches!(
+            self,
+            Months(_) | PerPeriod(_) | Crosses { .. } | Days(_) | Usual { statistic: Statistic::Gap, .. }
+        )
+    }
+}
+
+/// What is usual for a customer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    Median,
+    /// The most frequent value.
+    Most,
+    /// The median number of days from one day with events to the next.
+    Gap,
 }
 
 /// The aggregation of the events in a window.
@@ -71,6 +96,10 @@ pub struct EventType {
     pub data: BTreeMap<Name, DataField>,
     /// In file order.
     pub updates: Vec<Update>,
+    /// The formula tags that such an event may read without a journey or a target, as sorted positions in [`Playbook::computed`].
+    pub formulas: Vec<usize>,
+    /// The derived tags that those read.
+    pub formula_inputs: Vec<TagNumber>,
 }
 
 /// A declared field of an event's data. Every declared field must be there, unless optional.
@@ -128,6 +157,7 @@ impl EventChange {
             EventChange::Set(tag, formula)
             | EventChange::Fold(tag, _, formula)
             | EventChange::Amount(tag, formula)
+            | EventChange::Most(tag, formula)
             | EventChange::Distinct(tag, formula) => (Some(*tag), [Some(formula), None]),
             EventChange::Crosses { tag, amount, percent_of } => {
                 (Some(*tag), [Some(amount), percent_of.as_ref()])
@@ -149,10 +179,12 @@ pub enum EventChange {
     Set(TagNumber, Formula),
     /// Accumulates the value into the tag (`add`, `take`, `max`, `min`; `sum` and `count` without a window).
     Fold(TagNumber, FoldOp, Formula),
-    /// Adds an amount to the tag's window, decaying sum or monthly totals.
+    /// Adds an amount to the tag's window, decaying sum, totals, median or gaps.
     Amount(TagNumber, Formula),
     /// Adds the value to the tag's distinct count (`distinct`).
     Distinct(TagNumber, Formula),
+    /// The value counts towards the tag's most frequent one (`most`).
+    Most(TagNumber, Formula),
     /// The value counts towards the tag's thresholds (`crosses`).
     Crosses {
         tag: TagNumber,

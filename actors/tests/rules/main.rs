@@ -47,6 +47,8 @@ mod first_places;
 mod golden_sample;
 mod footers;
 mod formats;
+mod formulas;
+mod indicators;
 mod future_dated;
 mod aged;
 mod handoff;

@@ -348,11 +348,9 @@ fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> Tabl
         };
     }
     let tags = active.iter().flat_map(|active| {
-        active
-            .playbook
-            .tags
-            .values()
-            .filter(|tag| tag.derived.is_none() && !active.playbook.is_list_tag(tag.number))
+        active.playbook.tags.values().filter(|tag| {
+            tag.derived.is_none() && !tag.has_formula && !active.playbook.is_list_tag(tag.number)
+        })
     });
     let declared = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind)));
     let declared_fields = declared.chain(created.iter().map(|new| (new.edit.id.clone(), new.kind))).collect();

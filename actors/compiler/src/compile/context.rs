@@ -13,6 +13,7 @@ use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
+use playbook::computed::ComputedTags;
 use playbook::conditions::Conditions;
 use playbook::placeholder;
 use playbook::rules::expr::Expr;
@@ -44,6 +45,8 @@ pub struct CompileContext<'a> {
     /// The large contents compiled so far.
     pub large_contents: HashMap<u64, Value>,
     pub has_unsubscribe_links: bool,
+    /// The tags of formulas and models, once these are compiled.
+    pub computed: ComputedTags,
     pub recorder: Recorder,
     rule_vocabulary: RuleVocabulary<'a>,
     pub diagnostics: &'a mut DiagnosticSink,
@@ -76,6 +79,7 @@ impl<'a> CompileContext<'a> {
             conditions: Conditions::new(),
             large_contents: HashMap::new(),
             has_unsubscribe_links: false,
+            computed: ComputedTags::default(),
             recorder: Recorder::default(),
             rule_vocabulary: RuleVocabulary::new(source, vocabulary),
             diagnostics,
@@ -168,6 +172,19 @@ impl<'a> CompileContext<'a> {
         let fix = self.tag_suggestion(&id.value);
         self.tag_error(id.at, &id.value, format!("{label}: unknown tag {}", id.value), fix);
         None
+    }
+
+    /// Like [`CompileContext::tag`], for something that writes the tag.
+    pub fn writable_tag(&mut self, id: &Text, label: impl Display) -> Option<&'a Tag> {
+        let tag = self.tag(id, &label)?;
+        if tag.has_formula {
+            return self.fail(
+                id.at,
+                format!("{label}: tag {} is computed by its formula", tag.id),
+                "write a tag that the formula reads",
+            );
+        }
+        Some(tag)
     }
 
     /// Resolves a tag without reporting an error.

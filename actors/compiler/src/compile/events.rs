@@ -6,8 +6,9 @@ use super::context::{CompileContext, optional};
 use crate::source::{Event, Source, Text, UPDATE_OPERATIONS, Update as RawUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::{
-    DataField, Derived, EventChange, EventType, FoldOp, Formula, Tag, TagKind, TagNumber, Update,
+    DataField, Derived, EventChange, EventType, FoldOp, Formula, Statistic, Tag, TagKind, TagNumber, Update,
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -42,7 +43,10 @@ pub fn events(
             updates.extend(compiler.update(cx, &mut kinds, &mut causes));
         }
         let data = data.clone();
-        events.insert(event.id.value.as_str().into(), EventType { data, updates });
+        events.insert(
+            event.id.value.as_str().into(),
+            EventType { data, updates, formulas: Vec::new(), formula_inputs: Vec::new() },
+        );
     }
     for (event, update) in causes {
         if let Some(kind) = events.get_mut(event) {
@@ -161,7 +165,7 @@ impl<'a> UpdateCompiler<'a> {
         let Some(id) = &self.raw.tag else {
             return cx.fail(at, format!("{}: an update names no tag", self.label), "add tag");
         };
-        let tag = cx.tag(id, &self.label);
+        let tag = cx.writable_tag(id, &self.label);
         let derivation = self.derivation(operation, cx)?;
         let tag = tag?;
         if operation != "unset" {
@@ -197,7 +201,16 @@ impl<'a> UpdateCompiler<'a> {
             let message = format!("{}: tag {} is an enum, and dwell gives a fence", self.label, tag.id);
             return cx.fail(at, message, "declare it as string, time, number, int or bool");
         }
-        if derivation.is_some() && !is_dwell && !matches!(tag.kind, TagKind::Int | TagKind::Number) {
+        let is_most = matches!(derivation, Some(Derived::Usual { statistic: Statistic::Most, .. }));
+        if is_most && matches!(tag.kind, TagKind::Bool | TagKind::Time) {
+            let message = format!("{}: most of tag {}, which is {}", self.label, tag.id, tag.kind.as_str());
+            return cx.fail(at, message, "declare it as string, enum, int or number");
+        }
+        if derivation.is_some()
+            && !is_dwell
+            && !is_most
+            && !matches!(tag.kind, TagKind::Int | TagKind::Number)
+        {
             let message =
                 format!("{}: tag {} is {}, and sums are numbers", self.label, tag.id, tag.kind.as_str());
             return cx.fail(at, message, "declare it as number");
@@ -222,12 +235,23 @@ impl<'a> UpdateCompiler<'a> {
         cx: &mut CompileContext<'_>,
     ) -> Option<EventChange> {
         let number = tag.number;
+        let typed = |cx: &mut CompileContext<'_>| {
+            cx.formula_with_data(
+                |text, scope| Formula::for_tag(text, scope, number),
+                text,
+                self.data,
+                &self.label,
+            )
+        };
         match operation {
-            "set" | "last" => {
-                let compiled = Formula::for_tag(&text.value, &cx.scope().with_data(self.data), number);
-                return Some(EventChange::Set(number, cx.ok_or_report(compiled, text, &self.label)?));
+            "set" | "last" => return Some(EventChange::Set(number, typed(cx)?)),
+            "most" => return Some(EventChange::Most(number, typed(cx)?)),
+            "min" | "max" if tag.kind == TagKind::Time => {
+                cx.require_version(text.at, &format!("{operation} of a time"), ClusterVersion::V7);
+                let op = if operation == "min" { FoldOp::Min } else { FoldOp::Max };
+                return Some(EventChange::Fold(number, op, typed(cx)?));
             }
-            "unset" | "count" if text.value != "true" => {
+            "unset" | "count" | "gap" if text.value != "true" => {
                 return cx.fail(
                     text.at,
                     format!("{}: {operation} is {}", self.label, text.value),
@@ -248,7 +272,8 @@ impl<'a> UpdateCompiler<'a> {
             _ => {}
         }
         let scope = cx.scope().with_data(self.data);
-        let compiled = Formula::number(if operation == "count" { "1" } else { &text.value }, &scope);
+        let compiled =
+            Formula::number(if matches!(operation, "count" | "gap") { "1" } else { &text.value }, &scope);
         let formula = cx.ok_or_report(compiled, text, &self.label)?;
         if operation == "crosses" {
             let base = self.raw.terms.get("of");

@@ -445,7 +445,7 @@ impl JourneyCompiler<'_, '_> {
             cx.error(after.at, format!("{label}: it has both before and after"), "keep one of them");
         }
         if let Some(WaitCondition::Condition(rule)) = &condition
-            && rule.rest().is_some_and(entry_checks::may_become_true_with_time)
+            && entry_checks::may_become_true_with_time(rule, cx)
         {
             let message =
                 format!("{label}: unless a tag changes, its rule on time is evaluated only once a day");
@@ -774,7 +774,7 @@ impl JourneyCompiler<'_, '_> {
         label: &str,
         cx: &mut CompileContext<'a>,
     ) -> Option<&'a playbook::Tag> {
-        let tag = cx.tag(id, label)?;
+        let tag = cx.writable_tag(id, label)?;
         if self.scope.derived_tags.contains(id.value.as_str()) {
             return cx.fail(
                 id.at,

@@ -1,6 +1,7 @@
 //! Compiles `models`. A model's output tag must be at least as restricted as its inputs.
 
 use super::context::CompileContext;
+use super::formulas::escapes_purposes;
 use crate::source::{Model, Source, Text};
 use playbook::affinity::logit;
 use playbook::models::{ImportedModel, LEVELS_MAX, ModelInput, ModelTree};
@@ -34,7 +35,7 @@ pub fn apply_to_offers(models: &[ImportedModel], offers: &mut [Offer], affinitie
 
 fn model(raw: &Model, source: &Source, cx: &mut CompileContext<'_>) -> Option<ImportedModel> {
     let label = cx.enter("models", &raw.id.value);
-    let tag = cx.tag(&raw.id, &label)?;
+    let tag = cx.writable_tag(&raw.id, &label)?;
     let since = raw.since.as_ref().map(|since| cx.timestamp(&since.value, since.at));
     let bits = raw.bits.as_ref().map_or(64, |bits| bits.value);
     raw.offer.iter().for_each(|id| cx.refer("offers", &id.value));
@@ -90,8 +91,6 @@ fn input(text: &Text, output: &Tag, source: &Source, cx: &mut CompileContext<'_>
         text.value.split_once('=').map_or((&*text.value, None), |(id, value)| (id, Some(value)));
     let tag = cx.tag(&Text { value: id.to_owned(), at: text.at }, &label)?;
     let input = ModelInput::new(tag, value, cx.dictionary());
-    let is_output_less_restricted = output.purposes().is_empty()
-        || output.purposes().iter().any(|purpose| !tag.purposes().contains(purpose));
     let checks = [
         (input.is_none(), "it is neither a number nor a value of the tag", "write TAG or TAG=VALUE"),
         (!tag.learn, "the tag says learn: false", "train the model without it"),
@@ -101,7 +100,7 @@ fn input(text: &Text, output: &Tag, source: &Source, cx: &mut CompileContext<'_>
             "declare the model's tag, and make it private too",
         ),
         (
-            !tag.purposes().is_empty() && is_output_less_restricted,
+            escapes_purposes(tag, output),
             "the tag is bound to purposes",
             "declare the model's tag with the same",
         ),

@@ -31,7 +31,7 @@ pub fn life_cycle(
             format!("give 1 to {STAGES_MAX} stages, and as many moves at most"),
         );
     }
-    let tag = cx.tag(&raw.tag, LABEL)?;
+    let tag = cx.writable_tag(&raw.tag, LABEL)?;
     let stages = stages(raw, tag, cx)?;
     for (event, update) in
         source.events.iter().flat_map(|event| event.updates.iter().map(move |update| (event, update)))

@@ -129,6 +129,7 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
             translations,
             derived: None,
             is_accumulated: false,
+            has_formula: raw.formula.is_some(),
         });
     }
     tags
@@ -149,7 +150,7 @@ pub fn check_personalising(source: &Source, playbook: &Playbook, diagnostics: &m
             "it is private"
         } else if playbook.models.iter().any(|model| model.tag == tag.number) {
             "it is a model's output"
-        } else if tag.derived.is_some() || tag.is_accumulated || is_computed || is_stage {
+        } else if tag.derived.is_some() || tag.is_accumulated || tag.has_formula || is_computed || is_stage {
             "it is derived from events or other tags"
         } else {
             continue;

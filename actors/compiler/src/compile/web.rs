@@ -30,7 +30,7 @@ pub fn web(source: &Source, events: &HashMap<Name, EventType>, cx: &mut CompileC
         }
     }
     for id in &raw.tags {
-        let Some(tag) = cx.tag(id, "web") else { continue };
+        let Some(tag) = cx.writable_tag(id, "web") else { continue };
         if tag.private {
             let message = format!("web: tag {} is private, and web pages may overwrite it", tag.id);
             cx.warning(

@@ -71,6 +71,8 @@ maps! {
         explain: Option<Located<bool>> as omitted = Flag => true;
         /// The value of this `string` is a product that the customer holds, such as their [present plan](../holdings.md#plans).
         owns: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V7) => false;
+        /// [Computes](#formula-tags) the tag from other tags and the clock.
+        formula: Option<Text> as omitted = Expression, title("formula"), since(ClusterVersion::V7);
     }
 
     /// A tag's texts in another language.
@@ -190,13 +192,13 @@ keys! {
         "add" = Expression, title("formula");
         /// Subtracts from the number, down to zero.
         "take" = Expression, title("formula");
-        /// The largest amount, ever or over `window`.
+        /// The largest amount, ever or over `window`, or the latest time ever.
         "max" = Expression, title("formula");
-        /// The smallest amount, ever or over `window`.
+        /// The smallest amount, ever or over `window`, or the earliest time ever.
         "min" = Expression, title("formula");
-        /// Counts events: ever, or over `window`, `per`, `month` or `months`.
+        /// Counts events: ever, or over `window`, `days`, `per`, `month` or `months`.
         "count" = Expression, title("`true`");
-        /// Adds up amounts: ever, or over `window`, `per`, `month` or `months`.
+        /// Adds up amounts: ever, or over `window`, `days`, `per`, `month` or `months`.
         "sum" = Expression, title("formula");
         /// The mean amount over `window`.
         "avg" = Expression, title("formula");
@@ -216,6 +218,12 @@ keys! {
         "own" = Expression, title("formula");
         /// The customer no longer owns the product.
         "disown" = Expression, title("formula");
+        /// The median amount over `window`.
+        "median" = Expression, title("formula"), since(ClusterVersion::V7);
+        /// The most frequent value over `window`. Of equally frequent ones, the latest.
+        "most" = Expression, title("formula"), since(ClusterVersion::V7);
+        /// The median number of days from one day with such events to the next, over `window`.
+        "gap" = Expression, title("`true`"), since(ClusterVersion::V7);
     }
 
     UPDATE_PARAMETERS {
@@ -241,6 +249,8 @@ keys! {
         "lon" = Expression, title("formula");
         /// With `dwell`: only geofences of this group.
         "fences" = Expression, title("group");
+        /// With `sum` and `count`: this many complete days before today in the customer's zone, 1 to 92.
+        "days" = Expression, title("whole number"), since(ClusterVersion::V7);
     }
 }
 

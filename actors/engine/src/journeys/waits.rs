@@ -12,7 +12,7 @@ use crate::state::{Customer, JourneyInstance};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::replies::{REPLY_EVENT, ReplyIntent};
-use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue, Value};
+use playbook::{Journey, Name, Rule, TagNumber, TagValue, Value};
 
 impl JourneysMut<'_> {
     /// Resumes the journeys that wait for this event, unless it predates the wait.
@@ -237,10 +237,6 @@ fn upcoming_wait<'j>(journey: &'j Journey, step_id: &str) -> Option<(&'j Name, &
 /// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the
 /// rule true.
 fn next_evaluation_at(rule: &Rule, timeout: Option<Timestamp>, turn: Turn<'_>) -> Option<Timestamp> {
-    let changes_over_time =
-        |tag: &Tag| tag.age_max_ms.is_some() || !matches!(tag.derived, None | Some(Derived::Ledger));
-    let tags = &turn.active.playbook.tags;
-    let is_time_dependent =
-        rule.reads_clock() || rule.reads_tags().any(|tag| tags.get(&tag).is_some_and(changes_over_time));
+    let is_time_dependent = turn.active.playbook.depends_on_time(rule);
     timeout.into_iter().chain(is_time_dependent.then(|| turn.now.plus_ms(DAY_MS))).min()
 }

@@ -43,6 +43,7 @@ impl ProfileMut<'_> {
             self.on_update(update, &applied_event, source, turn);
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
+        self.compute_for_event(event_type, playbook, turn.now);
         Ok(applied_event)
     }
 
@@ -71,7 +72,11 @@ impl ProfileMut<'_> {
                 }
             }
             EventChange::Fold(tag, op, formula) => {
-                if let Some(amount) = eval_number(formula) {
+                let amount = formula.scalar(&event.rule_inputs(self)).and_then(|value| match value {
+                    Scalar::Time(at) => Some(at.ms() as f64),
+                    other => other.as_number(),
+                });
+                if let Some(amount) = amount {
                     self.fold_into_tag(*tag, *op, amount, event, source);
                 }
             }
@@ -83,6 +88,18 @@ impl ProfileMut<'_> {
             EventChange::Distinct(tag, formula) => {
                 if let Some(hash) = eval_hash(formula) {
                     self.record_tag_input(*tag, TagInput::DistinctValue(hash), event);
+                }
+            }
+            EventChange::Most(tag, formula) => {
+                let input = self.value_for(*tag, formula, event).and_then(|value| match value {
+                    TagValue::Text(text) => Some(TagInput::Text(Name::from(&*text))),
+                    TagValue::Enum(value) => {
+                        event.playbook.dictionary.enum_text(*tag, value).cloned().map(TagInput::Text)
+                    }
+                    other => to_amount(&other).map(TagInput::Amount),
+                });
+                if let Some(input) = input {
+                    self.record_tag_input(*tag, input, event);
                 }
             }
             EventChange::Crosses { tag, amount, percent_of } => {
@@ -187,13 +204,10 @@ impl ProfileMut<'_> {
         }
         let entry = self.tags.get(number);
         let as_of = entry.map_or(event.at, |entry| entry.as_of.max(event.at));
-        let Some(folded) = step.apply_to(entry.and_then(|entry| affinity::tag_as_f64(&entry.value))) else {
+        let Some(folded) = step.apply_to(entry.and_then(|entry| to_amount(&entry.value))) else {
             return;
         };
-        let value = match tag.kind {
-            TagKind::Int => TagValue::Int(folded.round() as i64),
-            _ => TagValue::Number(folded),
-        };
+        let value = from_amount(folded, tag.kind);
         let changed = entry.map(|entry| &entry.value) != Some(&value);
         self.tags_mut().put(number, value, as_of, source);
         self.tags_mut().isolate(number);
@@ -205,7 +219,7 @@ impl ProfileMut<'_> {
     /// Adds the event's value to a derived tag and computes the tag again.
     fn record_tag_input(&mut self, number: TagNumber, input: TagInput, event: &AppliedEvent<'_>) {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
-        if self.update_derived_tag(tag, input, event.at, &event.local_now) {
+        if self.update_derived_tag(tag, input, event) {
             self.record_tag_change(number, event.playbook);
         }
     }
@@ -215,15 +229,15 @@ impl ProfileMut<'_> {
         &mut self,
         tag: &Tag,
         input: TagInput,
-        at: Timestamp,
-        local_now: &LocalNow,
+        event: &AppliedEvent<'_>,
     ) -> bool {
+        let AppliedEvent { playbook, at, ref local_now, .. } = *event;
         let Some(derived) = &tag.derived else { return false };
         self.backdate_tag(tag, at, local_now.now);
         let existing = self.tags.get(tag.number);
-        let current = existing.and_then(|entry| Some((affinity::tag_as_f64(&entry.value)?, entry.as_of)));
+        let current = existing.and_then(|entry| Some((to_amount(&entry.value)?, entry.as_of)));
         self.derivations_mut().record(tag.number, derived, input, at, || current, local_now)
-            && self.refresh_derived(tag, local_now)
+            && self.refresh_derived(tag, playbook, local_now)
     }
 }
 
@@ -235,7 +249,7 @@ impl Customer {
             |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
         for update in event_type.updates.iter().filter(applies) {
             let (formula, expected) = match &update.change {
-                EventChange::Set(number, formula) => {
+                EventChange::Set(number, formula) | EventChange::Most(number, formula) => {
                     let Some(tag) = event.playbook.tags.get(number) else { continue };
                     let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
                     let parsed = tag_value(&event.playbook.dictionary, tag, &Value::Text(text.to_owned()));
@@ -262,13 +276,32 @@ impl Customer {
 
     fn value_for(&self, tag: TagNumber, formula: &Formula, event: &AppliedEvent<'_>) -> Option<TagValue> {
         let tag = event.playbook.tags.get(&tag)?;
-        let inputs = event.rule_inputs(self);
-        let value = match (formula.scalar(&inputs)?, tag.kind) {
-            (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
-            (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
-            (scalar, _) => to_value(scalar),
-        };
-        tag_value(&event.playbook.dictionary, tag, &value).ok()
+        to_tag_value(formula.scalar(&event.rule_inputs(self))?, tag, event.playbook)
+    }
+}
+
+/// The result of a formula as a value of the tag; `None` if the tag does not take it.
+pub(super) fn to_tag_value(scalar: Scalar<'_>, tag: &Tag, playbook: &Playbook) -> Option<TagValue> {
+    match (scalar, tag.kind) {
+        (Scalar::Time(at), TagKind::Time) => Some(TagValue::Time(at)),
+        (Scalar::Number(number), TagKind::Int) => Some(TagValue::Int(number.round() as i64)),
+        (scalar, _) => tag_value(&playbook.dictionary, tag, &to_value(scalar)).ok(),
+    }
+}
+
+/// A value as events fold it. A time is its milliseconds.
+pub(crate) fn to_amount(value: &TagValue) -> Option<f64> {
+    match value {
+        TagValue::Time(at) => Some(at.ms() as f64),
+        other => affinity::tag_as_f64(other),
+    }
+}
+
+pub(crate) fn from_amount(amount: f64, kind: TagKind) -> TagValue {
+    match kind {
+        TagKind::Int => TagValue::Int(amount.round() as i64),
+        TagKind::Time => TagValue::Time(Timestamp::from_ms(amount as i64)),
+        _ => TagValue::Number(amount),
     }
 }
 

@@ -36,7 +36,11 @@ impl<'a> JourneyInputs<'a> {
 
     /// Rules read this time, and the sums of its period. Consent is still that of the turn.
     pub fn with_time(self, at: Timestamp) -> Self {
-        JourneyInputs { tags: TagsAtEvent::new(self.customer, self.playbook, at, self.now), now: at, ..self }
+        JourneyInputs {
+            tags: TagsAtEvent::new(self.customer, self.playbook, at, self.now).with_clock(at),
+            now: at,
+            ..self
+        }
     }
 
     pub fn with_saved_fields(self, saved_fields: &'a [(Name, Value)]) -> Self {

@@ -1,6 +1,6 @@
 //! What is known about a customer: attributes, events, products, consents and lists, and how rules read them.
 //!
-//! Imported models are scored in every turn (ADR 31): `scores.rs`.
+//! Imported models are scored in every turn (ADR 31): `computed.rs`.
 
 pub(crate) mod context;
 pub mod segment;
@@ -16,7 +16,7 @@ pub(crate) mod consents;
 pub mod undated;
 pub mod unsubscribes;
 pub mod lawful_basis;
-pub(crate) mod scores;
+mod computed;
 pub(crate) mod widened_tags;
 pub mod tag_quality;
 pub(crate) mod journey_inputs;

@@ -22,7 +22,7 @@ impl ProfileMut<'_> {
         if !self.derivations_mut().import_month(tag, import, local_now) {
             return Some(TagWrite::Ignored);
         }
-        self.refresh_derived(tag, local_now);
+        self.refresh_derived(tag, playbook, local_now);
         // A mean does not determine any single month.
         if matches!(selector, MonthSelector::Back(_)) {
             let series = playbook.month_series.iter().filter(|series| series.contains(&tag.number));
@@ -31,9 +31,9 @@ impl ProfileMut<'_> {
                     continue;
                 }
                 // Only a change from the current value may trigger a journey.
-                self.refresh_derived(other, local_now);
+                self.refresh_derived(other, playbook, local_now);
                 if self.derivations_mut().import_month(other, import, local_now)
-                    && self.refresh_derived(other, local_now)
+                    && self.refresh_derived(other, playbook, local_now)
                 {
                     self.record_tag_change(other.number, playbook);
                 }

@@ -1,11 +1,14 @@
 //! Recomputes the consents and tags that depend on the time or on the playbook, and passes tag changes on.
 
 use crate::profile::ProfileMut;
+use crate::profile::event::{from_amount, to_tag_value};
 use crate::state::profile::derived_tags::DerivedValue;
 use crate::state::profile::tags::DERIVED_SOURCE;
 use crate::state::{Customer, LocalNow, Section};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
-use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
+use playbook::computed::Computation;
+use playbook::{Derived, EventType, Playbook, Scalar, Tag, TagKind, TagNumber, TagValue, Update};
+use std::collections::HashSet;
 
 impl ProfileMut<'_> {
     pub(crate) fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
@@ -16,9 +19,7 @@ impl ProfileMut<'_> {
         self.purge_location_data(playbook, now);
         self.purge_tags_without_basis(playbook, now);
         self.refresh_time_dependent(playbook, now);
-        for model in &playbook.models {
-            self.score(model, playbook, now);
-        }
+        self.compute_all(playbook, now);
     }
 
     fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
@@ -29,7 +30,7 @@ impl ProfileMut<'_> {
         let local_now = self.local_now(playbook, now);
         for number in time_dependent {
             if let Some(tag) = playbook.tags.get(&number) {
-                self.refresh_derived(tag, &local_now);
+                self.refresh_derived(tag, playbook, &local_now);
             }
         }
     }
@@ -53,32 +54,25 @@ impl ProfileMut<'_> {
         playbook: &Playbook,
         local_now: &LocalNow,
     ) {
-        for number in event_type.updates.iter().flat_map(Update::tags) {
+        for number in
+            event_type.updates.iter().flat_map(Update::tags).chain(event_type.formula_inputs.iter().copied())
+        {
             let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
             if let Some(tag) = derived.filter(|tag| self.derivations.is_time_dependent(tag.number)) {
-                self.refresh_derived(tag, local_now);
+                self.refresh_derived(tag, playbook, local_now);
             }
         }
     }
 
     /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
-    pub(crate) fn refresh_derived(&mut self, tag: &Tag, local_now: &LocalNow) -> bool {
+    pub(crate) fn refresh_derived(&mut self, tag: &Tag, playbook: &Playbook, local_now: &LocalNow) -> bool {
         let Some(derived) = &tag.derived else { return false };
-        let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
+        let Some((value, as_of)) = self.derived_value(tag, playbook, local_now) else {
             let existed = self.tags.get(tag.number).is_some();
             if existed {
                 self.tags_mut().remove(tag.number, Timestamp::from_ms(i64::MAX));
             }
             return existed;
-        };
-        let value = match (derived_value, tag.kind) {
-            (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
-            (DerivedValue::Number(number), _) => TagValue::Number(number),
-            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
-            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
-            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
-            (DerivedValue::Stay { duration_ms, .. }, TagKind::Int) => TagValue::Int(duration_ms / MINUTE_MS),
-            (DerivedValue::Stay { duration_ms, .. }, _) => TagValue::Number((duration_ms / MINUTE_MS) as f64),
         };
         let before = match derived {
             Derived::Ledger => self.tags.get(tag.number),
@@ -114,10 +108,38 @@ impl ProfileMut<'_> {
 }
 
 impl Customer {
+    /// A derived tag's value at that time, and the time of the newest event in it.
+    pub(super) fn derived_value(
+        &self,
+        tag: &Tag,
+        playbook: &Playbook,
+        local_now: &LocalNow,
+    ) -> Option<(TagValue, Timestamp)> {
+        let (derived_value, as_of) = self.derivations.value(tag.number, tag.derived.as_ref()?, local_now)?;
+        let value = match (derived_value, tag.kind) {
+            (DerivedValue::Number(amount), kind) => from_amount(amount, kind),
+            (DerivedValue::Text(text), _) => to_tag_value(Scalar::Text(&text), tag, playbook)?,
+            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
+            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
+            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
+            (DerivedValue::Stay { duration_ms, .. }, kind) => {
+                from_amount((duration_ms / MINUTE_MS) as f64, kind)
+            }
+        };
+        Some((value, as_of))
+    }
+
     /// Whether the playbook or a learned weight reads the tag.
     pub(super) fn is_decision_input(&self, number: TagNumber, playbook: &Playbook) -> bool {
+        let is_formula_input = |learned: &HashSet<TagNumber>| {
+            let mut readers =
+                playbook.computed.all().iter().filter(|tag| tag.inputs.binary_search(&number).is_ok());
+            readers.any(|tag| {
+                matches!(tag.computation, Computation::Formula(_)) && learned.contains(&tag.number)
+            })
+        };
         playbook.read_tags.contains(&number)
-            || self.learned_tags.as_ref().is_some_and(|tags| tags.contains(&number))
+            || self.learned_tags.as_ref().is_some_and(|tags| tags.contains(&number) || is_formula_input(tags))
     }
 
     /// Whether any location-derived tag has state. Looks only at tag numbers.

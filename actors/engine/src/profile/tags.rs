@@ -4,11 +4,11 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::profile::ProfileMut;
-use crate::profile::event::AppliedEvent;
+use crate::profile::event::{AppliedEvent, to_amount};
 use crate::state::profile::derived_tags::TagInput;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::merges::SetTag;
-use crate::state::{Customer, LocalNow, TagWrite};
+use crate::state::{Customer, TagWrite};
 use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
 use playbook::base::zones::find_zone;
@@ -137,24 +137,22 @@ impl ProfileMut<'_> {
         source: &Name,
         event: &AppliedEvent<'_>,
     ) -> TagWrite {
-        self.track_ownership(tag, event, |profile| {
-            profile.write_value(tag, value, event.at, source, &event.local_now)
-        })
+        self.track_ownership(tag, event, |profile| profile.write_value(tag, value, source, event))
     }
 
     /// Removes a tag as of the event. A newer value stays, and an older write that arrives late is ignored.
     pub(crate) fn unset(&mut self, tag: &Tag, event: &AppliedEvent<'_>) -> TagWrite {
-        self.track_ownership(tag, event, |profile| profile.remove_value(tag, event.at, &event.local_now))
+        self.track_ownership(tag, event, |profile| profile.remove_value(tag, event))
     }
 
     fn write_value(
         &mut self,
         tag: &Tag,
         value: TagValue,
-        as_of: Timestamp,
         source: &Name,
-        local_now: &LocalNow,
+        event: &AppliedEvent<'_>,
     ) -> TagWrite {
+        let AppliedEvent { playbook, at: as_of, ref local_now, .. } = *event;
         self.note_for_merges(tag, Some(&value), as_of, source);
         self.backdate_tag(tag, as_of, local_now.now);
         if self.derivations.tombstones.supersedes(tag.number, as_of) {
@@ -174,15 +172,10 @@ impl ProfileMut<'_> {
             }
             return write;
         };
-        let Some(amount) = tag_as_f64(&value) else { return TagWrite::Ignored };
+        let Some(amount) = to_amount(&value) else { return TagWrite::Ignored };
         if *derived == Derived::Ledger {
             let before = self.derivations.newest(tag.number);
-            return if self.update_derived_tag(
-                tag,
-                TagInput::LedgerEntry(LedgerStep::Set(amount)),
-                as_of,
-                local_now,
-            ) {
+            return if self.update_derived_tag(tag, TagInput::LedgerEntry(LedgerStep::Set(amount)), event) {
                 TagWrite::Changed
             } else if self.derivations.newest(tag.number) != before {
                 TagWrite::Refreshed
@@ -191,11 +184,13 @@ impl ProfileMut<'_> {
             };
         }
         let newest = self.derivations.newest(tag.number);
-        if newest.is_some_and(|newest| newest >= as_of && !newest.is_future_dated(local_now.now)) {
+        // A sum of days replaces only complete days, so it keeps later events.
+        let is_older = newest.is_some_and(|newest| newest >= as_of && !newest.is_future_dated(local_now.now));
+        if is_older && !matches!(derived, Derived::Days(_)) {
             return TagWrite::Ignored;
         }
         self.derivations_mut().restart(tag.number, derived, amount, as_of, local_now);
-        self.refresh_derived(tag, local_now);
+        self.refresh_derived(tag, playbook, local_now);
         TagWrite::Changed
     }
 
@@ -229,14 +224,15 @@ impl ProfileMut<'_> {
         }
     }
 
-    fn remove_value(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+    fn remove_value(&mut self, tag: &Tag, event: &AppliedEvent<'_>) -> TagWrite {
+        let AppliedEvent { playbook, at, ref local_now, .. } = *event;
         self.note_for_merges(tag, None, at, &Name::default());
         self.remove_int_value(tag);
         self.backdate_tag(tag, at, local_now.now);
         let is_recorded = match &tag.derived {
             Some(Derived::Ledger) => {
                 let before = self.derivations.newest(tag.number);
-                if self.update_derived_tag(tag, TagInput::LedgerEntry(LedgerStep::Unset), at, local_now) {
+                if self.update_derived_tag(tag, TagInput::LedgerEntry(LedgerStep::Unset), event) {
                     return TagWrite::Changed;
                 }
                 self.derivations.newest(tag.number) != before
@@ -244,7 +240,7 @@ impl ProfileMut<'_> {
             _ if self.derivations.tombstones.reset_at(tag.number) >= Some(at) => false,
             Some(derived) => {
                 let is_recorded = self.derivations_mut().discard_before(tag.number, derived, at, local_now);
-                if self.refresh_derived(tag, local_now) {
+                if self.refresh_derived(tag, playbook, local_now) {
                     return TagWrite::Changed;
                 }
                 is_recorded
@@ -320,14 +316,27 @@ fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
         let detail = format!("tag {id} is the lifecycle stage and can't be removed; set another stage");
         return Err(CommandError { code: "derived_tag", detail });
     }
+    check_not_computed(tag)
+}
+
+fn check_not_computed(tag: &Tag) -> Result<(), CommandError> {
+    if tag.has_formula {
+        let detail = format!("tag {} is computed by its formula; change the tags that it reads", tag.id);
+        return Err(CommandError { code: "derived_tag", detail });
+    }
     Ok(())
 }
 
 /// Converts a value to the tag's type, and checks it against the tag's declaration.
 pub fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
     let id = &tag.id;
+    check_not_computed(tag)?;
     if let Some(
-        Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
+        Derived::Distinct { .. }
+        | Derived::Crosses { .. }
+        | Derived::Near { .. }
+        | Derived::Dwell { .. }
+        | Derived::Usual { .. },
     ) = tag.derived
     {
         let detail =

@@ -1,20 +1,28 @@
 //! The tags as the rules and formulas of an event read them.
 
+use crate::profile::computed::FormulaInputs;
 use crate::state::Customer;
+use playbook::computed::Computation;
 use playbook::{Playbook, TagKind, TagNumber, TagValue, Timestamp};
+use std::cell::OnceCell;
 
 /// The current tags, except that a sum with `per` is that of the event's period. A late event therefore meets the limit of its own day.
+/// Formula tags are evaluated when they are first read, so they follow the preceding updates.
 pub(crate) struct TagsAtEvent<'a> {
     customer: &'a Customer,
     playbook: &'a Playbook,
     now: Timestamp,
-    /// Empty if the event is not late.
-    period_sums: Vec<(TagNumber, Option<TagValue>)>,
+    /// The time that formula tags read.
+    clock: Timestamp,
+    /// The derived tags that had another value at the event's time. Empty if the event is not late.
+    past_values: Vec<(TagNumber, Option<TagValue>)>,
+    /// By position among the computed tags.
+    formulas: OnceCell<Vec<OnceCell<Option<TagValue>>>>,
 }
 
 impl<'a> TagsAtEvent<'a> {
     pub fn new(customer: &'a Customer, playbook: &'a Playbook, at: Timestamp, now: Timestamp) -> Self {
-        let mut period_sums = Vec::new();
+        let mut past_values = Vec::new();
         if at != now && !playbook.period_tags.is_empty() {
             let local_now = customer.local_now(playbook, now);
             for tag in playbook.period_tags.iter().filter_map(|number| playbook.tags.get(number)) {
@@ -22,16 +30,31 @@ impl<'a> TagsAtEvent<'a> {
                     TagKind::Int => TagValue::Int(sum.round() as i64),
                     _ => TagValue::Number(sum),
                 });
-                period_sums.push((tag.number, value));
+                past_values.push((tag.number, value));
             }
         }
-        TagsAtEvent { customer, playbook, now, period_sums }
+        TagsAtEvent { customer, playbook, now, clock: now, past_values, formulas: OnceCell::new() }
+    }
+
+    /// Formula tags read this time instead of the present.
+    pub fn with_clock(self, clock: Timestamp) -> Self {
+        TagsAtEvent { clock, formulas: OnceCell::new(), ..self }
     }
 
     pub fn get(&self, tag: TagNumber) -> Option<&TagValue> {
-        let current = self.customer.fresh_tag(tag, self.playbook, self.now)?;
-        match self.period_sums.iter().find(|(number, _)| *number == tag) {
-            Some((_, sum)) => sum.as_ref(),
+        let TagsAtEvent { customer, playbook, clock, .. } = *self;
+        if let Some(position) = playbook.computed.position(tag)
+            && let Computation::Formula(formula) = &playbook.computed.all()[position].computation
+        {
+            let values = self.formulas.get_or_init(|| vec![OnceCell::new(); playbook.computed.all().len()]);
+            let inputs = FormulaInputs { customer, playbook, clock, read: &|input| self.get(input) };
+            let value = values[position].get_or_init(|| inputs.evaluate(formula, tag));
+            return value.as_ref().filter(|_| customer.may_write_tag(tag, playbook, self.now));
+        }
+
+        let current = customer.fresh_tag(tag, playbook, self.now)?;
+        match self.past_values.iter().find(|(number, _)| *number == tag) {
+            Some((_, value)) => value.as_ref(),
             None => Some(current),
         }
     }

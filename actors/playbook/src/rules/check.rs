@@ -6,7 +6,8 @@ mod functions;
 mod names;
 
 use super::expr::{Comparison, Expr, Literal, Operation, PastResponse};
-use super::parse::RuleTree;
+use super::functions::Function;
+use super::parse::{CONDITIONAL, RuleTree};
 use super::{ExpectedType, RuleError, Scope};
 use crate::base::limits::RESPONSE_RETENTION_MS;
 use crate::base::nearest::nearest;
@@ -113,16 +114,21 @@ impl Checker<'_> {
     fn check_any(&mut self, tree: &RuleTree) -> Option<Expr> {
         match self.infer(tree)? {
             (_, ExprType::Enum(tag)) => Some(self.enum_text(tag)),
-            (expr, _) => Some(expr),
+            (expr, _) => Some(as_sent(expr)),
         }
     }
 
     fn check_for_tag(&mut self, tree: &RuleTree, tag: TagNumber) -> Option<Expr> {
         let kind = self.scope.dictionary.kind(tag)?;
-        if let (TagKind::Enum, RuleTree::Text(value)) = (kind, tree)
-            && self.scope.dictionary.enum_value(tag, value).is_none()
-        {
-            return self.fail_unknown_enum_value(tag, value);
+        let mut results = Vec::from_iter((kind == TagKind::Enum).then_some(tree));
+        while let Some(result) = results.pop() {
+            match result {
+                RuleTree::Text(value) if self.scope.dictionary.enum_value(tag, value).is_none() => {
+                    return self.fail_unknown_enum_value(tag, value);
+                }
+                RuleTree::Call(name, arguments) if name == CONDITIONAL => results.extend(&arguments[1..]),
+                _ => {}
+            }
         }
         self.check_as(tree, ExprType::from_kind(kind))
     }
@@ -369,6 +375,14 @@ impl Checker<'_> {
     }
 }
 
+/// A time field that is only passed on, as a key or in an order, keeps its sender's spelling.
+fn as_sent(expr: Expr) -> Expr {
+    match expr {
+        Expr::Call(mut call) if call.function == Function::ParseTime => call.arguments.remove(0),
+        other => other,
+    }
+}
+
 /// Constant folding. `Some(None)`: constant, but without a numeric value; `None`: not constant.
 fn constant(expr: &Expr) -> Option<Option<f64>> {
     let finite = |number: f64| number.is_finite().then_some(number);
@@ -398,6 +412,7 @@ fn describe(tree: &RuleTree) -> String {
         RuleTree::Text(value) => format!("'{value}'"),
         RuleTree::Path(path) => path.join("."),
         RuleTree::Has(path) => format!("has({})", path.join(".")),
+        RuleTree::Call(name, _) if name == CONDITIONAL => "`? :`".into(),
         RuleTree::Call(name, _) => format!("{name}(..)"),
         RuleTree::List(_) => "a list".into(),
         RuleTree::Not(_) | RuleTree::All(_) | RuleTree::Any(_) | RuleTree::In(..) | RuleTree::Compare(..) => {

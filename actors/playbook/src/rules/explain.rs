@@ -3,6 +3,7 @@
 //! This runs only after a failure, so it need not be fast. A private tag's name, actual value and expected value are all redacted.
 
 use super::expr::{Expr, Literal};
+use super::functions::Function;
 use super::lower::{LoweredRule, Predicate, Test};
 use super::{RuleInputs, Scalar, Verdict};
 use crate::audiences::TAG_PREFIX;
@@ -220,6 +221,12 @@ impl<'a> ExprFormatter<'a> {
             Expr::Now => "now()".into(),
             Expr::HasTag(_) | Expr::HasContext(_) | Expr::HasData(_) => format!("has({})", self.name(expr)),
             Expr::Owns(product) => format!("owns({})", self.format(product)),
+            Expr::Call(call)
+                if let (Function::Conditional, [condition, chosen, otherwise]) =
+                    (&call.function, &call.arguments[..]) =>
+            {
+                format!("({} ? {} : {})", self.format(condition), self.format(chosen), self.format(otherwise))
+            }
             Expr::Call(call) => {
                 let arguments = self.format_joined(&call.arguments, ", ");
                 match call.function.name() {

@@ -203,6 +203,11 @@ impl Expr {
         }
     }
 
+    /// Whether this node itself is a call of the function.
+    pub fn calls(&self, function: &Function) -> bool {
+        matches!(self, Expr::Call(call) if call.function == *function)
+    }
+
     /// Whether this node itself depends on the current time.
     pub fn reads_clock(&self) -> bool {
         match self {
@@ -238,6 +243,8 @@ impl Expr {
             Expr::All(parts) if outcome => parts.iter().any(|part| part.requires_tag(tag, outcome)),
             Expr::Any(parts) if !outcome => parts.iter().any(|part| part.requires_tag(tag, outcome)),
             Expr::All(parts) | Expr::Any(parts) => parts.iter().all(|part| part.requires_tag(tag, outcome)),
+            // Either branch may be the one that is not read.
+            other if other.any_node(|part| part.calls(&Function::Conditional)) => false,
             other => {
                 let tests_presence = |part: &Expr| matches!(part, Expr::HasTag(_) | Expr::InListAudience(_));
                 other.any_node(|part| part.direct_tag() == Some(tag) && !tests_presence(part))

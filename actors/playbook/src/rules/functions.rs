@@ -1,8 +1,8 @@
-//! The functions on dates, numbers and texts. A call is unknown if any argument is.
+//! The functions on dates, numbers and texts. A call is unknown if any argument that it reads is.
 
 use super::expr::Expr;
 use super::{RuleInputs, Scalar};
-use crate::base::timestamp::Timestamp;
+use crate::base::timestamp::{DAY_MS, Timestamp};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 
@@ -30,14 +30,21 @@ pub enum Function {
     Min,
     Max,
     Number,
+    Hour(TimeZone),
+    Weekday(TimeZone),
+    AddDays,
+    /// `a ? b : c`
+    Conditional,
+    /// Implicit around an event's field of type `time`, which arrives as text.
+    ParseTime,
 }
 
 impl Function {
-    /// `None` for an implicit conversion.
+    /// `None` for an implicit conversion or an operator.
     pub fn name(&self) -> Option<&'static str> {
         Some(match self {
             Function::Date(_) => "date",
-            Function::AlignDate(_) => return None,
+            Function::AlignDate(_) | Function::ParseTime | Function::Conditional => return None,
             Function::DaysToAnniversary(_) => "days_to_anniversary",
             Function::Round => "round",
             Function::Floor => "floor",
@@ -45,6 +52,9 @@ impl Function {
             Function::Min => "min",
             Function::Max => "max",
             Function::Number => "number",
+            Function::Hour(_) => "hour",
+            Function::Weekday(_) => "weekday",
+            Function::AddDays => "add_days",
         })
     }
 
@@ -53,6 +63,9 @@ impl Function {
     }
 
     fn apply<'a>(&self, value: Scalar<'a>, inputs: &dyn RuleInputs) -> Option<Scalar<'a>> {
+        let local_time = |at: Timestamp, tenant_zone: &TimeZone| {
+            inputs.zone().as_ref().unwrap_or(tenant_zone).to_datetime(at.to_jiff())
+        };
         match (self, value) {
             (Function::Date(start), _) => Some(Scalar::Time(*start)),
             (Function::AlignDate(zone), Scalar::Time(at)) => {
@@ -64,7 +77,19 @@ impl Function {
                 let date = at.as_date(tenant_zone).unwrap_or_else(|| at.local_date(&zone));
                 days_to_anniversary(date, inputs.now().local_date(&zone)).map(Scalar::Int)
             }
-            (Function::AlignDate(_) | Function::DaysToAnniversary(_), _) => None,
+            (Function::Hour(zone), Scalar::Time(at)) => Some(Scalar::Int(local_time(at, zone).hour().into())),
+            (Function::Weekday(zone), Scalar::Time(at)) => {
+                Some(Scalar::Int(local_time(at, zone).weekday().to_monday_one_offset().into()))
+            }
+            (Function::ParseTime, Scalar::Text(text)) => Timestamp::parse(text).map(Scalar::Time),
+            (
+                Function::AlignDate(_)
+                | Function::DaysToAnniversary(_)
+                | Function::Hour(_)
+                | Function::Weekday(_)
+                | Function::ParseTime,
+                _,
+            ) => None,
             (Function::Round, Scalar::Number(number)) => Some(whole_number(number.round())),
             (Function::Floor, Scalar::Number(number)) => Some(whole_number(number.floor())),
             (Function::Ceil, Scalar::Number(number)) => Some(whole_number(number.ceil())),
@@ -79,7 +104,19 @@ impl FunctionCall {
     pub(super) fn evaluate<'a>(&'a self, inputs: &'a impl RuleInputs) -> Option<Scalar<'a>> {
         let (first, others) = self.arguments.split_first()?;
         let mut value = first.scalar(inputs)?;
-        // Only `min` and `max` have several arguments.
+        match (&self.function, value, others) {
+            (Function::Conditional, Scalar::Bool(holds), [chosen, otherwise]) => {
+                return if holds { chosen } else { otherwise }.scalar(inputs);
+            }
+            (Function::AddDays, Scalar::Time(at), [days]) => {
+                let days = days.scalar(inputs)?.as_number()?;
+                return Some(Scalar::Time(at.plus_ms((days * DAY_MS as f64).round() as i64)));
+            }
+            (Function::Conditional | Function::AddDays, ..) => return None,
+            _ => {}
+        }
+
+        // Of the others, only `min` and `max` have several arguments.
         for argument in others {
             let other = argument.scalar(inputs)?;
             let is_less = other.as_number()? < value.as_number()?;

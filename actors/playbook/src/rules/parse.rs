@@ -26,9 +26,15 @@ pub const FUNCTIONS: &VersionedNames = &[
     ("min", ClusterVersion::V2),
     ("max", ClusterVersion::V2),
     ("number", ClusterVersion::V2),
+    ("hour", ClusterVersion::V7),
+    ("weekday", ClusterVersion::V7),
+    ("add_days", ClusterVersion::V7),
     #[cfg(feature = "test-util")]
     ("test_release", ClusterVersion::TEST),
 ];
+
+/// The function that `a ? b : c` calls, as CEL names it.
+pub const CONDITIONAL: &str = "_?_:_";
 
 /// About a screenful. A longer rule usually contains a list that should be a tag.
 pub const RULE_BYTES_MAX: usize = 4096;
@@ -88,7 +94,7 @@ pub fn parse(text: &str) -> Result<RuleTree, RuleError> {
         return Err(rule_error("a rule is empty".into(), "write a condition, or leave the key out"));
     }
     let mut parser = Parser { text, tokens: tokens.into_iter(), nesting: 0 };
-    let root = parser.disjunction()?;
+    let root = parser.conditional()?;
     match parser.tokens.next() {
         None => Ok(root.tree),
         Some(token) => Err(parser.syntax_error(&format!(
@@ -104,6 +110,9 @@ pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), RuleErro
         return Ok(());
     }
     for tokens in lex::tokenize(text).unwrap_or_default().windows(2) {
+        if tokens[1] == Token::Symbol("?") && version < ClusterVersion::V7 {
+            return Err(RuleError::needs_version("`a ? b : c`", ClusterVersion::V7));
+        }
         if let [Token::Name(name), Token::Symbol("(")] = tokens
             && let Some(since) = introduced_in(FUNCTIONS, name).filter(|since| *since > version)
         {
@@ -154,6 +163,22 @@ struct SubTree {
 type ParseResult = Result<SubTree, RuleError>;
 
 impl Parser<'_> {
+    /// `a ? b : c ? d : e`. A loop reads the chain, so that its length takes no stack.
+    fn conditional(&mut self) -> ParseResult {
+        let mut cases = Vec::new();
+        let mut last = self.disjunction()?;
+        while self.eat("?") {
+            cases.push((last, self.disjunction()?));
+            self.expect(":")?;
+            last = self.disjunction()?;
+        }
+        cases.into_iter().try_rfold(last, |otherwise, (condition, value)| {
+            let height = condition.height.max(value.height).max(otherwise.height);
+            let arguments = vec![condition.tree, value.tree, otherwise.tree];
+            parent_node(height, RuleTree::Call(CONDITIONAL.to_owned(), arguments))
+        })
+    }
+
     /// `a || b || ..`
     fn disjunction(&mut self) -> ParseResult {
         self.chain(
@@ -322,7 +347,7 @@ impl Parser<'_> {
             },
             Some(Token::Text(text)) => Ok(leaf(RuleTree::Text(text))),
             Some(Token::Symbol("(")) => self.nested(|parser| {
-                let subtree = parser.disjunction()?;
+                let subtree = parser.conditional()?;
                 parser.expect(")")?;
                 Ok(subtree)
             }),
@@ -372,7 +397,7 @@ impl Parser<'_> {
         let mut parts = Vec::new();
         let mut height = 0;
         while !self.next_is(end) {
-            let subtree = self.disjunction()?;
+            let subtree = self.conditional()?;
             height = height.max(subtree.height);
             parts.push(subtree.tree);
             if !self.eat(",") {

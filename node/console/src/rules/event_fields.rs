@@ -40,5 +40,6 @@ fn as_tag(id: &Name, kind: TagKind) -> Tag {
         translations: BTreeMap::new(),
         derived: None,
         is_accumulated: false,
+        has_formula: false,
     }
 }

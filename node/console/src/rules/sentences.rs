@@ -83,6 +83,12 @@ impl RuleVocabulary<'_> {
                 ("floor", [value]) => format!("{} rounded down", operand(value)?),
                 ("ceil", [value]) => format!("{} rounded up", operand(value)?),
                 ("number", [text]) => format!("{} as a number", operand(text)?),
+                (playbook::rules::parse::CONDITIONAL, [condition, chosen, otherwise]) => {
+                    let condition = self.expression(condition)?;
+                    format!("({} if {condition}, otherwise {})", operand(chosen)?, operand(otherwise)?)
+                }
+                ("hour" | "weekday", [time]) => format!("the {name} of {}", operand(time)?),
+                ("add_days", [time, days]) => format!("{} days after {}", operand(days)?, operand(time)?),
                 ("min", _) => format!("the lowest of ({})", list(children)?),
                 ("max", _) => format!("the highest of ({})", list(children)?),
                 _ => format!("{} {}", humanize(name), list(children)?).trim().to_owned(),

@@ -101,7 +101,7 @@ fn policy_warnings(recipe: &Json, files: &PlaybookFiles) -> Vec<Warning> {
             continue;
         }
 
-        let rule = if rule.contains("||") { format!("({rule})") } else { rule };
+        let rule = if rule.contains("||") || rule.contains('?') { format!("({rule})") } else { rule };
         cap["match"] = format!("{rule} && {condition}").into();
         let text = format!(
             "Your cap `{id}` can withhold `{offer_id}`. Unless the law requires that, add `&& {condition}` to its `match`."

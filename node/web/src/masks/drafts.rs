@@ -106,15 +106,12 @@ impl TagMask {
 }
 
 impl HiddenTagUsage {
-    /// Removes the tags from a copy of a customer, so that a preview sees them as missing. The inputs of models that compute them are
+    /// Removes the tags from a copy of a customer, so that a preview sees them as missing. The inputs of models and formulas that compute them are
     /// removed too.
     pub fn withhold(&self, customer: &mut Customer, draft: &Playbook) {
         let mut withheld = self.tags.clone();
-        // One pass per model, since a model may read another's output.
-        for _ in &draft.models {
-            let models = draft.models.iter().filter(|model| withheld.contains(&model.tag));
-            let inputs: Vec<_> = models.flat_map(|model| &model.inputs).map(|input| input.tag).collect();
-            withheld.extend(inputs);
+        for computed in self.tags.iter().filter_map(|tag| draft.computed.get(*tag)) {
+            withheld.extend(&computed.inputs);
         }
         // A tag that was an `int` has values under both of its numbers.
         let ids: BTreeSet<_> = withheld.iter().filter_map(|number| draft.dictionary.id(*number)).collect();

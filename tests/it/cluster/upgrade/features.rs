@@ -25,6 +25,24 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "formula",
+        request: |client| publish_item(client, "tags", "this_hour", &json!({"type": "int", "formula": "hour(now())"})),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "a ? b : c",
+        request: |client| publish_item(client, "audiences", "chosen", &json!({"match": "1 < 2 ? true : false"})),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "median",
+        request: |client| {
+            let event = "events: [{type: usual.paid, updates: [{tag: usual_paid, median: 1, window: 9d}]}]";
+            publish_file(client, "usual.yaml", &format!("tags: [{{id: usual_paid, type: number}}]\n{event}"))
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

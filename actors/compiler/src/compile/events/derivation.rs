@@ -4,19 +4,22 @@ use super::UpdateCompiler;
 use crate::compile::context::{CompileContext, optional};
 use crate::source::Text;
 use playbook::contact_rules::CalendarUnit;
-use playbook::{Derived, MonthSelector, WindowFold};
+use playbook::{Derived, MonthSelector, Statistic, WindowFold};
+use std::ops::RangeInclusive;
 
 /// The maximum number of monthly totals kept per tag.
 const MONTHS_MAX: u8 = 24;
+/// The maximum number of days in a sum: the longest quarter.
+const DAYS_MAX: u8 = 92;
 /// The maximum number of thresholds per tag.
 const THRESHOLDS_MAX: usize = 32;
 
 /// The required and the optional parameters of an operation.
 fn parameters_of(operation: &str) -> (&'static [&'static str], &'static [&'static str]) {
     match operation {
-        "sum" | "count" => (&[], &["window", "month", "months", "per"]),
+        "sum" | "count" => (&[], &["window", "days", "month", "months", "per"]),
         "max" | "min" | "distinct" => (&[], &["window"]),
-        "avg" => (&["window"], &[]),
+        "avg" | "median" | "most" | "gap" => (&["window"], &[]),
         "ewma" => (&["half_life"], &[]),
         "crosses" => (&["per"], &["of"]),
         "near" => (&["within", "window"], &["on"]),
@@ -41,9 +44,9 @@ fn example(parameter: &str) -> &'static str {
 /// A fix that names the operations that accept a parameter.
 fn operations_hint(parameter: &str) -> &'static str {
     match parameter {
-        "window" => "use sum, count, avg, max, min, distinct or near",
+        "window" => "use sum, count, avg, median, most, gap, max, min, distinct or near",
         "half_life" => "use ewma",
-        "month" | "months" => "use sum or count",
+        "days" | "month" | "months" => "use sum or count",
         "per" => "use sum, count or crosses",
         "of" | "at" => "use crosses",
         "lat" | "lon" | "fences" => "use dwell",
@@ -69,18 +72,28 @@ impl UpdateCompiler<'_> {
             let group = parameter("fences").map(|group| group.value.as_str().into());
             return Some(Some(Derived::Dwell { stay_ms, group }));
         }
+        if let Some(days) = parameter("days") {
+            return Some(Some(Derived::Days(self.count(days, "days", 1..=DAYS_MAX, cx)?)));
+        }
         let window_ms = optional(&parameter("window"), |window| cx.duration(window, label))?;
         let derived = match (operation, window_ms) {
             ("avg", Some(window_ms)) => Derived::Mean { window_ms },
             ("max", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Max },
             ("min", Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Min },
+            ("median", Some(window_ms)) => Derived::Usual { window_ms, statistic: Statistic::Median },
+            ("most", Some(window_ms)) => Derived::Usual { window_ms, statistic: Statistic::Most },
+            ("gap", Some(window_ms)) => Derived::Usual { window_ms, statistic: Statistic::Gap },
             ("distinct", window_ms) => Derived::Distinct { window_ms },
             ("crosses", _) => self.thresholds(cx)?,
             ("ewma", _) => Derived::Ewma { half_life_ms: cx.duration(parameter("half_life")?, label)? },
             (_, Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Sum },
             (_, None) => match (parameter("month"), parameter("months"), parameter("per")) {
-                (Some(back), ..) => Derived::Months(MonthSelector::Back(self.months(back, 0, cx)?)),
-                (_, Some(count), _) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, cx)?)),
+                (Some(back), ..) => {
+                    Derived::Months(MonthSelector::Back(self.count(back, "months", 0..=MONTHS_MAX, cx)?))
+                }
+                (_, Some(count), _) => {
+                    Derived::Months(MonthSelector::MeanOf(self.count(count, "months", 1..=MONTHS_MAX, cx)?))
+                }
                 (.., Some(per)) => Derived::PerPeriod(cx.keyword(per, label, &CalendarUnit::NAMES)?),
                 (None, None, None) => return Some(None),
             },
@@ -114,8 +127,10 @@ impl UpdateCompiler<'_> {
             cx.error(self.raw.position.at, message, format!("add {}", example(name)));
             is_valid = false;
         }
-        let time_ranges: Vec<&str> =
-            ["window", "month", "months", "per"].into_iter().filter(|name| is_present(name)).collect();
+        let time_ranges: Vec<&str> = ["window", "days", "month", "months", "per"]
+            .into_iter()
+            .filter(|name| is_present(name))
+            .collect();
         if let [first, second, ..] = time_ranges[..] {
             let message = format!("{}: {operation} has {first} and {second}", self.label);
             cx.error(self.raw.position.at, message, "keep one of them");
@@ -124,11 +139,21 @@ impl UpdateCompiler<'_> {
         is_valid.then_some(())
     }
 
-    fn months(&self, text: &Text, min: u8, cx: &mut CompileContext<'_>) -> Option<u8> {
-        let count = text.value.parse().ok().filter(|count| (min..=MONTHS_MAX).contains(count));
+    fn count(
+        &self,
+        text: &Text,
+        unit: &str,
+        range: RangeInclusive<u8>,
+        cx: &mut CompileContext<'_>,
+    ) -> Option<u8> {
+        let count = text.value.parse().ok().filter(|count| range.contains(count));
         if count.is_none() {
-            let message = format!("{}: {} is not a valid number of months", self.label, text.value);
-            cx.error(text.at, message, format!("give a whole number from {min} to {MONTHS_MAX}"));
+            let message = format!("{}: {} is not a valid number of {unit}", self.label, text.value);
+            cx.error(
+                text.at,
+                message,
+                format!("give a whole number from {} to {}", range.start(), range.end()),
+            );
         }
         count
     }

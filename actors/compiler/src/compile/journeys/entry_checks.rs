@@ -3,10 +3,12 @@
 use crate::compile::context::CompileContext;
 use crate::compile::times::minute_of_day;
 use crate::source::{Source, Text, journeys as raw};
+use playbook::computed::{Computation, ComputedTags};
 use playbook::journeys::{Action, Journey, JourneyCatalogue};
 use playbook::lawful::is_service;
 use playbook::offer::Offer;
 use playbook::rules::expr::{Comparison, Expr};
+use playbook::rules::{Predicate, Rule, Test};
 
 pub(super) fn daily_minute(
     text: &Text,
@@ -36,7 +38,7 @@ pub fn warn_of_missed_customers(
     for journey in journeys.iter().filter(|journey| !journey.is_archived) {
         let id = &journey.id;
         let Some(raw) = source.journeys.iter().find(|raw| *raw.id.value == **id) else { continue };
-        if let Some(when) = raw.entry.when.as_ref().filter(|_| lacks_daily(journey)) {
+        if let Some(when) = raw.entry.when.as_ref().filter(|_| lacks_daily(journey, cx)) {
             let message = format!(
                 "journey {id}, entry: the rule depends on time, but is evaluated only when a tag changes"
             );
@@ -71,22 +73,43 @@ fn warn_of_offers_without_value(journey: &raw::Journey, offers: &[Offer], cx: &m
     }
 }
 
-fn lacks_daily(journey: &Journey) -> bool {
+fn lacks_daily(journey: &Journey, cx: &CompileContext<'_>) -> bool {
     let entry = &journey.entry;
-    let condition = entry.when.as_ref().and_then(|when| when.rest());
-    entry.on.is_none() && entry.daily_minute.is_none() && condition.is_some_and(may_become_true_with_time)
+    let is_timed = |rule| may_become_true_with_time(rule, cx);
+    entry.on.is_none() && entry.daily_minute.is_none() && entry.when.as_ref().is_some_and(is_timed)
+}
+
+/// Looks at the clock only, also through formula tags.
+pub(super) fn may_become_true_with_time(rule: &Rule, cx: &CompileContext<'_>) -> bool {
+    let is_timed = |predicate: &Predicate| {
+        cx.computed.get(predicate.tag).is_some_and(|tag| match (&tag.computation, &predicate.test) {
+            (Computation::Formula(formula), Test::Compare(Comparison::Less | Comparison::LessOrEqual, _))
+                if matches!(formula.expr(), Expr::DaysSince(_)) =>
+            {
+                false
+            }
+            _ => tag.reads_clock,
+        })
+    };
+    rule.predicates().iter().any(is_timed)
+        || rule.rest().is_some_and(|rest| waits_for_clock(rest, &cx.computed))
 }
 
 /// `days_since(…) < 30` can only become false. `responded()` is exempt: it usually narrows another trigger.
-pub(super) fn may_become_true_with_time(condition: &Expr) -> bool {
+fn waits_for_clock(condition: &Expr, computed: &ComputedTags) -> bool {
+    let is_timed_tag =
+        |node: &Expr| node.direct_tag().and_then(|tag| computed.get(tag)).is_some_and(|tag| tag.reads_clock);
     match condition {
-        Expr::All(operands) | Expr::Any(operands) => operands.iter().any(may_become_true_with_time),
+        Expr::All(operands) | Expr::Any(operands) => {
+            operands.iter().any(|operand| waits_for_clock(operand, computed))
+        }
         Expr::Compare(Comparison::Less | Comparison::LessOrEqual, left, right)
             if matches!((&**left, &**right), (Expr::DaysSince(_), Expr::Literal(_))) =>
         {
             false
         }
-        _ => condition.any_node(|node| node.reads_clock() && !matches!(node, Expr::Responded(_))),
+        _ => condition
+            .any_node(|node| node.reads_clock() && !matches!(node, Expr::Responded(_)) || is_timed_tag(node)),
     }
 }
 

@@ -12,6 +12,7 @@ mod distinct;
 pub(crate) mod calendar;
 pub(crate) mod months;
 mod periods;
+mod usual;
 pub(crate) mod thresholds;
 pub(crate) mod interval_join;
 pub(crate) mod reorder_buffer;
@@ -32,12 +33,15 @@ use ledger::{Ledger, LedgerStep};
 use months::{MonthImport, Months};
 use periods::PeriodSums;
 use playbook::base::arithmetic::Arithmetic;
+use playbook::base::day::Day;
 use playbook::base::unreadable::Unreadable;
+use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, Name, Scalar, Tag, TagNumber, Timestamp, WindowFold};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use thresholds::{ThresholdSums, ThresholdUnit};
 use tombstones::Tombstones;
+use usual::{LatestValue, LatestValues};
 use window::{DecayingSum, Mean, SlidingWindow, WindowEnd};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -66,6 +70,8 @@ pub struct LocalNow {
 pub enum TagInput {
     /// An amount for a window, a decaying sum, a month or a period.
     Amount(f64),
+    /// A candidate for the most frequent text.
+    Text(Name),
     /// The hash of a value, for a distinct count.
     DistinctValue(u64),
     /// An amount towards thresholds.
@@ -81,6 +87,7 @@ pub enum TagInput {
 #[derive(Clone, Debug, PartialEq)]
 pub enum DerivedValue {
     Number(f64),
+    Text(Name),
     /// A stay in a geofence.
     Stay {
         fence: Name,
@@ -115,6 +122,12 @@ enum DerivationState {
     Dwell(Dwell),
     #[serde(rename = "p")]
     Periods(PeriodSums),
+    /// Since `ClusterVersion::V7`.
+    #[serde(rename = "y")]
+    Days(PeriodSums),
+    /// Since `ClusterVersion::V7`.
+    #[serde(rename = "u")]
+    Usual(LatestValues),
 }
 
 impl Derivations {
@@ -144,7 +157,7 @@ impl Derivations {
         state.is_some_and(|state| state.record(derived, input, at, local_now))
     }
 
-    /// Resets the tag to `amount` as of `at`. Older inputs no longer count.
+    /// Resets the tag to `amount` as of `at`. Older inputs no longer count. A sum is spread evenly over its window.
     pub fn restart(
         &mut self,
         tag: TagNumber,
@@ -153,18 +166,31 @@ impl Derivations {
         at: Timestamp,
         local_now: &LocalNow,
     ) {
+        let calendar = &local_now.calendar;
+        let mut reset_at = at;
+        let state = match derived {
+            Derived::Months(selector) => {
+                Some(DerivationState::Months(Months::from_direct_write(*selector, amount, at, calendar)))
+            }
+            Derived::Window { window_ms, fold: WindowFold::Sum } => {
+                Some(DerivationState::Sum(SlidingWindow::from_total(amount, *window_ms, at)))
+            }
+            Derived::Days(count) => {
+                let mut days = match self.states.get(tag) {
+                    Some(DerivationState::Days(days)) => days.clone(),
+                    _ => PeriodSums::new(CalendarUnit::Day, at),
+                };
+                days.replace_days(amount, at, *count, local_now);
+                reset_at = Day::from_timestamp(at, &calendar.zone).start(&calendar.zone);
+                Some(DerivationState::Days(days))
+            }
+            _ => None,
+        };
+
         self.states.remove(tag);
-        self.tombstones.record_reset(tag, at);
-        if let Derived::Months(selector) = derived {
-            self.states.insert(
-                tag,
-                DerivationState::Months(Months::from_direct_write(
-                    *selector,
-                    amount,
-                    at,
-                    &local_now.calendar,
-                )),
-            );
+        self.tombstones.record_reset(tag, reset_at);
+        if let Some(state) = state {
+            self.states.insert(tag, state);
         } else {
             self.record(tag, derived, TagInput::Amount(amount), at, || None, local_now);
         }
@@ -232,6 +258,9 @@ impl Derivations {
                 DerivedValue::Stay { fence: stay.fence, since: stay.since, duration_ms },
                 stay.seen_at,
             ));
+        }
+        if let (DerivationState::Usual(values), Derived::Usual { window_ms, statistic }) = (state, derived) {
+            return Some((values.value(*window_ms, *statistic, local_now)?, values.newest()));
         }
         Some((DerivedValue::Number(state.value(derived, local_now)?), state.newest()?))
     }
@@ -365,6 +394,8 @@ impl DerivationState {
                 at,
             )),
             Derived::Ledger => DerivationState::Ledger(Ledger::new(current())),
+            Derived::Days(_) => DerivationState::Days(PeriodSums::new(CalendarUnit::Day, at)),
+            Derived::Usual { .. } => DerivationState::Usual(LatestValues::new(at)),
             Derived::Dwell { .. } => DerivationState::Dwell(Dwell::new()),
         }
     }
@@ -387,6 +418,8 @@ impl DerivationState {
                 | (DerivationState::Levels(_), Derived::Crosses { .. })
                 | (DerivationState::Near(_), Derived::Near { .. })
                 | (DerivationState::Ledger(_), Derived::Ledger)
+                | (DerivationState::Days(_), Derived::Days(_))
+                | (DerivationState::Usual(_), Derived::Usual { .. })
                 | (DerivationState::Dwell(_), Derived::Dwell { .. })
         )
     }
@@ -446,6 +479,15 @@ impl DerivationState {
                     local_now.now,
                 );
             }
+            (DerivationState::Days(state), Derived::Days(count), TagInput::Amount(amount)) => {
+                state.record_day(amount, at, *count, local_now);
+            }
+            (DerivationState::Usual(state), Derived::Usual { statistic, .. }, TagInput::Amount(amount)) => {
+                state.record(LatestValue::Number(amount), at, *statistic, local_now);
+            }
+            (DerivationState::Usual(state), Derived::Usual { statistic, .. }, TagInput::Text(text)) => {
+                state.record(LatestValue::Text(text), at, *statistic, local_now);
+            }
             (DerivationState::Ledger(state), Derived::Ledger, TagInput::LedgerEntry(entry)) => {
                 return state.record(entry, at);
             }
@@ -486,6 +528,9 @@ impl DerivationState {
             }
             (DerivationState::Periods(state), Derived::PerPeriod(unit)) => state.value(now, *unit, local_now),
             (DerivationState::Ledger(state), Derived::Ledger) => state.value(),
+            (DerivationState::Days(state), Derived::Days(count)) => {
+                Some(state.sum_of_days(*count, local_now))
+            }
             _ => None,
         }
     }
@@ -497,7 +542,8 @@ impl DerivationState {
             DerivationState::Decaying(state) => Some(state.newest()),
             DerivationState::Distinct(state) => Some(state.newest()),
             DerivationState::Months(state) => Some(state.newest()),
-            DerivationState::Periods(state) => Some(state.newest()),
+            DerivationState::Periods(state) | DerivationState::Days(state) => Some(state.newest()),
+            DerivationState::Usual(state) => Some(state.newest()),
             DerivationState::Levels(state) => Some(state.newest()),
             DerivationState::Near(state) => Some(state.newest()),
             DerivationState::Ledger(state) => state.newest_at(),
@@ -526,6 +572,12 @@ impl DerivationState {
             (DerivationState::Periods(state), Derived::PerPeriod(unit)) => {
                 state.remove_expired(*unit, local_now);
             }
+            (DerivationState::Days(state), Derived::Days(count)) => {
+                state.remove_days_before(*count, local_now);
+            }
+            (DerivationState::Usual(state), Derived::Usual { window_ms, .. }) => {
+                state.discard_before(now.plus_ms(-window_ms));
+            }
             (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
                 state.keep_from(local_now.calendar.period(*per, now));
             }
@@ -549,6 +601,10 @@ impl DerivationState {
                 state.keep_from(local_now.calendar.period(*unit, at));
             }
             (DerivationState::Near(state), _) => state.discard_before(at),
+            (DerivationState::Usual(state), _) => state.discard_before(at),
+            (DerivationState::Days(state), _) => {
+                state.keep_from(local_now.calendar.period(CalendarUnit::Day, at));
+            }
             // A decaying sum cannot be split by time, and a ledger records removals as entries.
             _ => {}
         }

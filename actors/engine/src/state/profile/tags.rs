@@ -40,6 +40,8 @@ pub struct TagVector {
     sources: Sources,
     /// Time-dependent derived values for this turn. They are not stored, and shadow the blocks.
     transient: Vec<TagEntry>,
+    /// Whether this turn has evaluated all models and formulas.
+    pub(crate) has_computed_tags: bool,
     /// Whether blocks were split in this turn to isolate a hot tag; the split is then preserved.
     has_isolated_tag: bool,
     /// The tags written or removed since the vector was read, and whether the value stayed the same.

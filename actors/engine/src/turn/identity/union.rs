@@ -200,7 +200,7 @@ impl Customer {
         let is_mergeable = self.derivations.can_merge_tag(&other.derivations, tag, derived);
         if is_mergeable {
             self.derivations.merge_tag(&other.derivations, tag, derived, local_now);
-            self.as_profile().refresh_derived(declared, local_now);
+            self.as_profile().refresh_derived(declared, playbook, local_now);
         }
         is_mergeable
     }
@@ -222,6 +222,8 @@ impl Customer {
             (TagValue::Int(left), TagValue::Int(right)) => {
                 fold(*left as f64, *right as f64).map(|sum| TagValue::Int(sum.round() as i64))
             }
+            (TagValue::Time(left), TagValue::Time(right)) => fold(left.ms() as f64, right.ms() as f64)
+                .map(|ms| TagValue::Time(Timestamp::from_ms(ms as i64))),
             (TagValue::Number(left), TagValue::Number(right)) => {
                 fold(*left, *right).filter(|sum| sum.is_finite()).map(TagValue::Number)
             }

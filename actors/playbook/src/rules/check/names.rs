@@ -1,11 +1,12 @@
 //! Names in rules: `t.*`, `c.*`, `data.*` and `event.time`, looked up and typed.
 
-use super::{Checker, ExprType};
+use super::{Checker, ExprType, as_sent};
 use crate::base::case_folding::is_same_name;
 use crate::base::nearest::{nearest, suggest};
 use crate::dictionary::{TagKind, TagNumber};
 use crate::fields::{ORIGIN_FIELDS, TEXT_FIELDS};
 use crate::rules::expr::Expr;
+use crate::rules::functions::Function;
 
 impl Checker<'_> {
     pub(super) fn operand(&mut self, path: &[String]) -> Option<(Expr, ExprType)> {
@@ -34,7 +35,11 @@ impl Checker<'_> {
             }
             [root, field] if root == "data" => {
                 let found = self.field(field)?;
-                Some((Expr::Data(field.as_str().into()), found))
+                let data = Expr::Data(field.as_str().into());
+                Some((
+                    if found == ExprType::Time { Function::ParseTime.call(vec![data]) } else { data },
+                    found,
+                ))
             }
             _ => {
                 let message = format!("{} is not known", path.join("."));
@@ -49,7 +54,7 @@ impl Checker<'_> {
     }
 
     pub(super) fn presence(&mut self, path: &[String]) -> Option<(Expr, ExprType)> {
-        let expr = match self.operand(path)?.0 {
+        let expr = match as_sent(self.operand(path)?.0) {
             Expr::Tag(tag, _) => Expr::HasTag(tag),
             Expr::Context(path) => Expr::HasContext(path),
             Expr::Data(field) => Expr::HasData(field),

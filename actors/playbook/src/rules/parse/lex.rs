@@ -17,8 +17,10 @@ pub(super) enum Token {
 }
 
 /// Operators and punctuation, longest first.
-const SYMBOLS: [&str; 19] =
-    ["&&", "||", "==", "!=", "<=", ">=", "<", ">", "!", "+", "-", "*", "/", "(", ")", "[", "]", ",", "."];
+const SYMBOLS: [&str; 21] = [
+    "&&", "||", "==", "!=", "<=", ">=", "<", ">", "!", "+", "-", "*", "/", "(", ")", "[", "]", ",", ".", "?",
+    ":",
+];
 
 /// Splits a text into tokens.
 pub(super) fn tokenize(text: &str) -> Result<Vec<Token>, RuleError> {

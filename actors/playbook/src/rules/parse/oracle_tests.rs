@@ -58,6 +58,9 @@ fn operators_bind_as_in_cel() {
         r#"c.a == 'it\'s' || c.a == "\"\\\n\u00e9""#,
         "c.a // a comment\n && c.b",
         "c.a ? c.b : c.c",
+        "c.a || c.b ? 1 + 2 : c.c ? .5 : -4",
+        "c.a ? c.b ? 1 : 2 : 3",
+        "owns(c.a ? 'x' : 'y') && (c.a ? c.b : c.c)",
         "c.a[0]",
         "1u",
         "1a",
@@ -203,7 +206,9 @@ fn convert_call(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleErr
             RuleTree::Any(operands) => Ok(operands),
             other => Err(other),
         }))),
-        "owns" | "days_since" | "now" | "has" => Ok(RuleTree::Call(name.to_owned(), args)),
+        operators::CONDITIONAL | "owns" | "days_since" | "now" | "has" => {
+            Ok(RuleTree::Call(name.to_owned(), args))
+        }
         operators::INDEX => {
             Err(rule_error("`x[..]` is not part of the rule language".into(), "name the field: c.a.b"))
         }

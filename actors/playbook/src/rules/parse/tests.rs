@@ -40,7 +40,7 @@ fn syntax_outside_the_subset_is_rejected() {
         "[1].map(x, x)",
         "{1: 2}",
         "t.a % 2",
-        "a ? b : c",
+        "a ? b",
         "size(t.a)",
         "t.a[0]",
         "null",

@@ -228,6 +228,7 @@ fn join_rule(facets: &Json) -> Option<String> {
     }));
     parts.extend(facets["rest"].as_str().map(|rest| match parse(rest) {
         Ok(RuleTree::Any(_)) => format!("({rest})"),
+        Ok(RuleTree::Call(name, _)) if name == playbook::rules::parse::CONDITIONAL => format!("({rest})"),
         _ => rest.to_owned(),
     }));
     (!parts.is_empty()).then(|| parts.join(" && "))

@@ -43,8 +43,10 @@ pub(super) async fn add(context: PageContext, payload: web::Payload) -> Result<H
 
 fn tags(context: &PageContext) -> Vec<&Tag> {
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
-    let mut tags =
-        Vec::from_iter(declared.filter(|tag| !tag.private && tag.derived.is_none() && tag.basis.is_none()));
+    let mut tags = Vec::from_iter(
+        declared
+            .filter(|tag| !tag.private && tag.derived.is_none() && !tag.has_formula && tag.basis.is_none()),
+    );
     tags.sort_unstable_by_key(|tag| tag.number);
     tags.truncate(TAGS_MAX);
     tags

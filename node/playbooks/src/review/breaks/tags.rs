@@ -72,6 +72,7 @@ fn describe_change(before: &Tag, after: &Tag, active: &Playbook) -> Option<Strin
         ("max_age", before.age_max_ms != after.age_max_ms),
         ("consent", consent(before) != consent(after)),
         ("derivation", before.derived != after.derived),
+        ("formula", !before.has_formula && after.has_formula),
     ];
     keys.into_iter().find(|(_, differs)| *differs).map(|(key, _)| format!("changing its {key}"))
 }
@@ -82,6 +83,7 @@ fn can_hide(before: &Tag, after: &Tag) -> bool {
         || after.age_max_ms.unwrap_or(i64::MAX) < before.age_max_ms.unwrap_or(i64::MAX)
         || consent(after).is_some() && consent(after) != consent(before)
         || before.derived != after.derived
+        || !before.has_formula && after.has_formula
 }
 
 fn keeps_values(before: &Tag, after: &Tag) -> bool {

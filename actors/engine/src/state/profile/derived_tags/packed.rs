@@ -5,6 +5,7 @@
 use super::DerivationState;
 use super::by_tag::PackedFormat;
 use super::months::Months;
+use super::periods::PeriodSums;
 use super::window::{Mean, SlidingWindow};
 use crate::state::encoding::compact::{Input, put_count, put_number, put_signed};
 use playbook::base::unreadable::Unreadable;
@@ -14,6 +15,8 @@ const SUM: u8 = 1;
 const EXTREME: u8 = 2;
 const MEAN: u8 = 3;
 const MONTHS: u8 = 4;
+/// Since `ClusterVersion::V7`.
+const DAYS: u8 = 5;
 
 /// A bucket is a varint: its digits, two bits that select their scale, and this bit if the distance to the expected index follows.
 const HAS_GAP: u64 = 1;
@@ -42,6 +45,10 @@ impl PackedFormat for DerivationState {
                 out.push(MONTHS);
                 months.write(out);
             }
+            DerivationState::Days(days) => {
+                out.push(DAYS);
+                days.write_days(out);
+            }
             _ => return false,
         }
         true
@@ -54,6 +61,7 @@ impl PackedFormat for DerivationState {
             EXTREME => DerivationState::Extreme(SlidingWindow::read(&mut input)?),
             MEAN => DerivationState::Mean(Mean::read(&mut input)?),
             MONTHS => DerivationState::Months(Months::read(&mut input)?),
+            DAYS => DerivationState::Days(PeriodSums::read_days(&mut input)?),
             _ => return Ok(None),
         };
         if input.is_at_end() { Ok(Some(state)) } else { Err(input.corrupt_error()) }

@@ -87,6 +87,16 @@ impl DerivationState {
             (DerivationState::Periods(ours), DerivationState::Periods(theirs), Derived::PerPeriod(_)) => {
                 ours.merge(theirs);
             }
+            (DerivationState::Days(ours), DerivationState::Days(theirs), Derived::Days(_)) => {
+                ours.merge(theirs);
+            }
+            (
+                DerivationState::Usual(ours),
+                DerivationState::Usual(theirs),
+                Derived::Usual { statistic, .. },
+            ) => {
+                ours.merge(theirs, *statistic, local_now);
+            }
             (DerivationState::Levels(ours), DerivationState::Levels(theirs), Derived::Crosses { .. }) => {
                 ours.merge(theirs);
             }

@@ -9,6 +9,7 @@ use playbook::base::arithmetic::Arithmetic;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Timestamp, WindowFold};
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// Above this many buckets, about two windows' worth, recording also drops expired ones.
 const BUCKETS_MAX: usize = 64;
@@ -21,6 +22,21 @@ pub fn bucket_ms(window_ms: i64) -> i64 {
 /// The first bucket that lies entirely within the window.
 pub fn first_bucket(window_ms: i64, bucket_ms: i64, now: Timestamp) -> i64 {
     now.ms().saturating_sub(window_ms).div_euclid(bucket_ms) + 1
+}
+
+/// Divides a total among buckets, in hundredths, which take little space. The shares add up to it exactly.
+pub fn even_shares(total: f64, buckets: Range<i64>) -> impl Iterator<Item = (i64, f64)> {
+    let Range { start, end } = buckets;
+    let before = move |bucket: i64| {
+        if bucket == end {
+            total
+        } else {
+            (total * ((bucket - start) as f64 / (end - start) as f64) * 100.0).round() / 100.0
+        }
+    };
+    buckets
+        .map(move |bucket| (bucket, Arithmetic::Decimal.sum(before(bucket + 1), -before(bucket))))
+        .filter(|(_, share)| *share != 0.0)
 }
 
 /// A window that ends now.
@@ -42,6 +58,13 @@ pub struct SlidingWindow {
 impl SlidingWindow {
     pub fn new(window_ms: i64, at: Timestamp) -> Self {
         SlidingWindow { bucket_ms: bucket_ms(window_ms), buckets: Vec::new(), newest: at }
+    }
+
+    /// A sum that is `total` at `at`, and then falls as if its events had been evenly spaced.
+    pub fn from_total(total: f64, window_ms: i64, at: Timestamp) -> Self {
+        let empty = SlidingWindow::new(window_ms, at);
+        let buckets = first_bucket(window_ms, empty.bucket_ms, at)..empty.bucket_of(at) + 1;
+        SlidingWindow { buckets: even_shares(total, buckets).collect(), ..empty }
     }
 
     /// Records a number, rebucketing first if the window length has changed.
