@@ -5,6 +5,7 @@ mod ways;
 mod doors;
 mod checks;
 mod purchases;
+mod order_lines;
 mod catalogues;
 
 use crate::harness::{Client, Gateway, Home, Node, rapport, until};

@@ -13,6 +13,7 @@ fn code(outcome: &EventOutcome) -> &'static str {
         EventOutcome::Rejected(CommandError { code, .. }) => code,
         EventOutcome::Accepted => "accepted",
         EventOutcome::Duplicate => "duplicate",
+        EventOutcome::Unmatched { .. } => "unmatched",
     }
 }
 

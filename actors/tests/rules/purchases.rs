@@ -1,6 +1,7 @@
 //! Purchases and imported responses: their import, their bounds, merges, and the playbook keys that read them.
 
 mod holdings;
+mod lines;
 
 use crate::fixture::{ExplainExactly, Subject, at, id, playbook_of, response};
 use compiler::compile::compile;

@@ -109,10 +109,11 @@ fn check_newer_sections(snapshot: &[u8]) {
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.
 fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     let sections = Snapshot::check(snapshot.into()).expect("readable").sections();
-    // `purchases.rs`, `first_places.rs` and `future_dated.rs` pin the bytes of all but the first.
+    // `purchases`, `first_places.rs` and `future_dated.rs` pin the bytes of all but the first.
     let exempt = [
         "retirements",
         "holdings",
+        "order_lines",
         "purchases",
         "past_responses",
         "ownership_times",

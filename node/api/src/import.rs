@@ -201,6 +201,15 @@ pub struct ImportAnswer {
     /// What is unusual about the rows, but may be real. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The number of applied or unchanged returns that match no purchase. They are stored, and wait for it. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub waiting_count: u64,
+    /// The first 1,000 of them. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<RejectedLine>,
+    /// In a dry run of purchases: the customers that do not exist yet. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unknown_customers: u64,
 }
 
 pub(crate) fn is_zero(count: &u64) -> bool {

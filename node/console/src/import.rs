@@ -148,7 +148,7 @@ pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpR
         }
         columns.mapping.add_settings(dry_run.settled_formats.iter().cloned());
         preview = Some(
-            html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) (consent_counts) (findings) },
+            html! { input type="hidden" name=(PREVIEWED) value=(hash); (dry_run.card(&columns.mapping_text())) (consent_counts) (dry_run.unknown_products(context.formatter.playbook())) (findings) },
         );
     }
 
@@ -474,6 +474,12 @@ pub fn result(name: &str, report: &ImportAnswer) -> Html {
             " Older than stored: " (pluralize(report.older_than_stored, "row")) ". The stored values still apply."
         }
         @for note in &report.notes { " " (with_code_spans(&capitalize(note))) "." }
+        @if report.waiting_count > 0 { " Returns that match no purchase, and wait for it: " (format_count(report.waiting_count)) "." }
+        @if !report.waiting.is_empty() {
+            ul { @for line in report.waiting.iter().take(REJECTED_ROWS_MAX) {
+                li { "Line " (line.index + 1) @if let Some(id) = &line.customer { ", customer " bdi { (id) } } }
+            } }
+        }
         @if report.hold.is_some() { " Marketing is paused until you upload this file again." }
         @if !report.rejected.is_empty() {
             ul { @for line in report.rejected.iter().take(REJECTED_ROWS_MAX) {

@@ -408,7 +408,7 @@ impl EventResults {
         };
 
         let outcomes = self.outcomes.into_iter().map(|outcome| match outcome {
-            EventOutcome::Accepted => EventStatus::Accepted,
+            EventOutcome::Accepted | EventOutcome::Unmatched { .. } => EventStatus::Accepted,
             EventOutcome::Duplicate => EventStatus::Duplicate,
             EventOutcome::Rejected(refusal) => {
                 EventStatus::Refused(FieldError::new(refusal.code, refusal.detail))
@@ -497,7 +497,7 @@ impl EventTally {
         let mut events = results.events.into_iter();
         for (outcome, SentEvent { index, id, .. }) in results.outcomes.into_iter().zip(events.by_ref()) {
             match outcome {
-                EventOutcome::Accepted => self.response.accepted += 1,
+                EventOutcome::Accepted | EventOutcome::Unmatched { .. } => self.response.accepted += 1,
                 EventOutcome::Duplicate => self.response.duplicate += 1,
                 EventOutcome::Rejected(refusal) => {
                     self.add_rejected(rejected_event(index, Some(id.into()), refusal.code, refusal.detail));

@@ -222,7 +222,12 @@ impl ColumnPlan {
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
         check_mapped_names(&header, mapping)?;
-        let id_column = IdColumn::find(&header, mapping, subject)?;
+        let orders = order_lines::column_for_customers(&header, mapping)
+            .filter(|_| subject.kind == RowKind::Purchases);
+        let id_column = match orders {
+            Some(index) => IdColumn { index, is_guess: false },
+            None => IdColumn::find(&header, mapping, subject)?,
+        };
 
         let of_purchases = subject.currency.as_ref().filter(|_| subject.kind == RowKind::Purchases);
         let currency = mapping.currency.as_ref().or(of_purchases);
@@ -233,7 +238,9 @@ impl ColumnPlan {
             let is_id = index == id_column.index;
             let rule = match mapping.rule(name) {
                 Some(Column::Value(rule))
-                    if is_id && subject.kind == RowKind::Tags && rule.target != "customer" =>
+                    if is_id
+                        && (subject.kind == RowKind::Tags || orders.is_some())
+                        && rule.target != "customer" =>
                 {
                     rule.clone()
                 }
@@ -284,9 +291,14 @@ impl ColumnPlan {
         if subject.kind == RowKind::Aliases && !columns.iter().any(|column| column.rule.target == "alias") {
             return Err("no column is called alias; the file needs the columns customer and alias".to_owned());
         }
-        let has_product = columns.iter().any(|column| column.rule.target == "product");
-        if subject.kind == RowKind::Purchases && !has_product && !mapping.is_source {
-            return Err("no column is the product; map one with `{field: product}`".to_owned());
+        if subject.kind == RowKind::Purchases {
+            let has_field = |field: &str| columns.iter().any(|column| column.rule.target == field);
+            order_lines::check_version(has_field)?;
+            let takes_back =
+                has_field("returns") || has_field("state") && (has_field("order") || has_field("line"));
+            if !has_field("product") && !takes_back && !mapping.is_source {
+                return Err("no column is the product; map one with `{field: product}`. In a file of returns, map their orders with `{field: returns}`".to_owned());
+            }
         }
 
         let mut seen = BTreeSet::new();
@@ -399,9 +411,13 @@ impl ColumnPlan {
     fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellError> {
         let mut row = Vec::with_capacity(64 + 24 * self.columns.len());
         row.push(b'{');
-        write_text(&mut row, self.kind.customer_field());
+        let lacks_customers = self.lacks_customers();
+        write_text(&mut row, if lacks_customers { "returns" } else { self.kind.customer_field() });
         row.push(b':');
         write_text(&mut row, customer);
+        if let Some(quantity) = self.implied_quantity(cells) {
+            write_field(&mut row, "quantity", |row| write_literal(row, &quantity.to_string()));
+        }
 
         let mut set = Vec::new();
         let mut data = Vec::new();
@@ -411,6 +427,9 @@ impl ColumnPlan {
         for column in
             self.columns.iter().filter(|column| self.is_sent(column) && !cells.is_absent(column.index))
         {
+            if lacks_customers && column.rule.target == "returns" {
+                continue;
+            }
             let cell = column.cell(cells);
             let value = column.read(&cell, &self.booleans);
             let is_usable = match &value {
@@ -627,6 +646,9 @@ impl PlannedColumn {
         if let Some(values) = &self.rule.values
             && let Some(value) = values.get(trimmed).or_else(|| values.get(cell))
         {
+            if self.kind == FieldKind::OrderState && *value == OrderState::Undone.as_str() {
+                return Ok(CellValue::Text(order_lines::state_name(OrderState::Undone, cell).into()));
+            }
             let is_no_choice = self.kind == FieldKind::Consent && *value == NO_CHOICE;
             return Ok(if is_no_choice { CellValue::Empty } else { CellValue::Json(value) });
         }
@@ -676,9 +698,9 @@ impl PlannedColumn {
                 Some(CellValue::Text(format!("{UNREADABLE}{cell}").into()))
             }
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
-            FieldKind::OrderState => {
-                Some(CellValue::Text(OrderState::judge(cell).unwrap_or(OrderState::Done).as_str().into()))
-            }
+            FieldKind::OrderState => Some(CellValue::Text(
+                order_lines::state_name(OrderState::judge(cell).unwrap_or(OrderState::Done), cell).into(),
+            )),
             FieldKind::Int | FieldKind::Number => {
                 let number = self.number(cell, self.decimal);
                 literal(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))

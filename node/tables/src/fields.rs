@@ -149,6 +149,9 @@ impl RowKind {
                 ("state", OrderState),
                 ("order", Text),
                 ("amount", Number),
+                ("line", Text),
+                ("quantity", Number),
+                ("returns", Text),
             ],
             RowKind::Consents => &[
                 ("purpose", Text),

@@ -32,7 +32,7 @@ pub mod column_plan;
 pub mod consent_line;
 pub mod consent_column;
 pub mod order_states;
-mod twin_rows;
+mod line_totals;
 pub mod row;
 pub mod reject_causes;
 mod parallel;

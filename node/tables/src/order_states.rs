@@ -2,7 +2,7 @@
 
 use crate::column_names::{has_part, letters, split_words};
 use crate::text_format::truncate_for_display;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::{fmt, io};
 
 /// Parts of the words for an order that was not completed, or was taken back.
@@ -16,7 +16,14 @@ const REQUEST_WORDS: &str = "refund return cancel cancellation cancelation charg
     rückerstattung retoure retour annulation remboursement devolución devolucion reembolso";
 /// Beside [`UNDONE_PARTS`], what says that such a request has failed.
 const REFUSAL_PARTS: &str = "refus abgelehnt fehlgeschlagen rechaz rejet denegad withdrawn revoked";
-const NEGATIONS: &str = "not no non never nicht kein keine pas sin";
+/// Of [`UNDONE_PARTS`], those that say that something was taken back. With another one, it has not been paid.
+const TAKING_BACK_PARTS: &str = "undone refund cancel return void revers chargeback storn erstatt retour annul devuel devol reembols rembours";
+/// Beside [`REFUSAL_PARTS`] and the words for a failure, what says that a request was given up.
+const WITHDRAWAL_WORDS: &str =
+    "cancelled canceled voided reversed storniert annulé annulée anulado anulada cancelado cancelada";
+/// The API's state for an order that is undone because its payment has failed.
+pub(crate) const FAILED: &str = "failed";
+const NEGATIONS: &str = "not no non never without nicht kein keine ohne pas sans sin sem";
 /// The unknown states that a summary names, and the guessed ones.
 const SHOWN_MAX: usize = 10;
 
@@ -34,36 +41,70 @@ impl OrderState {
         let word = letters(cell);
         if has_part(cell, UNDONE_PARTS) && word != "returning" {
             // Of a partial refund it is not known which line it concerns.
-            let is_denied = word.starts_with("no") || word.starts_with("partial") || is_negated(cell);
-            return Some(if is_denied { OrderState::Done } else { OrderState::Undone });
+            let is_undone = !word.starts_with("partial")
+                && cell.split([',', ';', '/', '&', '+', '(']).any(undoes)
+                && !is_refused_as_a_whole(cell);
+            return Some(if is_undone { OrderState::Undone } else { OrderState::Done });
         }
         DONE_WORDS.split(' ').any(|done| done == word).then_some(OrderState::Done)
     }
 }
 
-/// Such as `refund denied` or `order not cancelled`, but not `payment failed, refunded`.
-fn is_negated(cell: &str) -> bool {
-    let mut words = split_words(cell);
-    words.retain(|word| !word.is_empty());
-    let is_among = |word: &str, list: &str| list.split_whitespace().any(|listed| listed == word);
-    let is_refused = |request: &str, result: &str| {
-        is_among(request, REQUEST_WORDS)
-            && (has_part(result, UNDONE_PARTS) || has_part(result, REFUSAL_PARTS))
+/// Whether a part of a status has an undoing word that is not negated, as `cancelled` in `cancelled without refund`.
+fn undoes(clause: &str) -> bool {
+    let words = words_of(clause);
+    let is_refused = |pair: &[String]| {
+        is_refusal(&pair[0], &pair[1])
+            || words.len() == 2 && is_refusal(&pair[1], &pair[0]) && !is_among(&pair[0], WITHDRAWAL_WORDS)
     };
+    let stands = |ix: &usize| {
+        let word = &words[*ix];
+        let is_negated = word.starts_with("no")
+            || words[ix.saturating_sub(2)..*ix].iter().any(|earlier| is_among(earlier, NEGATIONS));
+        let neighbours = &words[ix.saturating_sub(1)..words.len().min(ix + 2)];
+        has_part(word, UNDONE_PARTS) && !is_negated && !neighbours.windows(2).any(is_refused)
+    };
+    (0..words.len()).any(|ix| stands(&ix))
+        || !words.iter().any(|word| has_part(word, UNDONE_PARTS)) && has_part(clause, UNDONE_PARTS)
+}
 
-    words.windows(2).any(|pair| {
-        is_refused(&pair[0], &pair[1])
-            || words.len() == 2 && is_refused(&pair[1], &pair[0])
-            || is_among(&pair[0], NEGATIONS) && has_part(&pair[1], UNDONE_PARTS)
+/// Such as `Refund (denied)` or `Return/Refund rejected`, whose last word is about all that precedes it.
+fn is_refused_as_a_whole(cell: &str) -> bool {
+    let words = words_of(cell);
+    words.split_last().is_some_and(|(result, requests)| {
+        !requests.is_empty()
+            && requests.iter().all(|request| is_refusal(request, result))
+            && !is_among(result, WITHDRAWAL_WORDS)
     })
 }
 
-/// What a row says about its order. Orders and purchases are identified by a hash of their cells.
+/// Such as `refund denied` or `return cancelled`, but not `return refunded`.
+fn is_refusal(request: &str, result: &str) -> bool {
+    is_among(request, REQUEST_WORDS)
+        && (is_failure(result) || has_part(result, REFUSAL_PARTS) || is_among(result, WITHDRAWAL_WORDS))
+}
+
+/// Whether an undone order was only not paid, as in `payment declined`.
+pub(crate) fn is_failure(cell: &str) -> bool {
+    has_part(cell, UNDONE_PARTS) && !has_part(cell, TAKING_BACK_PARTS)
+}
+
+fn words_of(text: &str) -> Vec<String> {
+    split_words(text).into_iter().filter(|word| !word.is_empty()).collect()
+}
+
+fn is_among(word: &str, list: &str) -> bool {
+    list.split_whitespace().any(|listed| listed == word)
+}
+
+/// What a row says about its order. Orders are identified by a hash of their cells.
 pub(crate) struct OrderLine {
     pub state: StatedOrder,
     pub order: Option<u64>,
-    /// `None` without a customer, a product or a start.
-    pub purchase: Option<u64>,
+    /// Whether its state says that a payment has failed.
+    pub has_failed: bool,
+    /// Whether it says enough to take a purchase back.
+    pub names_line: bool,
     /// Whether it has an end other than its start, as a contract that was in force has.
     pub has_term: bool,
 }
@@ -80,9 +121,8 @@ pub(crate) enum StatedOrder {
 /// What follows from all rows of a table. Its size grows only with the undone ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OrderStates {
-    undone_orders: HashSet<u64>,
-    /// The purchases that have both an undone and a done row.
-    repeated: HashSet<u64>,
+    /// With whether only their payment has failed.
+    undone_orders: HashMap<u64, bool>,
     undone_count: u64,
     guessed: BTreeMap<String, OrderState>,
     /// A state like `cancelled` that was guessed to undo a row with a term.
@@ -91,33 +131,23 @@ pub(crate) struct OrderStates {
 }
 
 impl OrderStates {
-    /// Reads the table once, or three times if a row is undone.
+    /// Reads the table once, or twice if an order is undone.
     pub fn read<L: Iterator<Item = OrderLine>>(lines: impl Fn() -> io::Result<L>) -> io::Result<OrderStates> {
         let mut states = OrderStates::default();
-        let mut has_undone = false;
         for line in lines()? {
             states.record_guess(&line);
-            if let StatedOrder::Known(OrderState::Undone) | StatedOrder::Guessed(OrderState::Undone, _) =
-                line.state
-            {
-                has_undone = true;
-                states.undone_orders.extend(line.order);
-            }
-        }
-        if !has_undone {
-            return Ok(states);
-        }
-
-        let mut undone = HashSet::new();
-        for line in lines()? {
-            if states.is_undone(&line) {
+            if line.is_undone() {
                 states.undone_count += 1;
-                undone.extend(line.purchase);
+                if let Some(order) = line.order {
+                    *states.undone_orders.entry(order).or_insert(true) &= line.has_failed;
+                }
             }
         }
 
-        let done = lines()?.filter(|line| !states.is_undone(line));
-        states.repeated = done.filter_map(|line| line.purchase).filter(|key| undone.contains(key)).collect();
+        if !states.undone_orders.is_empty() {
+            states.undone_count +=
+                lines()?.filter(|line| states.inherited_state(line).is_some()).count() as u64;
+        }
         Ok(states)
     }
 
@@ -138,17 +168,20 @@ impl OrderStates {
         }
     }
 
-    pub fn is_undone(&self, line: &OrderLine) -> bool {
-        match line.state {
-            StatedOrder::Empty => line.order.is_some_and(|order| self.undone_orders.contains(&order)),
-            StatedOrder::Known(state) | StatedOrder::Guessed(state, _) => state == OrderState::Undone,
-            StatedOrder::Unknown(_) => false,
-        }
+    /// For a line without a state whose order is undone, the word for that.
+    pub fn inherited_state(&self, line: &OrderLine) -> Option<&'static str> {
+        let order = line.order.filter(|_| matches!(line.state, StatedOrder::Empty))?;
+        Some(if *self.undone_orders.get(&order)? { FAILED } else { OrderState::Undone.as_str() })
     }
+}
 
-    /// Whether an undone row takes a purchase back: it must name one, which no done row has too.
-    pub fn removes_purchase(&self, line: &OrderLine) -> bool {
-        line.purchase.is_some_and(|key| !self.repeated.contains(&key))
+impl OrderLine {
+    /// Whether its own state says so.
+    pub fn is_undone(&self) -> bool {
+        matches!(
+            self.state,
+            StatedOrder::Known(OrderState::Undone) | StatedOrder::Guessed(OrderState::Undone, _)
+        )
     }
 }
 
@@ -201,12 +234,23 @@ mod tests {
             cells.split('|').for_each(|cell| assert_eq!(OrderState::judge(cell), Some(expected), "{cell}"));
         };
         check(
-            "refund denied|REFUND_FAILED|ReturnCancelled|Rejected cancellation|order not cancelled|Storno abgelehnt|nicht storniert|remboursement refusé",
+            "refund denied|REFUND_FAILED|ReturnCancelled|Rejected cancellation|order not cancelled|Storno abgelehnt|nicht storniert|remboursement refusé|\
+            Refund (denied)|Return/Refund rejected|no refund|Non-refundable|NotReturned|not yet refunded|delivered, no return|Partially refunded",
             OrderState::Done,
         );
         check(
             "refund|Denied|payment failed|failed, refunded|cancelled - card declined|refund issued",
             OrderState::Undone,
         );
+    }
+
+    #[test]
+    fn one_undoing_word_that_stands_is_enough() {
+        let cells = "Return/Refund|Cancelled, no refund|Refund/Return|Return & Refund|RETURN_REFUNDED|Cancel/Refund|Refund/Cancelled|\
+            Cancelled without refund|cancelled - not refunded|No refund, cancelled|Returned (refund denied)|Cancelled Refund Pending|\
+            Storniert, keine Erstattung|Retoure erstattet|annulée sans remboursement|Devolución y reembolso|Charge back";
+        cells
+            .split('|')
+            .for_each(|cell| assert_eq!(OrderState::judge(cell), Some(OrderState::Undone), "{cell}"));
     }
 }

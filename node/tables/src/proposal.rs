@@ -3,6 +3,7 @@
 mod amounts;
 pub mod consents;
 pub mod corrections;
+mod lines;
 pub mod links;
 mod purchases;
 pub mod shapes;
@@ -20,8 +21,8 @@ use crate::id_column::{IdColumn, has_id_suffix};
 use crate::ids::attribute_id;
 use crate::mapping::Mapping;
 use consents::ConsentColumn;
+pub use lines::is_order_id;
 use playbook::TagKind;
-pub use purchases::is_order_id;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -29,7 +30,8 @@ use std::fmt;
 /// The [choices](ProposedMapping::choice) that are no field. No attribute's id can start like them.
 pub const SKIP: &str = "-";
 pub const UNIT_PRICE: &str = "*price";
-pub const QUANTITY: &str = "*quantity";
+/// The field, which is also what a [`UNIT_PRICE`] is multiplied by.
+pub const QUANTITY: &str = "quantity";
 
 /// The rows from which the meaning of a column is guessed.
 const SAMPLE_ROWS: usize = 10_000;
@@ -165,6 +167,11 @@ impl ProposedMapping {
         self.rules.iter().position(|rule| rule[self.target_key()] == field)
     }
 
+    /// Whether its rows are returns that name only their orders, which then stand in for the ids.
+    pub fn lacks_customers(&self) -> bool {
+        self.kind == RowKind::Purchases && self.id.is_some() && self.id == self.column_of("returns")
+    }
+
     pub fn kind(&self) -> RowKind {
         self.kind
     }
@@ -191,7 +198,9 @@ impl ProposedMapping {
         let mut skipped = Vec::new();
         for (index, name) in self.header.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
             match self.target(index) {
-                _ if self.id == Some(index) => read.push(format!("{name} is {}", self.kind.customer_field())),
+                _ if self.id == Some(index) && !self.lacks_customers() => {
+                    read.push(format!("{name} is {}", self.kind.customer_field()));
+                }
                 Some(field) => read.push(match self.rules[index]["times"].as_str() {
                     Some(quantity) => format!("{name} times {quantity} is {field}"),
                     None => format!("{name} is {field}"),
@@ -268,6 +277,7 @@ impl fmt::Display for ProposedMapping {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let id_key = if self.kind.customer_field() == "id" { "id" } else { "customer" };
         match self.id {
+            _ if self.lacks_customers() => {}
             Some(index) => writeln!(f, "{id_key}: {}", json!(self.header[index]))?,
             None => writeln!(f, "{id_key}: COLUMN    # name the column with the id")?,
         }
@@ -282,7 +292,9 @@ impl fmt::Display for ProposedMapping {
         }
 
         // The id's column may set a tag too.
-        let is_listed = |index: usize| self.id != Some(index) || self.rules[index]["tag"].is_string();
+        let is_listed = |index: usize| {
+            self.id != Some(index) || self.rules[index]["tag"].is_string() || self.lacks_customers()
+        };
         writeln!(f, "columns:{}", if (0..self.header.len()).any(is_listed) { "" } else { " {}" })?;
         let mut seen = HashSet::new();
         for (index, (name, rule)) in self.header.iter().zip(&self.rules).enumerate() {

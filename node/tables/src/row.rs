@@ -1,6 +1,7 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
 use crate::cell_values::is_corrupt_customer_id;
+use crate::line_totals::LineTotals;
 use playbook::base::customer_id::CustomerId;
 
 /// The result of parsing one row.
@@ -31,6 +32,15 @@ pub struct ImportLine {
 }
 
 impl Row {
+    /// A row whose part another row has is skipped like one that fails `when`.
+    pub(crate) fn with_total(self, totals: &LineTotals) -> Row {
+        let Row::Ready(row) = self else { return self };
+        match totals.apply(row.line, row.json) {
+            Some(json) => Row::Ready(ReadyRow { json, ..row }),
+            None => Row::Rejected(Reject::new(row.line, Reject::FILTERED, String::new())),
+        }
+    }
+
     pub(crate) fn into_line(self) -> Result<ImportLine, Reject> {
         match self {
             Row::Ready(ReadyRow { line, json, raw, .. }) => Ok(ImportLine { line, json, raw }),

@@ -5,6 +5,7 @@ use crate::column_plan::TableSchema;
 use crate::first_line::is_prose;
 use crate::input::{FileFormat, Input, ROW_COLUMN, Text};
 use crate::json_lines::JsonLines;
+use crate::line_totals::LineTotals;
 use crate::mapping::Mapping;
 use crate::row::{ImportLine, Reject, Row};
 use crate::sample::sample;
@@ -13,6 +14,7 @@ use crate::table_layout::{TableLayout, TableRecord};
 use std::fmt;
 use std::io::{self, Read};
 use std::iter::from_fn;
+use std::sync::Arc;
 
 /// Items in the order of the file. A read error ends them.
 pub type Items<T> = Box<dyn Iterator<Item = io::Result<T>> + Send>;
@@ -24,6 +26,8 @@ pub struct RowFile {
     /// The keys of the mapping that have no meaning for the file's format.
     pub ignored_keys: Vec<&'static str>,
     contents: Contents,
+    /// For lines of JSON. A table has its own.
+    totals: Arc<LineTotals>,
 }
 
 #[derive(Clone)]
@@ -52,7 +56,7 @@ impl RowFile {
         };
 
         let ignored_keys = input.format.ignored_keys(mapping, text.sheet.as_deref());
-        Ok(RowFile { text, ignored_keys, contents })
+        Ok(RowFile { text, ignored_keys, contents, totals: Arc::default() })
     }
 
     /// `None` for lines of JSON.
@@ -66,11 +70,35 @@ impl RowFile {
         table.write_by_position(header_bytes_max)
     }
 
-    /// Says that only so many lines were written as a whole. A purchase after them was appended or is streamed, and may update an
-    /// earlier row, so it is not skipped for a longer one. Blocks.
+    /// Says that only so many lines were written as a whole. A purchase after them was appended, and may update an
+    /// earlier row instead of adding to it. Blocks.
     pub fn set_whole_lines(&mut self, count: u64) -> io::Result<()> {
         let Contents::Table(table) = &mut self.contents else { return Ok(()) };
         table.set_whole_lines(&*self.text.open, count)
+    }
+
+    /// Says that only its beginning has arrived, so that no rows can be added up.
+    pub fn set_streamed(&mut self) {
+        if let Contents::Table(table) = &mut self.contents {
+            table.forget_totals();
+        }
+    }
+
+    /// Adds up the lines of JSON that are purchases of one order, product and day, as a table does by itself. It reads the file, so a
+    /// pipe must do without. Blocks.
+    pub fn add_up_json_purchases(&mut self) -> io::Result<()> {
+        if self.table().is_none() {
+            self.totals = Arc::default();
+            let lines = || {
+                Ok(self
+                    .lines((self.text.open)()?)
+                    .map_while(Result::ok)
+                    .flatten()
+                    .map(|row| (row.line, row.json)))
+            };
+            self.totals = Arc::new(LineTotals::read(lines, 0)?);
+        }
+        Ok(())
     }
 
     /// Lets the rows pass that `when` skips. Returns whether the mapping has a `when`.
@@ -93,8 +121,14 @@ impl RowFile {
             })
             .transpose()
         });
+        let totals = Arc::clone(&self.totals);
+        let rows = rows
+            .map(move |row| Ok(row?.with_total(&totals)))
+            .filter(|row| !matches!(row, Ok(Row::Rejected(reject)) if reject.code == Reject::FILTERED));
         Box::new(
-            rows.filter(|row| !matches!(row, Ok(Row::Rejected(reject)) if reject.code == Reject::FILTERED)),
+            self.totals.with_returns_last(rows, |row| {
+                if let Ok(Row::Ready(row)) = row { Some(row.line) } else { None }
+            }),
         )
     }
 
@@ -104,12 +138,22 @@ impl RowFile {
             Contents::Table(table) => return Box::new(table.rows(bytes).map(|row| row.map(Row::into_line))),
             Contents::Lines(json, layout) => (json.clone(), layout.as_ref()),
         };
-        Box::new(self.json_texts(bytes, layout).filter_map(move |text| {
+        let totals = Arc::clone(&self.totals);
+        let with_total = move |row: ImportLine| {
+            let json = totals
+                .apply(row.line, row.json)
+                .ok_or_else(|| Reject::new(row.line, Reject::FILTERED, ""))?;
+            Ok(ImportLine { json, ..row })
+        };
+        let lines = self.json_texts(bytes, layout).filter_map(move |text| {
             text.map(|text| {
-                text.map_or_else(|reject| Some(Err(reject)), |(line, text)| json.convert(line, &text))
+                let line =
+                    text.map_or_else(|reject| Some(Err(reject)), |(line, text)| json.convert(line, &text));
+                line.map(|line| line.and_then(&with_total))
             })
             .transpose()
-        }))
+        });
+        Box::new(self.totals.with_returns_last(lines, |line| Some(line.as_ref().ok()?.as_ref().ok()?.line)))
     }
 
     /// A random sample of [`RowFile::lines`], and the number of rows. The first line of JSON stays first, since it may be a header. Blocks.
@@ -162,7 +206,7 @@ impl fmt::Display for RowFile {
         self.text.sheet.iter().try_for_each(|sheet| write!(f, "the sheet {sheet}, "))?;
         match &self.contents {
             Contents::Table(table) => table.fmt(f)?,
-            Contents::Lines(..) => write!(f, "{}, lines of JSON", self.text.format)?,
+            Contents::Lines(..) => write!(f, "{}, lines of JSON{}", self.text.format, self.totals)?,
         }
 
         if !self.ignored_keys.is_empty() {

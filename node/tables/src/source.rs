@@ -18,7 +18,7 @@ pub const NO_ID: &str = "row-without-id";
 /// Any mapping error that can be detected without a file.
 pub fn folder_mapping(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, TableSchema), String> {
     let mapping = parse_mapping(&source.reading)?;
-    if mapping.columns.is_some() && mapping.customer.is_none() {
+    if mapping.columns.is_some() && mapping.customer.is_none() && !mapping.has_target("returns") {
         return Err("customer: name the column with the id".to_owned());
     }
 

@@ -12,6 +12,7 @@ use crate::evidence::{Evidence, Verdict};
 use crate::fields::{FieldKind, RowKind, name_key};
 use crate::id_column::IdDoubt;
 use crate::ids::attribute_id;
+use crate::line_totals::LineTotals;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::order_states::{OrderState, OrderStates, is_state_name};
@@ -20,7 +21,6 @@ use crate::row::{Reject, Row};
 use crate::sample::sample;
 use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
 use crate::text_format::{Reopen, TextFormat, truncate_for_display};
-use crate::twin_rows::{HoldingRow, TwinRows};
 use crate::workbook::UncalculatedCells;
 use playbook::Name;
 use playbook::rules::Scalar;
@@ -28,6 +28,7 @@ use playbook::sources::RecordFilter;
 use serde_json::Value as Json;
 use std::fmt;
 use std::io::{self, Read};
+use std::sync::Arc;
 
 /// Added to a summary when [`Table::assumes_utc`] is set.
 pub const UTC_NOTE: &str =
@@ -52,9 +53,7 @@ pub struct Table {
     consent_guess: Option<(ConsentGuess, String)>,
     /// Set for purchases with a column `state`.
     order_states: Option<OrderStates>,
-    twin_rows: TwinRows,
-    /// Later rows are not compared with others.
-    twins_last_line: u64,
+    totals: Arc<LineTotals>,
     /// A column of purchases that has refunds or cancellations, while none is mapped to `state`.
     skipped_states: Option<String>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
@@ -117,8 +116,7 @@ impl Table {
             id_doubt: None,
             consent_guess: None,
             order_states: None,
-            twin_rows: TwinRows::default(),
-            twins_last_line: 0,
+            totals: Arc::default(),
             skipped_states: None,
             skipped_rows: 0,
             filtered_rows: 0,
@@ -129,7 +127,7 @@ impl Table {
         table.detect_formats(reopen, mapping)?;
         if subject.kind == RowKind::Purchases {
             table.read_order_states(reopen)?;
-            table.read_twin_rows(reopen, u64::MAX)?;
+            table.read_totals(reopen, u64::MAX)?;
         }
 
         let id_column = table.plan.id_column;
@@ -153,7 +151,9 @@ impl Table {
             };
             Some(map_batches(&mut records, table.threads, &convert)).filter(|batches| !batches.is_empty())
         });
-        rounds.flatten().flat_map(|batch| batch.unwrap_or_else(|error| vec![Err(error)]))
+        let rows = rounds.flatten().flat_map(|batch| batch.unwrap_or_else(|error| vec![Err(error)]));
+        self.totals
+            .with_returns_last(rows, |row| if let Ok(Row::Ready(row)) = row { Some(row.line) } else { None })
     }
 
     /// Makes [`Table::rows`] write tags by column position, and returns the header line that must precede them. Returns `None` and changes
@@ -224,11 +224,12 @@ impl Table {
                     || self.plan.states_nothing(&cells).then(|| Reject::new(line, Reject::FILTERED, ""));
                 let refusal = self.apply_filter(line, &cells).or_else(skipped);
                 let cells = refusal.map_or_else(|| self.apply_order_states(line, cells), Err);
-                Some(match cells {
-                    Err(reject) if reject.code == Reject::FILTERED && !self.is_source => return None,
+                let row = match cells {
                     Err(reject) => Row::Rejected(Reject { raw, ..reject }),
-                    Ok(cells) => self.plan.row(line, &cells, raw),
-                })
+                    Ok(cells) => self.plan.row(line, &cells, raw).with_total(&self.totals),
+                };
+                (self.is_source || !matches!(&row, Row::Rejected(reject) if reject.code == Reject::FILTERED))
+                    .then_some(row)
             }
             TableRecord::Unreadable(reject) => Some(Row::Rejected(reject)),
         }
@@ -243,24 +244,16 @@ impl Table {
         Reject::from_filter(line, passes)
     }
 
-    /// Skips an undone row that removes nothing, and a done row that another outlasts.
+    /// Gives a line the state of its order, and skips an undone row that names no purchase.
     fn apply_order_states(&self, line: u64, cells: Cells) -> Result<Cells, Reject> {
-        if !self.twin_rows.is_empty()
-            && line <= self.twins_last_line
-            && self.done_row(&cells).is_some_and(|row| self.twin_rows.is_shorter(row))
-        {
-            return Err(Reject::new(line, Reject::FILTERED, String::new()));
-        }
-
         let Some(states) = &self.order_states else { return Ok(cells) };
         let order_line = self.plan.order_line(&cells);
-        if !states.is_undone(&order_line) {
-            Ok(cells)
-        } else if states.removes_purchase(&order_line) {
-            Ok(self.plan.as_undone(&cells))
-        } else {
-            Err(Reject::new(line, Reject::FILTERED, String::new()))
+        let inherited = states.inherited_state(&order_line);
+
+        if (inherited.is_some() || order_line.is_undone()) && !order_line.names_line {
+            return Err(Reject::new(line, Reject::FILTERED, String::new()));
         }
+        Ok(inherited.map(|state| self.plan.with_state(&cells, state)).unwrap_or(cells))
     }
 
     fn read_order_states(&mut self, reopen: &Reopen<'_>) -> io::Result<()> {
@@ -287,29 +280,28 @@ impl Table {
         Ok(())
     }
 
-    fn read_twin_rows(&mut self, reopen: &Reopen<'_>, last_line: u64) -> io::Result<()> {
-        if self.plan.has_holding_ends() {
-            let table = &*self;
-            let rows = || {
-                let records =
-                    table.records(reopen()?).numbered_cells().take_while(move |(line, _)| *line <= last_line);
-                Ok(records.filter_map(move |(_, cells)| table.done_row(&cells)))
-            };
-            self.twin_rows = TwinRows::read(rows)?;
-            self.twins_last_line = last_line;
-        }
+    fn read_totals(&mut self, reopen: &Reopen<'_>, whole_lines: u64) -> io::Result<()> {
+        self.forget_totals();
+        let rows = || {
+            let ready = |row| if let Ok(Row::Ready(row)) = row { Some((row.line, row.json)) } else { None };
+            Ok(self.rows(reopen()?).map_while(|row| row.is_ok().then_some(row)).filter_map(ready))
+        };
+        self.totals = Arc::new(LineTotals::read(rows, whole_lines)?);
         Ok(())
     }
 
     /// See [`RowFile::set_whole_lines`](crate::row_file::RowFile::set_whole_lines).
     pub(crate) fn set_whole_lines(&mut self, reopen: &Reopen<'_>, count: u64) -> io::Result<()> {
-        if self.twin_rows.is_empty() { Ok(()) } else { self.read_twin_rows(reopen, count) }
+        if self.totals.is_empty() || count == u64::MAX { Ok(()) } else { self.read_totals(reopen, count) }
     }
 
-    fn done_row(&self, cells: &Cells) -> Option<HoldingRow> {
-        let is_undone =
-            self.order_states.as_ref().is_some_and(|states| states.is_undone(&self.plan.order_line(cells)));
-        if is_undone || self.apply_filter(0, cells).is_some() { None } else { self.plan.holding_row(cells) }
+    pub(crate) fn forget_totals(&mut self) {
+        self.totals = Arc::default();
+    }
+
+    /// Whether its rows are returns that name only their orders, by which the node finds the customers.
+    pub fn lacks_customers(&self) -> bool {
+        self.plan.lacks_customers()
     }
 
     /// Makes [`Table::rows`] yield the rows that `when` skips too. Returns whether there was a `when`.
@@ -528,7 +520,7 @@ impl fmt::Display for Table {
         if let Some(states) = &self.order_states {
             write!(f, "{states}")?;
         }
-        self.twin_rows.fmt(f)?;
+        self.totals.fmt(f)?;
         if let Some(name) = &self.skipped_states {
             write!(
                 f,

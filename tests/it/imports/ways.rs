@@ -3,7 +3,7 @@
 use super::formats::{TABLE_FORMATS, gzip};
 use super::{import, peak_mib, write_file};
 use crate::harness::workbook::{archive, workbook};
-use crate::harness::{Home, Node, until};
+use crate::harness::{Client, Home, Node, until};
 use node_api::url::encode;
 use playbook::Timestamp;
 use playbook::base::timestamp::HOUR_MS;
@@ -231,24 +231,33 @@ impl Site {
 
     /// Imports in the console, with a choice for each column, and returns the page with the result.
     pub fn submit(&self, kind: &str, choices: &[&str], file: &[u8]) -> String {
-        let mut fields =
-            vec![("form".to_owned(), "f"), ("do".to_owned(), "review"), ("kind".to_owned(), kind)];
-        fields.extend(choices.iter().enumerate().map(|(index, choice)| (format!("column-{index}"), *choice)));
-        let mut packed = Vec::new();
-        std::io::copy(&mut flate2::read::ZlibEncoder::new(file, flate2::Compression::fast()), &mut packed)
-            .unwrap();
-        let contents = base64::Engine::encode(&base64::prelude::BASE64_URL_SAFE_NO_PAD, packed);
-        fields.push(("contents".to_owned(), &contents));
-
-        let body = Vec::from_iter(fields.iter().map(|(name, value)| format!("{name}={value}"))).join("&");
-        let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
-        let client = self.node.client();
-        let mut reply = client.send("POST", "/console/import", &headers, body.as_bytes());
-        if reply.status == 303 {
-            reply = client.send("GET", reply.header("location"), &headers, b"");
-        }
-        String::from_utf8(reply.body).unwrap()
+        post_upload(self.node.client(), "review", kind, choices, file)
     }
+}
+
+/// Presses the button `action` on the console's page for an upload.
+pub(super) fn post_upload(
+    client: &Client,
+    action: &str,
+    kind: &str,
+    choices: &[&str],
+    file: &[u8],
+) -> String {
+    let mut fields = vec![("form".to_owned(), "f"), ("do".to_owned(), action), ("kind".to_owned(), kind)];
+    fields.extend(choices.iter().enumerate().map(|(index, choice)| (format!("column-{index}"), *choice)));
+    let mut packed = Vec::new();
+    std::io::copy(&mut flate2::read::ZlibEncoder::new(file, flate2::Compression::fast()), &mut packed)
+        .unwrap();
+    let contents = base64::Engine::encode(&base64::prelude::BASE64_URL_SAFE_NO_PAD, packed);
+    fields.push(("contents".to_owned(), &contents));
+
+    let body = Vec::from_iter(fields.iter().map(|(name, value)| format!("{name}={value}"))).join("&");
+    let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
+    let mut reply = client.send("POST", "/console/import", &headers, body.as_bytes());
+    if reply.status == 303 {
+        reply = client.send("GET", reply.header("location"), &headers, b"");
+    }
+    String::from_utf8(reply.body).unwrap()
 }
 
 fn read_rejects(text: &str) -> Vec<(u64, String)> {

@@ -260,7 +260,8 @@ pub(crate) enum Occurrence<'a> {
     Event(&'a Event),
     Purchase {
         product: &'a Name,
-        start: Timestamp,
+        /// `None` for an order line, which remembers by itself that it was counted.
+        start: Option<Timestamp>,
     },
     /// `reports` are the keys of the memberships that have counted the purchase.
     Refund {

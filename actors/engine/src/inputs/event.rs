@@ -28,6 +28,8 @@ pub enum EventOutcome {
     Duplicate,
     /// Not applied.
     Rejected(CommandError),
+    /// An imported return that is stored, and waits for its sale. Since `ClusterVersion::V7`.
+    Unmatched { is_new: bool },
 }
 
 /// Rejects a time that is further ahead than clock skew explains, or so old that its unit must be wrong. The error names `field`.

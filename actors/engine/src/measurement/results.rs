@@ -280,7 +280,8 @@ impl MeasurementMut<'_> {
     ) -> Vec<FactFields> {
         let mut counts = self.enter_holdout_phases(turn);
         let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
-        counts.extend(self.experiments_mut().results.credit_programme(&report_ids, days(at, turn), result));
+        let mut credit = |membership: &mut ReportMembership| counts.push(membership.credit(result));
+        self.experiments_mut().results.credit_programme(&report_ids, days(at, turn), &mut credit);
         counts
     }
 
@@ -308,19 +309,11 @@ impl MeasurementMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> Option<Vec<u32>> {
-        let playbook = &*turn.active.playbook;
-        let inputs = applied_event.rule_inputs(self);
-        if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
-            return None;
-        }
-        let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
-        let amount =
-            value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
-        let worth = value(&rule.worth);
+        let [amount, worth] = self.evaluate_outcome(rule, applied_event)?;
         let dedupe_key = match occurrence {
             Occurrence::Event(event) => Some(format!("{}\n{}\n{}", rule.id, event.source, event.id)),
             Occurrence::Purchase { product, start } => {
-                Some(format!("{}\n{product}\n{}", rule.id, start.ms()))
+                start.map(|start| format!("{}\n{product}\n{}", rule.id, start.ms()))
             }
             // Its purchase remembers it.
             Occurrence::Refund { .. } => None,
@@ -353,10 +346,72 @@ impl MeasurementMut<'_> {
             self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
             counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
         }
-        let mut fact = facts::from_outcome(rule, [amount, worth], occurrence, applied_event.at);
-        if worth.is_some() && playbook.objective.window_ms().is_some() {
+        let fact = facts::from_outcome(rule, [amount, worth], occurrence, applied_event.at);
+        effects.emit(self.with_trials(fact, rule, worth, turn).with_counts(counts));
+        Some(credited)
+    }
+
+    /// The amount and the worth, or `None` if it is no outcome.
+    pub(super) fn evaluate_outcome(
+        &self,
+        rule: &OutcomeDefinition,
+        applied_event: &AppliedEvent<'_>,
+    ) -> Option<[Option<f64>; 2]> {
+        let inputs = applied_event.rule_inputs(self);
+        if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
+            return None;
+        }
+        let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
+        let amount =
+            value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
+        Some([amount, value(&rule.worth)])
+    }
+
+    /// Changes what an outcome of an imported line has counted in the `reports`. Without values `after`, it takes its event back.
+    pub(super) fn correct_outcome(
+        &mut self,
+        rule: &OutcomeDefinition,
+        (before, after): ([Option<f64>; 2], Option<[Option<f64>; 2]>),
+        (product, at, reports): (&Name, Timestamp, &[u32]),
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let [amount, worth] = [0, 1].map(|ix| {
+            let after = after.and_then(|values| values[ix]);
+            after.or(before[ix]).map(|_| after.unwrap_or(0.0) - before[ix].unwrap_or(0.0))
+        });
+        let metric = format!("outcome:{}", rule.id).into();
+        let difference = ReportOutcome { amount, worth: worth.unwrap_or(0.0), ..ReportOutcome::new(&metric) };
+
+        let mut counts = Vec::new();
+        let mut correct = |membership: &mut ReportMembership| {
+            counts.extend(membership.correct(difference, after.is_none()));
+        };
+        let has_counted = |membership: &ReportMembership| {
+            reports.contains(&membership.key()) && membership.is_in_window(at, rule.within_ms)
+        };
+        let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
+        let results = &mut self.experiments_mut().results;
+        results.credit_each(None, &has_counted, &mut correct);
+        results.credit_programme(&report_ids, days(at, turn), &mut correct);
+
+        let mut fact =
+            facts::from_outcome(rule, [amount, worth], Occurrence::Refund { product, reports }, at);
+        fact.body = fact.body.with("correction", if after.is_some() { "changed" } else { "withdrawn" });
+        effects.emit(self.with_trials(fact, rule, worth, turn).with_counts(counts));
+    }
+
+    /// Adds the trials that learn from an outcome with a worth.
+    fn with_trials(
+        &mut self,
+        mut fact: Fact,
+        rule: &OutcomeDefinition,
+        worth: Option<f64>,
+        turn: Turn<'_>,
+    ) -> Fact {
+        if worth.is_some() && turn.active.playbook.objective.window_ms().is_some() {
             let matched_trials =
-                self.experiments_mut().results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+                self.experiments_mut().results.open_trials.record_outcome(fact.at, rule.within_ms);
             if let Some(&(_, last_at)) = matched_trials.last() {
                 let fields =
                     |(offer, at): &(Name, Timestamp)| FactFields::new().with("offer", offer).with("at", *at);
@@ -364,8 +419,7 @@ impl MeasurementMut<'_> {
                 fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
             }
         }
-        effects.emit(fact.with_counts(counts));
-        Some(credited)
+        fact
     }
 
     /// Credits a reached goal to the journey's report, and to that of the run that entered the customer.

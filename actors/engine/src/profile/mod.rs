@@ -24,12 +24,14 @@ pub(crate) mod refresh;
 
 use crate::state::Section;
 use crate::state::area::area;
+use crate::state::encoding::records::Records;
 use crate::state::journey::ChangedTags;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::merges::SetTag;
+use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
 use crate::state::profile::tags::TagVector;
@@ -43,6 +45,7 @@ area! {
         derivations_mut: derivations as Section<Derivations>,
         consents_mut: consents as Section<Consents>,
         holdings_mut: holdings as Section<Holdings>,
+        order_lines_mut: order_lines as Section<Records<OrderLines>>,
         products_mut: products as Section<BTreeSet<Name>>,
         ownership_times_mut: ownership_times as Section<OwnershipTimes>,
         purchases_mut: purchases as Section<Purchases>,

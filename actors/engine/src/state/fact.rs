@@ -137,6 +137,13 @@ impl FactFields {
         self.0.iter().any(|(key, value)| *key == name && *value == FactValue::Bool(true))
     }
 
+    pub fn number(&self, name: &str) -> Option<f64> {
+        self.0.iter().find_map(|(field, value)| match value {
+            FactValue::Number(number) if *field == name => Some(*number),
+            _ => None,
+        })
+    }
+
     /// Adds the field unless the value is `None` or an empty string.
     pub fn with_optional_field(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
         match value.map(Into::into) {

@@ -25,6 +25,7 @@ pub mod profile {
     pub mod alias;
     pub(crate) mod merges;
     pub mod holdings;
+    pub mod order_lines;
     pub mod purchases;
     pub mod ownership_times;
 }
@@ -137,6 +138,7 @@ use crate::state::profile::derived_tags::calendar::Calendar;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
 use crate::state::profile::retirements;
@@ -212,6 +214,8 @@ pub struct Customer {
     pub first_places: Section<FirstPlaces>,
     pub future_contacts: Section<FutureContacts>,
     pub holdings: Section<Holdings>,
+    /// The imported rows behind the holdings.
+    pub order_lines: Section<Records<OrderLines>>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// What this turn has set, if the customer has merges. Not stored.

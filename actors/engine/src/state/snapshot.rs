@@ -108,6 +108,8 @@ sections! {
     49 => first_places,
     50 => future_contacts,
     51 => holdings,
+    // Since `ClusterVersion::V7`.
+    52 => order_lines,
 }
 
 /// The only MessagePack section that grows with a customer's age: the orders.

@@ -36,8 +36,7 @@ impl Customer {
             }
             Command::ImportPurchases(purchases) => Reply::Events(self.on_purchases(purchases, turn, effects)),
             Command::CorrectPurchases(correction) => {
-                self.start_upcoming_rows(turn, effects);
-                Reply::PurchasesCorrected(self.as_profile().on_correction(correction, turn, effects)?)
+                Reply::PurchasesCorrected(self.on_purchase_correction(correction, turn, effects)?)
             }
             Command::SetMembership(membership) => {
                 let changed = self.as_profile().on_membership(membership, turn, effects)?;

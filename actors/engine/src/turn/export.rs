@@ -19,6 +19,7 @@ use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::retirements::Retirements;
 use crate::state::sending::outbox::sent::SentMessages;
@@ -128,6 +129,9 @@ pub struct ExportState {
     /// The messages that await a receipt. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "SentMessages::is_empty")]
     pub sent: SentMessages,
+    /// The latest imported lines of orders, and their returns. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "OrderLines::is_empty")]
+    pub order_lines: OrderLines,
 }
 
 /// A tag that the active playbook does not declare.
@@ -175,6 +179,7 @@ impl Customer {
             ownership_times,
             first_places,
             holdings,
+            order_lines,
             future_contacts: _,
             log_chain: _,
             pending_changes: _,
@@ -236,6 +241,7 @@ impl Customer {
             first_places: (**first_places).clone(),
             holdings: (**holdings).clone(),
             sent,
+            order_lines: order_lines.0.clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

@@ -4,7 +4,7 @@ mod refunds;
 
 use crate::tenant::{Person, Tenant, day, group, long_runs};
 use engine::profile::products::correction::Correction;
-use engine::profile::products::{ImportedPurchase, RowMeaning};
+use engine::profile::products::{ImportedPurchase, LineFields, RowMeaning};
 use engine::state::fact::FactKind;
 use engine::state::measurement::results::ReportKind::Campaign;
 use engine::turn::Command;

@@ -26,6 +26,8 @@ pub const PURCHASE_CHOICES: &[(&str, &str)] = &[
     ("ended_at", "End of the contract"),
     ("state", "Status or return flag"),
     ("order", "Order number"),
+    ("line", "ID of the line"),
+    ("returns", "Order that the row returns"),
     ("amount", "Total of the line"),
     (UNIT_PRICE, "Unit price"),
     (QUANTITY, "Quantity"),

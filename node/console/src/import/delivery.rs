@@ -3,7 +3,7 @@
 use super::KINDS;
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, with_code_spans};
+use crate::formatting::{capitalize, format_count, with_code_spans};
 use crate::page_context::PageContext;
 use crate::playbook::change::is_submitted;
 use crate::ui::{self, Tone};
@@ -42,9 +42,15 @@ impl<'a> Delivery<'a> {
     /// What the guards find under each mapping, and whether they would stop any. Other errors are left to the import itself.
     pub async fn judge(&self, upload: &Upload, mappings: &[(RowKind, String)], form: &Form) -> (Html, bool) {
         let mut findings = Vec::new();
-        for (kind, mapping) in mappings.iter().filter(|(kind, _)| *kind != RowKind::Purchases) {
+        for (kind, mapping) in mappings {
             match self.post(upload, *kind, mapping, "dry_run=true").await {
-                Ok(answer) => findings.extend(answer.notes.into_iter().map(|note| (Tone::Info, note))),
+                Ok(answer) => {
+                    findings.extend(answer.notes.into_iter().map(|note| (Tone::Info, note)));
+                    if answer.unknown_customers > 0 {
+                        let count = format_count(answer.unknown_customers);
+                        findings.push((Tone::Warn, format!("unknown customers: {count}. The import creates them, so check the format of their IDs")));
+                    }
+                }
                 Err(error) if error.problem.code == "import_stopped" => {
                     findings.push((Tone::Bad, error.detail().to_string()));
                     // The node then lists the file as at any door, and marketing waits for one of consents.

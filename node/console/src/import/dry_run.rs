@@ -13,7 +13,9 @@ use node_tables::mapping::Mapping;
 use node_tables::reject_causes::RejectCauses;
 use node_tables::row::{Reject, Row};
 use node_tables::row_file::RowFile;
+use playbook::Playbook;
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 
 /// Enough rows of each outcome to spot a misread column.
 const SHOWN_MAX: usize = 5;
@@ -32,6 +34,8 @@ pub(super) struct DryRun {
     ready: Vec<(u64, String)>,
     rejected: Vec<Reject>,
     causes: RejectCauses,
+    /// For purchases: the rows of each product.
+    products: BTreeMap<String, u64>,
 }
 
 impl DryRun {
@@ -68,6 +72,22 @@ impl DryRun {
         (self.grant_count + self.opt_out_count + self.unreadable_count > 0).then_some(text)
     }
 
+    /// Names the commonest products that are no offers, which shows a file with the wrong IDs.
+    pub(super) fn unknown_products(&self, playbook: Option<&Playbook>) -> Html {
+        let is_unknown = |product: &str| playbook.is_none_or(|playbook| playbook.offer(product).is_none());
+        let mut unknown = Vec::from_iter(self.products.iter().filter(|(product, _)| is_unknown(product)));
+        unknown.sort_by_key(|(_, row_count)| std::cmp::Reverse(**row_count));
+        let examples = Vec::from_iter(unknown.iter().take(SHOWN_MAX).map(|(product, _)| product.as_str()));
+        let tone = if unknown.len() * 2 > self.products.len() { Tone::Warn } else { Tone::Info };
+
+        html! { @if !unknown.is_empty() {
+            (ui::notice(tone, html! {
+                "Unknown products: " (format_count(unknown.len() as u64)) " of " (format_count(self.products.len() as u64))
+                ", such as " bdi { (examples.join(", ")) } ". They are imported, but match no offer."
+            }))
+        } }
+    }
+
     pub(super) fn card(&self, mapping: &str) -> Html {
         let body = html! {
             p {
@@ -99,6 +119,12 @@ impl DryRun {
                     self.grant_count += u64::from(consent["state"] == "granted");
                     self.opt_out_count += u64::from(consent["state"].as_str().is_some_and(is_opt_out));
                     self.unreadable_count += u64::from(!consent["state"].as_str().is_some_and(is_readable));
+                }
+                if kind == RowKind::Purchases
+                    && let Some(product) =
+                        serde_json::from_slice::<Json>(&row.json).unwrap_or_default()["product"].as_str()
+                {
+                    *self.products.entry(product.to_owned()).or_default() += 1;
                 }
                 if self.ready.len() < SHOWN_MAX {
                     self.ready.push((row.line, String::from_utf8_lossy(&row.json).into_owned()));

@@ -8,6 +8,7 @@ pub(crate) mod consents;
 pub(crate) mod aliases;
 pub(crate) mod responses;
 pub(crate) mod purchases;
+pub(crate) mod order_owners;
 pub(crate) mod source_lines;
 pub(crate) mod subjects;
 
@@ -49,6 +50,8 @@ pub(crate) trait RowTally {
     fn reject(&mut self, core: &Core, reject: Reject);
     /// Stores the description of the body's detected format, and the options that do not apply to it.
     fn set_detected_format(&mut self, description: Option<String>, ignored: Vec<String>);
+    /// Stores the result of a dry run of purchases.
+    fn set_unknown_customers(&mut self, _count: u64) {}
     /// The outcomes so far.
     fn counts(&self) -> ImportCounts;
     /// Whether a call has failed, so that some rows have no outcome.

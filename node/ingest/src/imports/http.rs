@@ -5,7 +5,8 @@ pub(crate) mod corrections;
 
 use super::apply::aliases::ALIAS_LINES;
 use super::apply::consents::ConsentLines;
-use super::apply::purchases::PURCHASE_LINES;
+use super::apply::order_owners::{SEARCHED_LINES_MAX, add_customers, order_without_customer};
+use super::apply::purchases::{PURCHASE_LINES, count_unknown_customers};
 use super::apply::relay::distribute;
 use super::apply::responses::RESPONSE_LINES;
 use super::apply::tag_lines::TagLines;
@@ -13,12 +14,12 @@ use super::apply::tally::ImportTally;
 use super::apply::{CONTACT_LINES, ImportLines, RowTally};
 use super::hold::narrow_hold;
 use super::pipeline::Arrival;
-use super::read::batches::Batches;
 use super::read::rows::{ImportRows, unclear_table};
 use super::read::sample::{self, IDENTIFYING_EVENTS, is_guarded};
 use super::read::{self, Contents, Upload};
 use super::record::{files, history};
 use crate::events::EventTally;
+use crate::lines::{Line, take_batch};
 use actix_web::{HttpRequest, web};
 use engine::profile::undated;
 use futures_util::future::join;
@@ -184,6 +185,11 @@ impl Door<'_> {
             return Err(refusal(file));
         }
         if self.query.dry_run {
+            if self.kind == RowKind::Purchases {
+                tally.set_unknown_customers(
+                    Box::pin(count_unknown_customers(self.core, contents.into_batches()?)).await?,
+                );
+            }
             return Ok(verdict);
         }
 
@@ -232,27 +238,41 @@ impl Door<'_> {
         mut content: Option<&String>,
         tally: &mut impl RowTally,
     ) -> Result<(), Problem> {
-        let mut batches = match contents {
-            Contents::Stream(batches) => batches,
-            Contents::File { mut file, .. } => {
-                Batches::from_rows(ImportRows::open(&mut file).map_err(unclear_table)?)
-            }
-        };
+        let mut batches = contents.into_batches()?;
+        // Each search for the customers of returns reads all customers, so those lines wait for the end.
+        let mut ownerless = Vec::new();
 
         while let Some(batch) = batches.next(self.core).await? {
             let mut lines = Vec::with_capacity(batch.len());
             for row in batch {
                 match row {
+                    Ok(line)
+                        if self.kind == RowKind::Purchases && order_without_customer(&line).is_some() =>
+                    {
+                        ownerless.push(line);
+                    }
                     Ok(line) => lines.push(line),
                     Err(reject) if reject.code == Reject::FILTERED => {}
                     Err(reject) => tally.reject(self.core, reject),
                 }
             }
             distribute(self.core, lines, tally).await?;
+            if ownerless.len() >= SEARCHED_LINES_MAX {
+                self.apply_ownerless(std::mem::take(&mut ownerless), tally).await?;
+            }
 
             if let Some(content) = content.take_if(|_| tally.counts().applied > 0) {
                 files::remember(self.core, &import_name(content), (self.core.clock)()).await?;
             }
+        }
+        self.apply_ownerless(ownerless, tally).await
+    }
+
+    async fn apply_ownerless(&self, mut lines: Vec<Line>, tally: &mut impl RowTally) -> Result<(), Problem> {
+        Box::pin(add_customers(self.core, &mut lines)).await?;
+        let mut lines = lines.into_iter().peekable();
+        while lines.peek().is_some() {
+            Box::pin(distribute(self.core, take_batch(&mut lines), tally)).await?;
         }
         Ok(())
     }

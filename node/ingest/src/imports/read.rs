@@ -49,6 +49,17 @@ pub(crate) enum Contents {
     File { file: Box<RowFile>, content_hash: String, is_large: bool },
 }
 
+impl Contents {
+    pub fn into_batches(self) -> Result<Batches, Problem> {
+        match self {
+            Contents::Stream(batches) => Ok(batches),
+            Contents::File { mut file, .. } => {
+                Ok(Batches::from_rows(ImportRows::open(&mut file).map_err(unclear_table)?))
+            }
+        }
+    }
+}
+
 /// Also returns a future that has to be polled while the rows are read.
 pub(crate) async fn open(
     request: &HttpRequest,
@@ -65,7 +76,7 @@ pub(crate) async fn open(
     let is_utf8_json = body.is_ndjson && !reading.mapping.needs_transcoding();
 
     // Consents are applied only once all have arrived.
-    if kind != RowKind::Consents && is_utf8_json {
+    if kind != RowKind::Consents && is_utf8_json && !(kind == RowKind::Purchases && fits_spool(request)) {
         let json = JsonLines::new(&reading.mapping, &reading.json_schema()).map_err(unclear_table)?;
         let ignored = reading.ignored(&FileFormat::JsonLines.ignored_keys(&reading.mapping, None));
         let contents = Contents::Stream(Batches::from_lines(body.lines(core), json));
@@ -81,7 +92,7 @@ pub(crate) async fn open(
         let input = Input::detect(opener(body.prefix.clone()), &reading.mapping, &resources)
             .map_err(unclear_table)?;
         let mut file = reading.open(&input)?;
-        file.set_whole_lines(0).map_err(unclear_table)?;
+        file.set_streamed();
 
         let (description, ignored) = (file.to_string(), reading.ignored(&file.ignored_keys));
         let rows = ImportRows::from_reader(&mut file, Box::new(Cursor::new(body.prefix).chain(body.rest)));
@@ -98,7 +109,11 @@ pub(crate) async fn open(
         } else {
             Input::detect(open, &owned.mapping, &resources).map_err(unclear_table)?
         };
-        owned.open(&input).map(Box::new)
+        let mut file = owned.open(&input)?;
+        if kind == RowKind::Purchases {
+            file.add_up_json_purchases().map_err(unclear_table)?;
+        }
+        Ok::<_, Problem>(Box::new(file))
     };
     let file = core.blocking_pool.run(open_file).await??;
 
@@ -108,12 +123,17 @@ pub(crate) async fn open(
     Ok((reading.into_upload(contents, description, ignored), async {}.boxed_local()))
 }
 
-/// What a purchase means may depend on the other rows. One without a state can do without them, if its table may be too large to spool.
+/// What a purchase means may depend on the other rows. One that only says who has what can do without them, if its table may be too large to spool.
 fn needs_whole_table(request: &HttpRequest, kind: RowKind, mapping: &Mapping) -> bool {
+    let depends_on_others =
+        ["state", "order", "line", "amount", "returns"].into_iter().any(|field| mapping.has_target(field));
+    kind == RowKind::Purchases && (depends_on_others || fits_spool(request))
+}
+
+fn fits_spool(request: &HttpRequest) -> bool {
     let length =
         request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
-    kind == RowKind::Purchases
-        && (mapping.has_target("state") || length.is_some_and(|length| length <= NODE_BYTES_MAX))
+    length.is_some_and(|length| length <= NODE_BYTES_MAX)
 }
 
 pub(crate) fn parse_mapping(text: Option<&str>) -> Result<Mapping, Problem> {

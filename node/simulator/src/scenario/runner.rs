@@ -165,7 +165,7 @@ fn apply_to_customer(simulator: &mut Simulator, id: &CustomerId, action: &Action
     let Reply::Events(outcomes) = simulator.call(id, command)? else { return Ok(()) };
     for outcome in outcomes {
         match outcome {
-            EventOutcome::Accepted => {}
+            EventOutcome::Accepted | EventOutcome::Unmatched { .. } => {}
             EventOutcome::Duplicate => simulator
                 .record(Some(id), RecordKind::withheld("event", "duplicate", Some("its id was seen before"))),
             EventOutcome::Rejected(error) => return Err(error.into()),

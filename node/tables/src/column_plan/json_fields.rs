@@ -1,6 +1,6 @@
 //! Reads the fields of a line of JSON as the columns of a mapping. A field that the mapping does not list keeps its name.
 
-use super::order_lines::{ORDER, ORDER_NEEDS_TABLE};
+use super::order_lines::check_version;
 use super::{CellError, CellValue, PlannedColumn, RowSection, TableSchema};
 use crate::fields::{FieldKind, RowKind};
 use crate::mapping::{Column, Mapping, ValueColumn};
@@ -23,8 +23,8 @@ pub(crate) struct FieldPlan {
 
 impl FieldPlan {
     pub fn new(mapping: &Mapping, schema: &TableSchema) -> Result<FieldPlan, String> {
-        if schema.kind == RowKind::Purchases && mapping.has_target(ORDER) {
-            return Err(ORDER_NEEDS_TABLE.to_owned());
+        if schema.kind == RowKind::Purchases {
+            check_version(|field| mapping.has_target(field))?;
         }
 
         let plan = |name: &str, rule: ValueColumn| -> Result<PlannedColumn, String> {

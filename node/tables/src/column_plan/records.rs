@@ -1,6 +1,6 @@
 //! Reads nested records, such as those of a topic, as rows: a column's name is the path of a field, and other fields are ignored.
 
-use super::order_lines::{ORDER, ORDER_NEEDS_TABLE};
+use super::order_lines::check_version;
 use super::{CellError, ColumnPlan, PlannedColumn, TableSchema};
 use crate::cells::Cells;
 use crate::fields::RowKind;
@@ -43,8 +43,8 @@ pub struct RecordPlan {
 impl RecordPlan {
     /// Binds the fields that a mapping lists under `columns`.
     pub fn new(mapping: &Mapping, schema: &TableSchema) -> Result<RecordPlan, String> {
-        if schema.kind == RowKind::Purchases && mapping.has_target(ORDER) {
-            return Err(ORDER_NEEDS_TABLE.to_owned());
+        if schema.kind == RowKind::Purchases {
+            check_version(|field| mapping.has_target(field))?;
         }
 
         let customer = mapping.customer.clone().unwrap_or_else(|| KEY_PATH.to_owned());

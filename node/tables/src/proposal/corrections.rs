@@ -9,6 +9,7 @@ use crate::fields::RowKind;
 use crate::mapping::{Mapping, documents_as_json};
 use crate::order_states::OrderState;
 use crate::products::sale;
+use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -66,7 +67,11 @@ impl ProposedMapping {
         };
 
         let mut proposal = ProposedMapping::empty(export, kind);
-        proposal.id = Some(position(mapping.customer.as_ref().ok_or("name the column with the id")?)?);
+        let orders = mapping
+            .listed_columns()
+            .find(|name| kind == RowKind::Purchases && mapping.target(name) == Some("returns"));
+        proposal.id =
+            Some(position(mapping.customer.as_ref().or(orders).ok_or("name the column with the id")?)?);
         for name in mapping.listed_columns().filter(|name| mapping.target(name).is_some()) {
             let mut rule = json["columns"][name].clone();
             rule.as_object_mut()
@@ -88,7 +93,7 @@ impl ProposedMapping {
     /// What a column is: a field or a tag, the id's field, [`UNIT_PRICE`], [`QUANTITY`] or [`SKIP`].
     pub fn choice(&self, index: usize) -> &str {
         match self.target(index) {
-            _ if self.id == Some(index) => self.kind.customer_field(),
+            _ if self.id == Some(index) && !self.lacks_customers() => self.kind.customer_field(),
             Some(_) if self.rules[index]["times"].is_string() => UNIT_PRICE,
             Some(target) => target,
             None if self.rules.iter().any(|rule| rule["times"] == self.header[index]) => QUANTITY,
@@ -125,7 +130,8 @@ impl ProposedMapping {
         }
         for &&(index, choice) in &changed {
             match choice {
-                SKIP | QUANTITY => {}
+                SKIP => {}
+                QUANTITY if self.kind == RowKind::Purchases => {}
                 UNIT_PRICE => self.assign(index, "amount"),
                 _ if choice == self.kind.customer_field() => self.id = Some(index),
                 _ => self.rules[index] = json!({(self.target_key()): choice}),
@@ -149,6 +155,18 @@ impl ProposedMapping {
         price: Option<usize>,
         quantity: Option<usize>,
     ) -> Result<(), (usize, &'static str)> {
+        self.id = self.id.or(self.column_of("returns"));
+        if let Some(quantity) =
+            quantity.filter(|index| self.rules[*index].is_null() && ClusterVersion::V7.is_active())
+        {
+            self.assign(quantity, QUANTITY);
+            let condition = self.without_returns(quantity);
+            let others = |all: &String| {
+                all.replace(&format!(" && {condition}"), "").replace(&format!("{condition} && "), "")
+            };
+            self.conditions = self.conditions.iter().filter(|all| **all != condition).map(others).collect();
+        }
+
         match (price, quantity) {
             (Some(price), Some(quantity)) => {
                 self.rules[price]["times"] = self.header[quantity].clone().into();

@@ -3,17 +3,19 @@
 use super::consents::spellings;
 use super::{ProposedMapping, SAMPLE_ROWS, holds_times, sample};
 use crate::cell_values::{BooleanSpellings, clean_cell, is_non_text_null, is_null, is_zero_date};
-use crate::column_names::{has_part, has_stem, is_order_name, letters};
+use crate::column_names::{has_part, has_stem, letters};
 use crate::dates::{DateOrder, DateStyle, is_excel_day};
 use crate::export::Export;
 use crate::order_states::{OrderState, is_cancellation, is_state_name};
 use crate::text_format::truncate_for_display;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
 /// A column with such a name may mean something else: `State` is often a region.
-pub(super) const FIELDS_BY_CELLS: [&str; 4] = ["state", "order", "ends", "amount"];
+pub(super) const FIELDS_BY_CELLS: [&str; 7] =
+    ["state", "order", "ends", "amount", "line", "quantity", "returns"];
 const END_STEMS: &str = "end expir until terminat churn";
 const DATE_STEMS: &str = "date dt datum fecha";
 /// Times that follow the purchase.
@@ -34,6 +36,8 @@ impl ProposedMapping {
 
         self.assign_order_states(export);
         self.assign_return_flag(export);
+        self.assign_line_fields(export);
+        self.keep_states_to_their_lines(export);
         for index in Vec::from_iter(self.free_columns()) {
             self.leave_out_undone_rows(export, index);
         }
@@ -113,11 +117,23 @@ impl ProposedMapping {
                 unknown.join(", ")
             ));
         }
+    }
 
-        // If only refunds are marked, an empty cell is a state of its own line.
-        if !unknown.is_empty() || states.values().any(|state| *state == OrderState::Done) {
-            let has_line_items = self.header.iter().any(|name| has_part(name, "lineitem"));
-            self.assign_first("order", |_, name| is_order_id(name) || has_line_items && name == "Name");
+    /// If only refunds are marked, an empty cell is a state of its own line, which takes none from its order.
+    fn keep_states_to_their_lines(&mut self, export: &Export) {
+        let Some(index) = self.column_of("state").filter(|_| self.column_of("order").is_some()) else {
+            return;
+        };
+        let cells = spellings(export, index).unwrap_or_default();
+        let is_flag = return_flags(export, index).is_some();
+        if is_flag
+            || cells
+                .iter()
+                .all(|cell| is_null(cell) || self.rules[index]["values"][cell] == OrderState::Undone.as_str())
+        {
+            for cell in cells.iter().map(String::as_str).filter(|cell| is_null(cell)).chain([""]) {
+                self.rules[index]["values"][cell] = OrderState::Done.as_str().into();
+            }
         }
     }
 
@@ -172,7 +188,7 @@ impl ProposedMapping {
         lead > 0
     }
 
-    /// Makes `when` skip the rows that a flag, a further state or a negative quantity marks.
+    /// Makes `when` skip the rows that a flag or a further state marks, and before `ClusterVersion::V7` those with a negative quantity.
     fn leave_out_undone_rows(&mut self, export: &Export, index: usize) {
         let name = self.header[index].clone();
         let key = letters(&name);
@@ -190,17 +206,23 @@ impl ProposedMapping {
                     Vec::from_iter(states).join(" or ")
                 ));
             }
-        } else if ["quantity", "qty", "menge"].contains(&key.as_str())
+        } else if !ClusterVersion::V7.is_active()
+            && ["quantity", "qty", "menge"].contains(&key.as_str())
             && export
                 .cells()
                 .any(|cells| clean_cell(cells.get(index)).parse().is_ok_and(|count: f64| count < 0.0))
         {
-            let field = self.rule_name(index);
-            self.conditions.push(format!("!(has({field}) && {field} < 0)"));
+            self.conditions.push(self.without_returns(index));
             self.warnings.push(format!(
                 "rows with a negative {name} are returns. They are skipped, but undo no earlier purchase and count as no refund"
             ));
         }
+    }
+
+    /// The condition by which mappings before `ClusterVersion::V7` skip the rows with a negative quantity.
+    pub(super) fn without_returns(&self, quantity: usize) -> String {
+        let field = self.rule_name(quantity);
+        format!("!(has({field}) && {field} < 0)")
     }
 }
 
@@ -225,11 +247,4 @@ fn holds_numbered_days(export: &Export, index: usize) -> bool {
 
 fn is_undone(cell: &str) -> bool {
     OrderState::judge(cell) == Some(OrderState::Undone)
-}
-
-pub fn is_order_id(name: &str) -> bool {
-    let key = letters(name);
-    let has_suffix =
-        "id no nr number nummer key ref order invoice".split(' ').any(|suffix| key.ends_with(suffix));
-    is_order_name(name) && has_suffix && !has_part(name, "line item detail paid status date")
 }

@@ -148,7 +148,7 @@ fn of_two_contracts_that_start_together_the_longer_counts_in_any_order() {
         };
         let rows = ends.iter().enumerate().flat_map(|(number, ends)| ends.map(|end| row(number, end)));
         let found = import(mapping, &Vec::from_iter(rows))["found"].to_string();
-        assert!(found.contains("same customer, product and start: 4"), "{found}");
+        assert!(found.contains("rows added to another of the same line: 4"), "{found}");
         assert!((0..ends.len()).all(|number| owns(&format!("{prefix}{number}"))), "{prefix}");
 
         import(mapping, &[row(0, Some(-5))]);

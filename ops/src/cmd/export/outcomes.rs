@@ -117,7 +117,11 @@ impl Reactions {
         if let Some(outcome) = data["outcome"].as_str() {
             let (count, amount, worth) =
                 self.outcomes.entry((key(customer, outcome), fact.time.0)).or_default();
-            *count += 1;
+            match data["correction"].as_str() {
+                None => *count += 1,
+                Some("withdrawn") => *count = count.saturating_sub(1),
+                Some(_) => {}
+            }
             *amount += data["amount"].as_f64().unwrap_or(0.0);
             *worth += data["worth"].as_f64().unwrap_or(0.0);
         } else if let Some(OfferEvent::Presented { offer, is_accepted }) =

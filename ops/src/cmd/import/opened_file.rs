@@ -62,7 +62,10 @@ impl OpenedFile {
             schema = TableSchema { defaults: schema.defaults, ..declared };
         }
         let file = RowFile::open(&input, mapping, &schema);
-        let file = file.map_err(|error| failure(with_proposal(error, &input, mapping, &schema)))?;
+        let mut file = file.map_err(|error| failure(with_proposal(error, &input, mapping, &schema)))?;
+        if schema.kind == RowKind::Purchases && size_bytes.is_some() {
+            file.add_up_json_purchases().map_err(|error| failure(error.into()))?;
+        }
         Ok(OpenedFile { path: path.to_owned(), size_bytes: file.text.size_bytes.or(size_bytes), file })
     }
 

@@ -172,6 +172,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let (client, format) = args.call.client_and_format();
     let normalized = Mutex::new(NormalizedValues::default());
     let unmatched = AtomicU64::new(0);
+    let waiting = Mutex::new(WaitingReturns::default());
     let totals = Mutex::new(ImportCounts::default());
     let started = history::report_start(&client, route, file.path());
 
@@ -202,6 +203,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         unmatched.fetch_add(response.unmatched, Ordering::Relaxed);
         totals.lock().merge(ImportCounts::from(&response));
         normalized.lock().add(&response);
+        waiting.lock().add(&response, lines);
         let rejected = response
             .rejected
             .into_iter()
@@ -233,6 +235,10 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             format_count(unmatched)
         ));
     }
+    let waiting = waiting.into_inner();
+    if waiting.count > 0 {
+        print_status(&waiting);
+    }
     match format {
         OutputFormat::Text => {
             print(&summary(&counts, outcomes));
@@ -244,6 +250,9 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         }
         OutputFormat::Json => {
             let mut report = json_report(&counts, outcomes, &totals, &normalized, unmatched);
+            if waiting.count > 0 {
+                report["waiting_count"] = waiting.count.into();
+            }
             if file.assumes_utc() {
                 report["assumed_zone"] = "UTC".into();
             }
@@ -264,6 +273,32 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         ))
     });
     (counts, result)
+}
+
+/// The returns that match no purchase.
+#[derive(Default)]
+struct WaitingReturns {
+    count: u64,
+    /// The first ones, as they were sent.
+    shown: Vec<String>,
+}
+
+impl WaitingReturns {
+    const SHOWN_MAX: usize = 20;
+
+    fn add(&mut self, response: &ImportAnswer, lines: &[u8]) {
+        self.count += response.waiting_count;
+        let listed = response.waiting.iter().take(Self::SHOWN_MAX - self.shown.len());
+        let sent = listed.filter_map(|line| lines.split(|byte| *byte == b'\n').nth(line.index as usize));
+        self.shown.extend(sent.map(|line| String::from_utf8_lossy(line).into_owned()));
+    }
+}
+
+impl fmt::Display for WaitingReturns {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "returns that match no purchase, and wait for it: {}", format_count(self.count))?;
+        self.shown.iter().try_for_each(|line| write!(f, "\n  {line}"))
+    }
 }
 
 /// The totals as JSON. Counts that most imports lack are left out when they are zero.

@@ -27,12 +27,16 @@ const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V7,
         keyword: "formula",
-        request: |client| publish_item(client, "tags", "this_hour", &json!({"type": "int", "formula": "hour(now())"})),
+        request: |client| {
+            publish_item(client, "tags", "this_hour", &json!({"type": "int", "formula": "hour(now())"}))
+        },
     },
     Feature {
         since: ClusterVersion::V7,
         keyword: "a ? b : c",
-        request: |client| publish_item(client, "audiences", "chosen", &json!({"match": "1 < 2 ? true : false"})),
+        request: |client| {
+            publish_item(client, "audiences", "chosen", &json!({"match": "1 < 2 ? true : false"}))
+        },
     },
     Feature {
         since: ClusterVersion::V7,
@@ -40,6 +44,14 @@ const FEATURES: &[Feature] = &[
         request: |client| {
             let event = "events: [{type: usual.paid, updates: [{tag: usual_paid, median: 1, window: 9d}]}]";
             publish_file(client, "usual.yaml", &format!("tags: [{{id: usual_paid, type: number}}]\n{event}"))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "quantity",
+        request: |client| {
+            let table = b"customer,product,at,quantity\nreturner,p0,2025-06-10,-1\n";
+            client.send("POST", "/v1/imports/purchases", &[("content-type", "text/csv")], table)
         },
     },
     Feature {
@@ -120,6 +132,17 @@ pub fn assert_released_features_work(first: &Client, second: &Client, customer_p
     }
     assert_eq!(send(first, "/v1/imports/purchases")["rejected_count"], 0);
     assert_eq!(send(second, "/v1/imports/purchases/remove")["removed"], customers.len());
+
+    // The earlier release links a table's rows by their order, but rejects a line with one.
+    let rows =
+        String::from_iter(customers.iter().map(|customer| format!("{customer},p0,2025-06-10,A,failed\n")));
+    let table = format!("customer,product,at,order,state\n{rows}");
+    for client in [first, second] {
+        let answer = client
+            .send("POST", "/v1/imports/purchases", &[("content-type", "text/csv")], table.as_bytes())
+            .ok();
+        assert_eq!(answer["rejected_count"], 0, "{answer}");
+    }
 }
 
 /// Starts a scan through one node, and waits until the other reports it as complete.

@@ -2,13 +2,16 @@
 
 use super::ImportedPurchase;
 use super::import::add_rows;
+use super::lines::LineEditor;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::profile::ProfileMut;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
+use crate::state::profile::order_lines::LINES_MAX;
 use playbook::Name;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -37,31 +40,44 @@ impl ProfileMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> Result<Corrected, CommandError> {
-        self.convert_to_holdings();
-        let mut holdings = Holdings::clone(&self.holdings);
-        let mut counts = Corrected { customer: self.id.clone(), removed: 0, added: 0, unknown_source: 0 };
-
         if correction.is_replacement {
             correction.rows.iter().try_for_each(|row| row.check_start(turn.now))?;
-            holdings.remove_all_rows();
-            add_rows(&mut holdings, &correction.rows, turn);
+        }
+        let customer = self.id.clone();
+        let counts = Corrected { customer, removed: 0, added: 0, unknown_source: 0 };
 
-            counts.removed = count_rows_missing_from(&holdings, &self.holdings);
-            counts.added = count_rows_missing_from(&self.holdings, &holdings);
-            counts.unknown_source =
-                reports_of(&holdings).filter(|(_, report)| report.kind == ReportKind::Unknown).count() as u64;
-        } else {
-            for row in &correction.rows {
-                counts.removed += u64::from(holdings.remove_row(&row.product, row.at, row.ended_at));
+        Ok(self.edit_lines(turn, effects, correction.is_dry_run, |editor| {
+            if correction.is_replacement {
+                replace(editor, &correction.rows, counts)
+            } else {
+                Corrected { removed: editor.remove(&correction.rows), ..counts }
             }
-        }
+        }))
+    }
+}
 
-        if !correction.is_dry_run && holdings != *self.holdings {
-            *self.holdings_mut() = holdings.into();
-            self.invalidate_recommendations();
-            effects.changed = true;
+fn replace(editor: &mut LineEditor<'_>, rows: &[ImportedPurchase], counts: Corrected) -> Corrected {
+    let (before, turn) = (editor.holdings.clone(), editor.turn);
+    editor.clear_for(rows);
+
+    if turn.version < ClusterVersion::V7 {
+        add_rows(editor.holdings, rows, turn);
+    } else {
+        for rows in rows.chunks(LINES_MAX) {
+            editor.add(rows);
+            // A replacement is no news, so outcomes count none of its rows that have begun.
+            editor.lines.lines.iter_mut().for_each(|line| line.is_pending &= line.subject.at > turn.now);
+            editor.lines.evict();
         }
-        Ok(counts)
+    }
+
+    let holdings = &*editor.holdings;
+    Corrected {
+        removed: count_rows_missing_from(holdings, &before),
+        added: count_rows_missing_from(&before, holdings),
+        unknown_source: reports_of(holdings).filter(|(_, report)| report.kind == ReportKind::Unknown).count()
+            as u64,
+        ..counts
     }
 }
 

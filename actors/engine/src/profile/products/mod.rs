@@ -3,6 +3,7 @@
 mod import;
 pub mod correction;
 mod legacy;
+pub(crate) mod lines;
 mod ownership;
 mod owning_tags;
 mod plans;
@@ -11,7 +12,7 @@ use crate::inputs::Turn;
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::profile::holdings::{Holdings, Report, ReportKind};
-pub use import::{ImportedPurchase, RowMeaning};
+pub use import::{ImportedPurchase, LineFields, RowMeaning};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::{Name, Timestamp, Value};
 

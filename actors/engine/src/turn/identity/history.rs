@@ -3,6 +3,8 @@
 //! The undo record has both customers' history as it was before the merge. An unmerge takes back what only the merged customer had, and
 //! restores what the merge evicted. What was bought while they were merged stays with the survivor.
 
+use crate::inputs::Turn;
+use crate::profile::products::lines::revert_lines;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::{Customer, Section};
 use playbook::{Name, Timestamp};
@@ -26,6 +28,12 @@ impl Customer {
             merged.holdings = self.holdings.absorb(&other.holdings, now).into();
         }
 
+        if !other.order_lines.is_empty() {
+            replaced.order_lines.clone_from(&self.order_lines);
+            merged.order_lines.clone_from(&other.order_lines);
+            self.order_lines.absorb(&other.order_lines);
+        }
+
         let entries = other.history();
         if entries.is_empty() && other.ownership_times.is_empty() {
             return;
@@ -43,25 +51,33 @@ impl Customer {
         undo: &MergeUndo,
         [merged, replaced]: [&Customer; 2],
         other_undos: &mut [&mut MergeUndo],
-        now: Timestamp,
+        turn: Turn<'_>,
     ) {
-        if self.holdings.is_empty() {
+        if self.holdings.is_empty() && self.order_lines.is_empty() {
             return;
         }
 
         let others = Vec::from_iter(other_undos.iter().filter_map(|undo| undo.merged(&self.id)));
         let remaining = Vec::from_iter([replaced].into_iter().chain(&others).map(|state| &*state.holdings));
         self.holdings.revert(&merged.holdings, &remaining);
+        if !merged.order_lines.is_empty() {
+            let states = [replaced].into_iter().chain(&others);
+            let remaining = Vec::from_iter(states.map(|state| (&state.order_lines.0, &*state.holdings)));
+            revert_lines((&mut self.order_lines, &mut self.holdings), &merged.order_lines, &remaining, turn);
+        }
 
         let added = &merged.history() - &replaced.history();
         let days =
             added.iter().filter(|(.., response)| response.is_none()).map(|(product, day, _)| (product, *day));
-        self.holdings.revert_legacy(&undo.products, days, now);
+        self.holdings.revert_legacy(&undo.products, days, turn.now);
 
         // Undoing a later merge must not keep them.
         for undo in other_undos {
             let Some(mut before) = undo.replaced(&self.id) else { continue };
             before.holdings.revert(&merged.holdings, &[&replaced.holdings]);
+            if !merged.order_lines.is_empty() {
+                before.order_lines.revert(&merged.order_lines, &[&replaced.order_lines]);
+            }
             undo.replaced = ByteBuf::from(before.encode());
         }
     }

@@ -175,7 +175,7 @@ impl Customer {
                 }
 
                 let mut other_undos = Vec::from_iter(others.iter_mut().map(|other| &mut other.undo));
-                merge.removed_products = self.revert_merge(&merge.undo, &mut other_undos, turn.now);
+                merge.removed_products = self.revert_merge(&merge.undo, &mut other_undos, turn);
                 merge.stage = MergeStage::Released;
                 others.insert(others.partition_point(|other| other.link_number < link_number), merge);
                 self.identity.merges = others;

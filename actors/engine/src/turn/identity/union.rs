@@ -5,6 +5,7 @@
 //! up; for other attributes the newest value wins. The survivor's values before and after are recorded, so that an unmerge can
 //! revert those unchanged since.
 
+use crate::inputs::Turn;
 use crate::state::journey::UNMERGED;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
@@ -92,7 +93,7 @@ impl Customer {
         &mut self,
         undo: &MergeUndo,
         other_undos: &mut [&mut MergeUndo],
-        now: Timestamp,
+        turn: Turn<'_>,
     ) -> Vec<Name> {
         self.as_offers().invalidate_recommendations();
         self.consents.deactivate(&undo.grants);
@@ -115,8 +116,8 @@ impl Customer {
             }
         }
         let removed_products =
-            undo.owned.iter().filter(|product| !self.is_reported_owner(product, now)).cloned().collect();
-        self.revert_holdings(undo, [&merged, &replaced], other_undos, now);
+            undo.owned.iter().filter(|product| !self.is_reported_owner(product, turn.now)).cloned().collect();
+        self.revert_holdings(undo, [&merged, &replaced], other_undos, turn);
         self.revert_history(&merged, &replaced, other_undos);
         for product in &undo.products {
             self.products.remove(product);

@@ -59,7 +59,7 @@ async fn a_refund_counts_only_where_its_purchase_did() {
     let removal = Correction { rows: vec![removed], is_replacement: false, is_dry_run: false };
     assert_eq!(apply(&mut tenant, &mut ann, &Command::CorrectPurchases(removal)), 0);
     let never_paid = row("pass", 104.3, Some(1.0));
-    assert_eq!(import(&mut tenant, &mut ann, &[undone(&never_paid), undone(&inside), inside.clone()]), 0);
+    assert_eq!(import(&mut tenant, &mut ann, &[undone(&never_paid), never_paid, inside.clone()]), 0);
 
     // The window has closed, and all three are emitted.
     tenant.now = day(140.0);
@@ -148,4 +148,32 @@ async fn the_net_value_is_the_effect_net_of_refunds() {
 #[ignore = "long"]
 async fn refunds_in_many_runs() {
     check_net(long_runs()).await;
+}
+
+#[tokio::test]
+async fn a_corrected_line_and_its_returns_change_the_report_by_the_difference() {
+    let (mut tenant, mut ann, _) = recipient(&playbook());
+    tenant.now = day(110.0);
+    let line = |id: &str, product: &str, at: f64, quantity: f64, amount: f64| ImportedPurchase {
+        line: LineFields { id: Some(id.into()), quantity: Some(quantity), ..LineFields::default() },
+        ..row(product, at, Some(amount))
+    };
+
+    // The row, and then the figures and the events of the outcome for one product.
+    for (row, expected, tv_count) in [
+        (line("1", "pass", 101.3, 3.0, 30.0), [(1, 30.0), (0, 0.0)], 0),
+        (line("1", "tv", 101.3, 3.0, 36.0), [(1, 36.0), (0, 0.0)], 1),
+        (line("2", "tv", 109.3, -1.0, -12.0), [(1, 36.0), (1, 12.0)], 1),
+        (line("3", "tv", 109.3, -1.0, -12.0), [(1, 36.0), (1, 24.0)], 1),
+        (line("1", "pass", 101.3, 3.0, 30.0), [(1, 30.0), (0, 0.0)], 0),
+        // It was bought before the message.
+        (line("1", "pass", 99.3, 3.0, 30.0), [(0, 0.0), (0, 0.0)], 0),
+    ] {
+        import(&mut tenant, &mut ann, std::slice::from_ref(&row));
+        assert_eq!(
+            (figures(&mut tenant).await, counts(&mut tenant).await[1]),
+            (expected, tv_count),
+            "{row:?}"
+        );
+    }
 }

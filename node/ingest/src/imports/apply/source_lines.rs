@@ -4,6 +4,7 @@
 
 use super::aliases::ALIAS_LINES;
 use super::consents::ConsentLines;
+use super::order_owners::add_customers;
 use super::purchases::PURCHASE_LINES;
 use super::subjects::{self, RowContext, refusal};
 use super::tag_lines::TagLines;
@@ -49,7 +50,18 @@ pub(crate) async fn apply(
                 apply_as(core, TagLines::for_relay(active, context.header.clone())?, policy, &lines).await
             }
             SourceRows::Aliases => apply_as(core, ALIAS_LINES, policy, &lines).await,
-            SourceRows::Purchases => apply_as(core, PURCHASE_LINES, policy, &lines).await,
+            SourceRows::Purchases => {
+                let mut completed =
+                    Vec::from_iter(lines.iter().map(|text| Line { index: 0, text: Ok(text.clone()) }));
+                Box::pin(add_customers(core, &mut completed)).await?;
+                apply_as(
+                    core,
+                    PURCHASE_LINES,
+                    policy,
+                    &Vec::from_iter(completed.into_iter().flat_map(|line| line.text)),
+                )
+                .await
+            }
             SourceRows::Consents => {
                 let marker = Some(undated::marker(context.file));
                 apply_as(core, ConsentLines::new((core.clock)(), marker, active, None)?, policy, &lines).await
@@ -61,7 +73,11 @@ pub(crate) async fn apply(
     match responses.await {
         Ok(responses) => {
             let created = responses.iter().map(|response| response.created).sum();
-            (statuses(&lines, responses.into_iter().flat_map(|response| response.rejected)), created)
+            // A source has no other place to name a return that waits.
+            let listed = responses
+                .into_iter()
+                .flat_map(|response| response.rejected.into_iter().chain(response.waiting));
+            (statuses(&lines, listed), created)
         }
         Err(problem) => (vec![EventStatus::Retry(problem.to_string()); lines.len()], 0),
     }

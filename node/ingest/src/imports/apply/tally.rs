@@ -69,6 +69,10 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.response.ignored = ignored;
     }
 
+    fn set_unknown_customers(&mut self, count: u64) {
+        self.response.unknown_customers = count;
+    }
+
     fn format(&self) -> ImportFormat {
         let rows = self.format.format();
         match self.source {
@@ -102,6 +106,8 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.response.understood_count += other.understood_count;
         self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
         other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
+        self.response.waiting_count += other.waiting_count.saturating_sub(other.waiting.len() as u64);
+        other.waiting.into_iter().for_each(|line| self.add_waiting(line));
         self.add_examples(other.understood);
         Some(())
     }
@@ -202,12 +208,20 @@ impl<F> ImportTally<F> {
         }
     }
 
+    pub fn add_waiting(&mut self, line: RejectedLine) {
+        self.response.waiting_count += 1;
+        if self.response.waiting.len() < self.listed_max() {
+            self.response.waiting.push(line);
+        }
+    }
+
     pub fn into_response(mut self) -> ApiResult<ImportAnswer> {
         let total = self.response.applied + self.response.unchanged + self.response.rejected_count;
         match self.first_failure {
             Some(error) if self.failed_count == total => Err(error.into()),
             _ => {
                 self.response.rejected.sort_by_key(|rejected| rejected.index);
+                self.response.waiting.sort_by_key(|line| line.index);
                 Ok(reply::json(&self.response))
             }
         }

@@ -16,9 +16,8 @@ pub(crate) fn objection(
     preview: &CorrectionAnswer,
 ) -> Option<String> {
     let rows = || by_customer.iter().flat_map(|(customer, rows)| rows.iter().map(move |row| (customer, row)));
-    let done = rows()
-        .filter(|(_, row)| row.meaning != RowMeaning::Undone)
-        .map(|(customer, row)| (customer, &row.product, row.at.ms()));
+    let done =
+        rows().filter(|(_, row)| row.is_sale()).map(|(customer, row)| (customer, &row.product, row.at.ms()));
     let done_count = done.collect::<HashSet<_>>().len() as u64;
 
     if is_replacement {
@@ -30,7 +29,7 @@ pub(crate) fn objection(
     }
 
     // An export with a new refund is no list of wrong rows: removing it would delete the paid ones.
-    (done_count > 0 && rows().any(|(_, row)| row.meaning == RowMeaning::Undone)).then(|| {
+    (done_count > 0 && rows().any(|(_, row)| matches!(row.meaning, RowMeaning::Undone | RowMeaning::Failed))).then(|| {
         "the file has undone rows, and its done ones would be removed too (to take refunds back, import it without --remove, with its \
          status as `{field: state}`)"
             .to_owned()

@@ -1,6 +1,7 @@
 //! Removes or replaces imported purchases. Nothing is applied before the whole body has arrived, and each customer takes one turn.
 
 use crate::events::REJECTED_LISTED_MAX;
+use crate::imports::apply::order_owners::add_customers;
 use crate::imports::apply::purchases::PURCHASE_LINES;
 use crate::imports::apply::rejected_line;
 use crate::imports::guard::corrections::objection;
@@ -151,7 +152,7 @@ async fn read_rows(
     let mut reader = SniffedBody::read(payload, core, true).await?.lines(core);
     let mut by_customer = Rows::new();
     let mut line_count = 0;
-    while let Some(batch) = reader.next_batch().await? {
+    while let Some(mut batch) = reader.next_batch().await? {
         line_count += batch.len();
         if line_count > CORRECTION_LINES_MAX {
             let detail =
@@ -159,6 +160,7 @@ async fn read_rows(
             return Err(Problem::too_large("body_too_large", detail));
         }
 
+        add_customers(core, &mut batch).await?;
         let mut parsed =
             lines::parse_lines(core, PURCHASE_LINES, batch, REJECTED_LISTED_MAX - response.rejected.len())
                 .await?;

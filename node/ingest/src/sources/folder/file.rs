@@ -128,9 +128,8 @@ pub async fn apply(
         let settled = progress.rows.saturating_sub(rows_read);
         let bytes_max = core.options.line_bytes_max;
         rows_read += batch.len() as u64;
-        last_line = batch
-            .last()
-            .map_or(last_line, |row| row.as_ref().map_or_else(|reject| reject.line, |row| row.line));
+        let lines = batch.iter().map(|row| row.as_ref().map_or_else(|reject| reject.line, |row| row.line));
+        last_line = lines.fold(last_line, u64::max);
         let salt = progress.salt.clone();
         let parsed;
         (parsed, chain) =
@@ -274,6 +273,9 @@ fn open_checked_rows(
     whole_lines: u64,
 ) -> Result<(ImportRows, Option<String>), Failure> {
     file.set_whole_lines(whole_lines).map_err(refused)?;
+    if source.reading.rows == SourceRows::Purchases {
+        file.add_up_json_purchases().map_err(refused)?;
+    }
     if !file.ignored_keys.is_empty() || !file.text.warnings.is_empty() {
         warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
     }

@@ -7,6 +7,7 @@ use super::rejects::Rejects;
 use super::trial::SAMPLE_HALF;
 use engine::profile::products::ImportedPurchase;
 use node_api::purchase::PurchaseLine;
+use node_api::purchase::parse_purchase;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::dates::DateStyle;
@@ -184,8 +185,7 @@ impl History {
     /// Two rows of one day are one purchase.
     fn count(&mut self, row: &ReadyRow) {
         let purchase: Json = serde_json::from_slice(&row.json).unwrap_or_default();
-        let is_taken_back =
-            purchase["state"] == "undone" || purchase["quantity"].as_f64().is_some_and(|count| count < 0.0);
+        let is_taken_back = parse_purchase(&row.json).is_some_and(|row| !row.is_sale());
         let start = purchase["at"].as_str().and_then(Timestamp::parse);
         let Some((id, day)) =
             purchase["product"].as_str().zip(start.map(Timestamp::utc_day)).filter(|_| !is_taken_back)

@@ -38,7 +38,7 @@ impl Setup {
         }
 
         section += &format!("outcomes:\n  - {{id: purchase, from: purchases{gain}}}\n");
-        if mapping.column_of("state").is_some() {
+        if mapping.can_take_back() {
             section += &format!("  - {{id: refund, from: refunds{loss}, better: less}}\n");
         } else {
             self.notes.push("purchases: no column marks refunds, so reports deduct none".to_owned());

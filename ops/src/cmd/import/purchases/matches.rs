@@ -52,6 +52,10 @@ impl OfferMatches {
             format_count(self.row_count)
         ));
 
+        if !self.misses.is_empty() {
+            print_status(&format_args!("unknown products: {}", format_count(self.misses.len() as u64)));
+        }
+
         let mut misses = Vec::from_iter(&self.misses);
         misses.sort_by_key(|(_, count)| Reverse(**count));
         for (product, count) in misses.into_iter().take(SHOWN_MISSES_MAX) {

@@ -3,7 +3,7 @@
 
 use super::ReportMembership;
 use crate::state::encoding::records::record;
-use playbook::Timestamp;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -13,7 +13,7 @@ pub const COUNTED_PURCHASES_MAX: usize = 1_000;
 /// Since `ClusterVersion::V6`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CountedPurchase {
-    /// From [`CountedPurchase::key`].
+    /// That of its line, or else from [`CountedPurchase::key`].
     pub key: u64,
     /// The time at which outcomes have counted it.
     pub at: Timestamp,
@@ -23,9 +23,18 @@ pub struct CountedPurchase {
     /// The [keys](ReportMembership::key) of the memberships that were credited, apart from those of universal holdouts.
     pub reports: Vec<u32>,
     pub is_refunded: bool,
+    /// The start of its line, as it was counted. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<Timestamp>,
+    /// The same for its product. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub product: Option<Name>,
+    /// What its refund has counted, unless that is all of `amount`. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partial_refund: Option<f64>,
 }
 
-record!(CountedPurchase { key, at, expires_at } optional { amount, reports, is_refunded });
+record!(CountedPurchase { key, at, expires_at } optional { amount, reports, is_refunded, start, product, partial_refund });
 
 impl CountedPurchase {
     pub fn key(product: &str, start: Timestamp) -> u64 {
@@ -43,6 +52,14 @@ impl ReportMembership {
 impl super::ReportMemberships {
     pub fn counted_purchase(&self, key: u64) -> Option<&CountedPurchase> {
         self.purchases.iter().find(|purchase| purchase.key == key)
+    }
+
+    pub(crate) fn counted_purchases(&self) -> &[CountedPurchase] {
+        &self.purchases
+    }
+
+    pub(crate) fn forget_purchase(&mut self, key: u64) {
+        self.purchases.retain(|other| other.key != key);
     }
 
     /// Replaces one with the same key, and forgets those that have expired.

@@ -224,6 +224,23 @@ impl ReportMembership {
         with_worth(entry, worth, self.tallies.iter().map(|tally| tally.worth).sum())
     }
 
+    /// Changes a result that it has counted by the amount and the worth of `difference`, and takes its event back if it `is_withdrawn`.
+    pub fn correct(&mut self, difference: ReportOutcome<'_>, is_withdrawn: bool) -> Vec<FactFields> {
+        let Some(ix) = self.tallies.iter().position(|tally| tally.metric == *difference.metric) else {
+            return Vec::new();
+        };
+        let mut counts = self.retraction();
+        let tally = &mut self.tallies[ix];
+        tally.count = tally.count.saturating_sub(is_withdrawn.into());
+        tally.sum += difference.amount.unwrap_or(0.0);
+        tally.worth += difference.worth;
+        if tally.count == 0 {
+            self.tallies.remove(ix);
+        }
+        counts.extend(self.entries());
+        counts
+    }
+
     /// Returns the tally before and after.
     fn add(&mut self, added: &ResultTally) -> (ResultTally, ResultTally) {
         let ix = self.tallies.iter().position(|tally| tally.metric == added.metric).unwrap_or_else(|| {

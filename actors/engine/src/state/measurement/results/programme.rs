@@ -3,7 +3,7 @@
 //! The programme as a whole needs no exposure: every assigned customer counts, with or without decisions. Totals are kept for each month,
 //! quarter and year, because the variance of a longer period can't be derived from shorter ones.
 
-use super::{AssignedGroup, ExposureContext, ReportMembership, ReportMemberships, ReportOutcome};
+use super::{AssignedGroup, ExposureContext, ReportMembership, ReportMemberships};
 use crate::state::fact::FactFields;
 use playbook::Name;
 use playbook::base::day::{Day, Period};
@@ -93,26 +93,24 @@ impl ReportMemberships {
     }
 
     /// Credits an outcome on `day` to each holdout's all-time membership and open periods.
-    pub fn credit_programme(
+    pub(crate) fn credit_programme(
         &mut self,
         holdouts: &[&Name],
         [day, today]: [Day; 2],
-        outcome: ReportOutcome<'_>,
-    ) -> Vec<FactFields> {
+        credit: &mut dyn FnMut(&mut ReportMembership),
+    ) {
         self.remove_closed_periods(today);
-        let mut counts = Vec::new();
         for holdout in holdouts {
             let is_all_time =
                 |membership: &ReportMembership| membership.id == **holdout && membership.day <= day.number();
             let Some(all_time_ix) = self.programme.iter().position(is_all_time) else { continue };
-            counts.push(self.programme[all_time_ix].credit(outcome));
+            credit(&mut self.programme[all_time_ix]);
             for period in Period::containing(day).into_iter().filter(|period| today < final_test_day(*period))
             {
                 let days = [period.first(), period.last()].map(Day::number);
-                counts.push(self.period_mut(all_time_ix, &period_id(holdout, period), days).credit(outcome));
+                credit(self.period_mut(all_time_ix, &period_id(holdout, period), days));
             }
         }
-        counts
     }
 
     /// Moves the merged customer's results to the survivor's group, which determines treatment from now on.
