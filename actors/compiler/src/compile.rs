@@ -18,6 +18,7 @@ mod catalogues;
 mod offers;
 mod models;
 mod formulas;
+mod coverage;
 mod texts;
 mod shared_texts;
 mod mails;
@@ -505,6 +506,7 @@ fn compile_sections(
 
     // The remaining fields are computed from the assembled playbook.
     classify_tags(&mut playbook);
+    coverage::apply(source, &mut playbook, diagnostics);
     tags::check_personalising(source, &playbook, diagnostics);
     addresses::warn_of_unshared_opt_outs(source, &playbook, diagnostics);
     tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);

@@ -46,6 +46,7 @@ pub mod web;
 pub mod affinity;
 pub mod models;
 pub mod computed;
+pub mod coverage;
 mod governance;
 pub mod lawful;
 pub mod contents;
@@ -296,7 +297,7 @@ pub struct Tag {
     pub learn: bool,
     /// An amount in the tenant's currency, formatted with that currency's decimals.
     pub money: bool,
-    /// Older values count as missing.
+    /// Older values count as missing. It is below zero for a total that awaits its fill, so that every value does.
     pub age_max_ms: Option<i64>,
     /// The basis for storing and using the tag; `None` if consent to profiling covers it.
     pub basis: Option<Box<LawfulBasis>>,
@@ -314,6 +315,8 @@ pub struct Tag {
     pub is_accumulated: bool,
     /// A formula computes it, so nothing can write it.
     pub has_formula: bool,
+    /// Set for an indicator that was added while its events already flowed.
+    pub coverage: Option<coverage::Coverage>,
 }
 
 impl Tag {

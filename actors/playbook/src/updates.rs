@@ -1,8 +1,9 @@
 //! Event types: their data fields, their updates, and the aggregations that derive tags from them.
 
-use super::{Formula, Playbook, Rule, TagKind, TagNumber};
+use super::{Formula, Playbook, Rule, TagKind, TagNumber, Timestamp};
 use crate::base::value::Name;
 use crate::contact_rules::CalendarUnit;
+use crate::rules::expr::Expr;
 use std::collections::BTreeMap;
 
 /// How a tag aggregates events.
@@ -116,6 +117,8 @@ pub struct DataField {
 pub struct Update {
     pub when: Option<Rule>,
     pub change: EventChange,
+    /// The `since` of its tag. Only a fill applies it to earlier events.
+    pub since: Option<Timestamp>,
 }
 
 impl Playbook {
@@ -133,6 +136,15 @@ impl Playbook {
 }
 
 impl Update {
+    /// Whether its effect is the same whenever the event arrives.
+    pub fn reads_only_event(&self) -> bool {
+        let reads_more =
+            |node: &Expr| node.direct_tag().is_some() || node.reads_clock() || matches!(node, Expr::Owns(_));
+        let formulas = self.change.tag_and_formulas().1.into_iter().flatten().map(Formula::expr);
+        self.when.iter().all(|when| when.predicates().is_empty())
+            && !formulas.chain(self.when.iter().filter_map(Rule::rest)).any(|expr| expr.any_node(reads_more))
+    }
+
     /// The tags that the update reads or changes. May contain duplicates.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
         let (changed, formulas) = self.change.tag_and_formulas();
@@ -142,6 +154,11 @@ impl Update {
 }
 
 impl EventChange {
+    /// The tag that the change writes or removes.
+    pub fn changed_tag(&self) -> Option<TagNumber> {
+        self.tag_and_formulas().0
+    }
+
     /// The tag that the change writes a value to; `None` for removals and product changes.
     #[inline]
     pub fn target_tag(&self) -> Option<TagNumber> {

@@ -195,7 +195,10 @@ macro_rules! turns {
 
 pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
     match command {
-        Command::Events(_) | Command::ImportPurchases(_) | Command::CorrectPurchases(_) => turns!("events"),
+        Command::Events(_)
+        | Command::ImportHistory(..)
+        | Command::ImportPurchases(_)
+        | Command::CorrectPurchases(_) => turns!("events"),
         Command::Decide(_) => turns!("decide"),
         Command::DryRun(_) => turns!("look"),
         Command::Respond(_) | Command::ImportResponse(_) => turns!("respond"),

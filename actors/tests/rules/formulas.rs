@@ -49,7 +49,8 @@ fn decisions_follow_a_formula_and_replay() {
         recharge(&mut ann, amount);
         ann.wait(days * DAY_MS);
         assert_eq!(ann.top_offer("app"), expected);
-        let explained = ann.logged.last().unwrap().explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
+        let explained =
+            ann.logged.last().unwrap().explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
         assert!(explained.unwrap().replay_matches);
     }
     let band = ann.active.playbook.tag("band").unwrap().number;
@@ -95,7 +96,9 @@ fn a_formula_hides_an_earlier_value_and_takes_none() {
     ann.tag("adult", Value::Bool(true));
     ann.active = Subject::new(playbook_of(PLAYBOOK)).active;
     assert_eq!(tags(&ann).get("adult"), None);
-    assert!(matches!(ann.tag("adult", Value::Bool(true)), Reply::Refused(error) if error.code == "derived_tag"));
+    assert!(
+        matches!(ann.tag("adult", Value::Bool(true)), Reply::Refused(error) if error.code == "derived_tag")
+    );
     assert_eq!(ann.decide("app", Direction::Inbound).items.len(), 1);
 }
 
@@ -103,7 +106,11 @@ fn a_formula_hides_an_earlier_value_and_takes_none() {
 fn time_shows_through_a_formula() {
     let playbook = playbook_of(PLAYBOOK);
     for (rule, expected) in [("t.recency > 3", true), ("t.band == 'low'", true), ("t.adult", false)] {
-        assert_eq!(playbook.depends_on_time(&Rule::compile(rule, &playbook.scope()).unwrap()), expected, "{rule}");
+        assert_eq!(
+            playbook.depends_on_time(&Rule::compile(rule, &playbook.scope()).unwrap()),
+            expected,
+            "{rule}"
+        );
     }
     for (rule, expected) in [("t.recency >= 30", true), ("t.recency < 30", false)] {
         let text = PLAYBOOK.replace(r#"when: "t.adult""#, &format!("when: '{rule}'"));

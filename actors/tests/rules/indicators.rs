@@ -48,10 +48,20 @@ pub struct Recharge {
 }
 
 impl Recharge {
+    pub fn new(at: Timestamp, amount: i64) -> Self {
+        Recharge { at, amount, bundle: "day" }
+    }
+
     pub fn event(&self) -> Event {
         let data = map(&[("amount", Value::Int(self.amount)), ("bundle", Value::Text(self.bundle.into()))]);
         let id = self.at.ms().to_string();
-        Event { id: id.as_str().into(), source: "/ocs".into(), kind: "recharge".into(), at: Some(self.at), data }
+        Event {
+            id: id.as_str().into(),
+            source: "/ocs".into(),
+            kind: "recharge".into(),
+            at: Some(self.at),
+            data,
+        }
     }
 
     pub fn date(&self) -> Date {
@@ -96,7 +106,9 @@ pub fn tags(subject: &Subject) -> BTreeMap<String, TagValue> {
     let playbook = &subject.active.playbook;
     let mut customer = subject.customer();
     customer.refresh(playbook, subject.now);
-    let value = |tag: &playbook::Tag| Some((tag.id.to_string(), customer.fresh_tag(tag.number, playbook, subject.now)?.clone()));
+    let value = |tag: &playbook::Tag| {
+        Some((tag.id.to_string(), customer.fresh_tag(tag.number, playbook, subject.now)?.clone()))
+    };
     playbook.tags.values().filter_map(value).collect()
 }
 
@@ -104,7 +116,8 @@ pub fn tags(subject: &Subject) -> BTreeMap<String, TagValue> {
 pub fn recount(recharges: &[Recharge], now: Timestamp) -> BTreeMap<String, TagValue> {
     let days_between = |first: Date, second: Date| i64::from((second - first).get_days());
     let today = now.local_date(&berlin());
-    let of_days = |count| recharges.iter().filter(move |row| (1..=count).contains(&days_between(row.date(), today)));
+    let of_days =
+        |count| recharges.iter().filter(move |row| (1..=count).contains(&days_between(row.date(), today)));
     let recent = Vec::from_iter(recharges.iter().filter(|row| now.since_ms(row.at) < 60 * DAY_MS));
     let dates = Vec::from_iter(BTreeSet::from_iter(recent.iter().map(|row| row.date())));
 
@@ -117,10 +130,23 @@ pub fn recount(recharges: &[Recharge], now: Timestamp) -> BTreeMap<String, TagVa
         ("first_at", recharges.first().map(|row| TagValue::Time(row.at))),
         ("last_at", recharges.last().map(|row| TagValue::Time(row.at))),
         ("usual", usual.map(TagValue::Number)),
-        ("favourite", most(&Vec::from_iter(recent.iter().map(|row| row.bundle))).map(|text| TagValue::Text(text.into()))),
+        (
+            "favourite",
+            most(&Vec::from_iter(recent.iter().map(|row| row.bundle)))
+                .map(|text| TagValue::Text(text.into())),
+        ),
         ("usual_hour", most(&hours).map(|hour| TagValue::Int(hour.into()))),
-        ("usual_gap", median(dates.windows(2).map(|pair| days_between(pair[0], pair[1])).collect()).map(TagValue::Number)),
-        ("sum_30", recharges.first().map(|_| TagValue::Number(of_days(30).map(|row| row.amount).sum::<i64>() as f64))),
+        (
+            "usual_gap",
+            median(dates.windows(2).map(|pair| days_between(pair[0], pair[1])).collect())
+                .map(TagValue::Number),
+        ),
+        (
+            "sum_30",
+            recharges
+                .first()
+                .map(|_| TagValue::Number(of_days(30).map(|row| row.amount).sum::<i64>() as f64)),
+        ),
         ("count_7", recharges.first().map(|_| TagValue::Int(count))),
     ];
     values.into_iter().filter_map(|(id, value)| Some((id.to_owned(), value?))).collect()
@@ -166,7 +192,11 @@ fn every_indicator_equals_a_recount_in_any_order_of_rows() {
             for row in file.iter().chain(&file) {
                 subject.record(row.event());
             }
-            assert_eq!(tags(&subject), recount(before(subject.now), subject.now), "seed {seed}, day {number}");
+            assert_eq!(
+                tags(&subject),
+                recount(before(subject.now), subject.now),
+                "seed {seed}, day {number}"
+            );
         }
     }
 }
@@ -200,7 +230,7 @@ fn an_imported_sum_is_exact_at_its_time_and_then_leaves_its_window_evenly() {
         for _ in 0..40 {
             ann.wait(DAY_MS);
             let yesterday = ann.now.plus_ms(if period == "days: 30" { -DAY_MS } else { 0 });
-            ann.record(Recharge { at: yesterday, amount: 30, bundle: "day" }.event());
+            ann.record(Recharge::new(yesterday, 30).event());
             assert_eq!(tags(&ann)["sum_30"], TagValue::Number(900.0), "{period} at {}", ann.now);
         }
     }

@@ -48,6 +48,7 @@ mod golden_sample;
 mod footers;
 mod formats;
 mod formulas;
+mod fills;
 mod indicators;
 mod future_dated;
 mod aged;

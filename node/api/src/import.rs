@@ -31,6 +31,10 @@ pub struct ImportQuery {
     pub checked: Option<String>,
     /// A random number that the requests with the consents of one file share. Its opt-outs then beat its undated grants.
     pub part_of: Option<u64>,
+    /// Events: they enter no journey. Default: whether most are over 35 days old; with `checked`, false.
+    pub history: Option<bool>,
+    /// Events: fill only these tags, separated by commas, and touch nothing else.
+    pub only: Option<String>,
 }
 
 /// One line of a tag import.

@@ -39,6 +39,9 @@ pub struct ImportSample {
     pub meanings: BTreeMap<String, String>,
     /// Events: the most that one customer has in the file, if they were counted.
     pub events_per_customer_max: u64,
+    /// Events: the median time of a random sample, unless most have no time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub median_time: Option<Time>,
 }
 
 /// The options of a check.
@@ -52,6 +55,8 @@ pub struct CheckQuery {
     pub strict: bool,
     /// Record nothing, and pause nothing.
     pub dry_run: bool,
+    /// Events: the tags that the file fills, separated by commas.
+    pub only: Option<String>,
 }
 
 /// The verdict on a file. If it has passed, send its rows with the parameter `checked`.
@@ -65,6 +70,9 @@ pub struct ImportCheckAnswer {
     pub hold: Option<String>,
     /// When a file of events or consents with this content was first imported.
     pub first_imported_at: Option<Time>,
+    /// Most of its events are over 35 days old. Send them with `history=true`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_history: bool,
 }
 
 /// A random sample of a file.

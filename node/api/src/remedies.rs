@@ -137,6 +137,7 @@ pub const IDENTITY: Remedies = &[
         "Remove the row from the file. To return the id to its former holder, use `rapport customer alias add`.",
     ),
     ("alias_removed", "Add the alias again if it is still wanted: somebody removed it meanwhile."),
+    ("not_fillable", "Declare a new tag with `since`, and fill that."),
     ("unknown_subject", "Import the customer or the alias, and send the event again."),
     ("unknown_order", "Import the sale with its `order` or `line` first, or give the return its customer."),
     ("unmatched_return", "Nothing: the return is stored, and counts once its sale is imported."),

@@ -20,6 +20,7 @@ use crate::lines::{Line, LineFormat, LineReader};
 use crate::metrics;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
+use engine::inputs::event::EventHistory;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
@@ -118,15 +119,21 @@ pub(crate) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
 
 /// Applies events as for a stream, and returns the result of each and the number of customers created. A failed event blocks its
 /// customer's later ones.
-pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<EventStatus>, u64) {
+pub async fn apply_each(
+    core: &Core,
+    events: Vec<(CustomerId, Event)>,
+    history: Option<&EventHistory>,
+) -> (Vec<EventStatus>, u64) {
     let pending = || EventStatus::Retry("the event has no answer".to_owned());
     let mut statuses: Vec<EventStatus> = events.iter().map(|_| pending()).collect();
     let numbered = (0_u64..).zip(events).map(|(index, (customer, event))| (customer, (index, event)));
     let mut by_customer = lines::group_by_customer(numbered.collect());
     let retired = take_retirements(&mut by_customer);
 
-    let queues =
-        by_customer.into_iter().map(|(customer, events)| EventQueue::new(customer, events, None)).collect();
+    let queues = by_customer
+        .into_iter()
+        .map(|(customer, events)| EventQueue::new(customer, events, history, None))
+        .collect();
     let on_finished = |queue: EventQueue| {
         queue.results.record_recent(core, &queue.customer);
         queue.results.write_statuses(&mut statuses);
@@ -186,7 +193,9 @@ pub(crate) async fn apply_events(
         }
     }
 
-    let retired = take_retirements(&mut parsed.by_customer);
+    // A fill touches only its tags, so it retires no id.
+    let is_fill = tally.history.as_ref().is_some_and(|history| !history.only.is_empty());
+    let retired = if is_fill { Vec::new() } else { take_retirements(&mut parsed.by_customer) };
     tally.response.rejected_count += parsed.unlisted_count;
     for rejected in parsed.rejected {
         record_unreadable(core, &rejected);
@@ -195,7 +204,7 @@ pub(crate) async fn apply_events(
 
     let queue = |(customer, events)| {
         let failure = failed.as_ref().and_then(|failed| failed.get(&customer).cloned());
-        EventQueue::new(customer, events, failure)
+        EventQueue::new(customer, events, tally.history.as_ref(), failure)
     };
     let queues = parsed.by_customer.into_iter().map(queue).collect();
     let earlier = tally.earlier_attempt;
@@ -427,16 +436,22 @@ impl EventResults {
 struct EventQueue {
     customer: CustomerId,
     waiting: VecDeque<Event>,
+    history: Option<EventHistory>,
     results: EventResults,
 }
 
 impl EventQueue {
     /// With an earlier `failure`, none of the events is sent.
-    fn new(customer: CustomerId, events: Vec<(u64, Event)>, failure: Option<EventFailure>) -> Self {
+    fn new(
+        customer: CustomerId,
+        events: Vec<(u64, Event)>,
+        history: Option<&EventHistory>,
+        failure: Option<EventFailure>,
+    ) -> Self {
         let sent = events.iter().map(|(index, event)| SentEvent::new(*index, event)).collect();
         let waiting: Vec<Event> = events.into_iter().map(|(_, event)| event).collect();
         let results = EventResults { events: sent, outcomes: Vec::new(), failure };
-        EventQueue { customer, waiting: waiting.into(), results }
+        EventQueue { customer, waiting: waiting.into(), history: history.cloned(), results }
     }
 }
 
@@ -455,7 +470,10 @@ impl CommandQueue for EventQueue {
         } else {
             self.waiting.drain(..EVENTS_PER_TURN_MAX).collect()
         };
-        Some(Command::Events(events))
+        Some(match &self.history {
+            Some(history) => Command::ImportHistory(events, history.clone()),
+            None => Command::Events(events),
+        })
     }
 
     fn record_reply(&mut self, response: Result<Reply, CallError>) {
@@ -471,6 +489,7 @@ pub(crate) struct EventTally {
     pub(crate) failed_count: u64,
     pub(crate) first_failure: Option<CallError>,
     pub(crate) earlier_attempt: Applied,
+    pub(crate) history: Option<EventHistory>,
     /// The caller, if its token is restricted to certain event types.
     restricted_caller: Option<Caller>,
 }
@@ -481,8 +500,9 @@ impl EventTally {
     }
 
     /// Creates a tally that also counts new customers.
-    pub(crate) fn for_import() -> EventTally {
+    pub(crate) fn for_import(history: Option<EventHistory>) -> EventTally {
         EventTally {
+            history,
             response: EventsAnswer { created: Some(0), ..EventsAnswer::default() },
             ..EventTally::default()
         }

@@ -9,4 +9,5 @@ pub(crate) mod guard;
 pub(crate) mod apply;
 pub(crate) mod record;
 pub(crate) mod hold;
+mod event_history;
 pub mod read;

@@ -94,7 +94,14 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             let core = Arc::clone(&shared_core);
             Box::pin(async move {
                 let row_count = rows.len();
-                let context = RowContext { source: &id, kind, policy, header: None, file: random::nonce() };
+                let context = RowContext {
+                    source: &id,
+                    kind,
+                    policy,
+                    header: None,
+                    file: random::nonce(),
+                    history: None,
+                };
                 let applying = Box::pin(subjects::apply(&core, &context, rows));
                 match core.router.while_leased(|| true, applying).await {
                     Some((statuses, _)) => statuses,

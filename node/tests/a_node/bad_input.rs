@@ -157,6 +157,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("checkImport", "meanings", Kind::EmptyMap, "the mapping translates no word"),
     ("checkImport", "meanings.ja", Kind::Any, "the mapping is checked where it is read"),
     ("checkImport", "events_per_customer_max", Kind::Any, "any number of events"),
+    ("checkImport", "median_time", Kind::Early, "the rows are checked, when they are imported"),
+    ("checkImport", "median_time", Kind::Late, "the rows are checked, when they are imported"),
     ("checkTagDrift", "rows", Kind::EmptyList, "no row of the sample was readable"),
     ("checkTagDrift", "rows[0].customer", Kind::Any, "a sample may have invalid rows"),
     ("checkTagDrift", "rows[0].source", Kind::Any, "a sample may have invalid rows"),

@@ -36,6 +36,7 @@ mod discoveries;
 mod embedding;
 mod environments;
 mod retries;
+mod indicators;
 mod large_playbooks;
 mod scan_checkpoints;
 

@@ -265,7 +265,12 @@ impl Effect<'_> {
             at: Some(at),
             data,
         };
-        match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.0.into_iter().next() {
+        match apply_each(core, vec![(self.party.view.customer.clone(), event)], None)
+            .await
+            .0
+            .into_iter()
+            .next()
+        {
             Some(EventStatus::Accepted | EventStatus::Duplicate) | None => Ok(()),
             Some(EventStatus::Refused(rejection)) => Err(Problem::invalid(rejection.code, rejection.detail)),
             Some(EventStatus::Retry(reason)) => {

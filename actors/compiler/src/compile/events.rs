@@ -134,7 +134,7 @@ impl<'a> UpdateCompiler<'a> {
     ) -> Option<Update> {
         let when = optional(&self.raw.when, |text| cx.rule_with_data(text, self.data, &self.label));
         let change = self.change(cx, kinds, causes);
-        Some(Update { when: when?, change: change? })
+        Some(Update { when: when?, change: change?, since: None })
     }
 
     fn change(
@@ -338,7 +338,7 @@ impl<'a> UpdateCompiler<'a> {
             cause_key = Some(cx.formula_with_data(Formula::any_type, on, data, label)?);
         }
         let cause_change = EventChange::Cause { tag: tag.number, key: cause_key };
-        causes.push((event, Update { when: None, change: cause_change }));
+        causes.push((event, Update { when: None, change: cause_change, since: None }));
         Some(EventChange::Near { tag: tag.number, key })
     }
 }

@@ -130,6 +130,7 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
             derived: None,
             is_accumulated: false,
             has_formula: raw.formula.is_some(),
+            coverage: None,
         });
     }
     tags

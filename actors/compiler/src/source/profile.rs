@@ -73,6 +73,10 @@ maps! {
         owns: Option<Located<bool>> as omitted = Flag, since(ClusterVersion::V7) => false;
         /// [Computes](#formula-tags) the tag from other tags and the clock.
         formula: Option<Text> as omitted = Expression, title("formula"), since(ClusterVersion::V7);
+        /// For a [new indicator](#new-indicators): the day from which events count as they arrive. It is missing until its window is covered.
+        since: Option<Text> as omitted = Text, title("date"), since(ClusterVersion::V7);
+        /// With `since`: the first day of the files that have filled it.
+        filled_from: Option<Text> as omitted = Text, title("date"), since(ClusterVersion::V7);
     }
 
     /// A tag's texts in another language.

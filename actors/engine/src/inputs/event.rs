@@ -3,7 +3,7 @@
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
 use playbook::base::value_map::ShortText;
-use playbook::{Timestamp, Value};
+use playbook::{Name, Timestamp, Value};
 
 /// An incoming customer event.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -17,6 +17,24 @@ pub struct Event {
     /// When the event happened. Defaults to the time of arrival.
     pub at: Option<Timestamp>,
     pub data: Value,
+}
+
+/// Marks imported events as history, which enters no journey. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct EventHistory {
+    /// If there are any, the events fill these tags and touch nothing else.
+    pub only: Vec<Name>,
+}
+
+/// How the event that journeys are reacting to has arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lateness {
+    /// It is happening now, or there is no event.
+    Timely,
+    /// It happened at this time.
+    Late(Timestamp),
+    /// It is imported as history.
+    History,
 }
 
 /// The result of applying one event.

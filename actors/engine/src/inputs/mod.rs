@@ -37,6 +37,8 @@ pub struct Turn<'a> {
     pub version: ClusterVersion,
     /// The event or response that journeys are reacting to. The engine sets it.
     pub trigger: Option<Trigger>,
+    /// The engine sets it.
+    pub lateness: event::Lateness,
     /// The number of the link through which the call came, if it named another id of the customer. The engine sets it.
     pub link_number: Option<u64>,
 }
@@ -53,6 +55,7 @@ impl<'a> Turn<'a> {
             channels: None,
             version,
             trigger: None,
+            lateness: event::Lateness::Timely,
             link_number: None,
         }
     }

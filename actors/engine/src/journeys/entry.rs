@@ -1,18 +1,20 @@
 //! Journey entry by event, tag change or campaign run.
 //!
 //! Only journeys subscribed to the event or tag are evaluated. Within a group, the customer enters the journey with the highest
-//! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
-//! describe the present. An entry that a wrong clock has dated in the future delays no other, unless the journey allows only one.
+//! expected value, or none if already in one. Imported history triggers no entry. A late event triggers one through its tags
+//! only if the rule also held at its own time. An entry that a wrong clock has dated in the future delays no other, unless the journey allows only one.
 
 use crate::decision::reasons::main_reason::PROFILING;
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
+use crate::inputs::event::Lateness;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::journey::MissedJourney;
 use crate::state::{Customer, JourneyInstance};
 use playbook::arms::is_in_run_control;
 use playbook::base::command_error::CommandError;
+use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::Reentry;
@@ -137,6 +139,9 @@ impl JourneysMut<'_> {
     ) {
         let mut candidates: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
         for journey in journeys {
+            if event.is_none() && !self.may_enter_by_change(journey, turn) {
+                continue;
+            }
             let inputs = JourneyInputs::new(self, journey, event, turn);
             let verdict = check_entry_rule(journey, &inputs, event.is_some());
             if verdict == Err(ENTRY_CONDITION) || journey.is_archived || !journey.is_rolled_out_to(self.id())
@@ -206,6 +211,28 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
+    /// Whether the event that has changed a tag is recent enough to enter the journey. Old rows are not judged by today's clock alone.
+    fn may_enter_by_change(&self, journey: &Journey, turn: Turn<'_>) -> bool {
+        let at = match turn.lateness {
+            Lateness::Timely => return true,
+            Lateness::Late(at) => at,
+            Lateness::History => return false,
+        };
+        if turn.now.since_ms(at) > LATE_MAX_MS && journey.entry.is_historical(at, turn.now) {
+            return false;
+        }
+
+        let Some(when) =
+            journey.entry.when.as_ref().filter(|when| turn.active.playbook.depends_on_time(when))
+        else {
+            return true;
+        };
+        let inputs = JourneyInputs::new(self, journey, None, turn).with_time(at).with_past_windows();
+        // An entry that lacks consent is counted as missed, which happens later.
+        !inputs.may_read_tags && when.is_profiling() && when.holds(&inputs).is_none()
+            || when.holds(&inputs) == Some(true)
+    }
+
     /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to the turn's time.
     pub fn entry_refusal_code(&self, entry: &RunEntry, turn: Turn<'_>) -> Option<&'static str> {
         let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
@@ -377,6 +404,9 @@ pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Opt
 
 /// The journeys that this event may start, or whose entry it has missed.
 pub(crate) fn triggered_journeys<'a>(event: &CurrentEvent<'a>, turn: Turn<'a>) -> Vec<&'a Arc<Journey>> {
+    if turn.lateness == Lateness::History {
+        return Vec::new();
+    }
     let counted_until = event.at.plus_ms(LATENESS_COUNTED_MS_MAX);
     let subscribed = turn.active.playbook.journeys.on_event(event.kind);
     subscribed.filter(|journey| !journey.entry.is_historical(counted_until, turn.now)).collect()

@@ -5,6 +5,7 @@ use crate::inputs::{Event, Turn};
 use crate::profile::ProfileMut;
 use crate::profile::products::PRODUCT_BYTES_MAX;
 use crate::profile::tags_at_event::TagsAtEvent;
+use crate::state::journey::ChangedTags;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
@@ -29,6 +30,41 @@ impl ProfileMut<'_> {
         event: &'a Event,
         turn: Turn<'a>,
     ) -> Result<AppliedEvent<'a>, CommandError> {
+        let (source, event_type, applied_event) = self.prepare_event(event, turn)?;
+        for update in &event_type.updates {
+            if update.since.is_none_or(|since| applied_event.at >= since) {
+                self.on_update(update, &applied_event, source, turn);
+            }
+        }
+        self.advance_lifecycle(Some(&event.kind), &applied_event);
+        self.compute_for_event(event_type, applied_event.playbook, turn.now);
+        Ok(applied_event)
+    }
+
+    /// Applies only the updates of these tags, as far as they do not count the event on its arrival.
+    pub(crate) fn fill_from_event(
+        &mut self,
+        event: &Event,
+        tags: &[TagNumber],
+        turn: Turn<'_>,
+    ) -> Result<(), CommandError> {
+        let (source, event_type, applied_event) = self.prepare_event(event, turn)?;
+        for update in &event_type.updates {
+            let is_filled = update.change.changed_tag().is_some_and(|tag| tags.contains(&tag));
+            if is_filled && update.since.is_none_or(|since| applied_event.at < since) {
+                self.on_update(update, &applied_event, source, turn);
+            }
+        }
+        *self.pending_changes_mut() = ChangedTags::default();
+        Ok(())
+    }
+
+    /// Validates the event, and refreshes the tags that it reads. Also returns its type's name and declaration.
+    fn prepare_event<'a>(
+        &mut self,
+        event: &'a Event,
+        turn: Turn<'a>,
+    ) -> Result<(&'a Name, &'a EventType, AppliedEvent<'a>), CommandError> {
         let playbook = &turn.active.playbook;
         let at = event.at.unwrap_or(turn.now);
         check_timestamp("time", at, turn.now)?;
@@ -38,13 +74,7 @@ impl ProfileMut<'_> {
         self.refresh_for_event(event_type, playbook, &local_now);
         let applied_event = AppliedEvent { playbook, data: &event.data, at, local_now };
         self.check_values(event_type, &applied_event)?;
-
-        for update in &event_type.updates {
-            self.on_update(update, &applied_event, source, turn);
-        }
-        self.advance_lifecycle(Some(&event.kind), &applied_event);
-        self.compute_for_event(event_type, playbook, turn.now);
-        Ok(applied_event)
+        Ok((source, event_type, applied_event))
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.

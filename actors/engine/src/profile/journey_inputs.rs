@@ -43,6 +43,11 @@ impl<'a> JourneyInputs<'a> {
         }
     }
 
+    /// Windows end at the time of [`JourneyInputs::with_time`].
+    pub fn with_past_windows(self) -> Self {
+        JourneyInputs { tags: self.tags.with_past_windows(), ..self }
+    }
+
     pub fn with_saved_fields(self, saved_fields: &'a [(Name, Value)]) -> Self {
         JourneyInputs { saved_fields, ..self }
     }

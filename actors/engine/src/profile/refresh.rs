@@ -115,6 +115,9 @@ impl Customer {
         playbook: &Playbook,
         local_now: &LocalNow,
     ) -> Option<(TagValue, Timestamp)> {
+        if !tag.is_covered(local_now.now, &local_now.calendar.zone) {
+            return None;
+        }
         let (derived_value, as_of) = self.derivations.value(tag.number, tag.derived.as_ref()?, local_now)?;
         let value = match (derived_value, tag.kind) {
             (DerivedValue::Number(amount), kind) => from_amount(amount, kind),

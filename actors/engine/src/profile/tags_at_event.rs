@@ -2,8 +2,9 @@
 
 use crate::profile::computed::FormulaInputs;
 use crate::state::Customer;
+use playbook::base::day::Day;
 use playbook::computed::Computation;
-use playbook::{Playbook, TagKind, TagNumber, TagValue, Timestamp};
+use playbook::{Derived, Playbook, TagKind, TagNumber, TagValue, Timestamp};
 use std::cell::OnceCell;
 
 /// The current tags, except that a sum with `per` is that of the event's period. A late event therefore meets the limit of its own day.
@@ -41,6 +42,24 @@ impl<'a> TagsAtEvent<'a> {
         TagsAtEvent { clock, formulas: OnceCell::new(), ..self }
     }
 
+    /// Windows begin where they did at the clock's time, and a sum of days ends with its day. Windows keep their later events.
+    pub fn with_past_windows(mut self) -> Self {
+        let mut local_now = self.customer.local_now(self.playbook, self.now);
+        for tag in self.customer.derivations.tags().filter_map(|number| self.playbook.tags.get(&number)) {
+            local_now.now = match &tag.derived {
+                Some(Derived::Days(_)) => {
+                    let zone = &local_now.calendar.zone;
+                    Day::from_timestamp(self.clock, zone).plus(1).start(zone).min(self.now)
+                }
+                Some(derived) if derived.is_sliding() => self.clock,
+                _ => continue,
+            };
+            let value = self.customer.derived_value(tag, self.playbook, &local_now);
+            self.past_values.push((tag.number, value.map(|(value, _)| value)));
+        }
+        TagsAtEvent { formulas: OnceCell::new(), ..self }
+    }
+
     pub fn get(&self, tag: TagNumber) -> Option<&TagValue> {
         let TagsAtEvent { customer, playbook, clock, .. } = *self;
         if let Some(position) = playbook.computed.position(tag)
@@ -52,10 +71,15 @@ impl<'a> TagsAtEvent<'a> {
             return value.as_ref().filter(|_| customer.may_write_tag(tag, playbook, self.now));
         }
 
-        let current = customer.fresh_tag(tag, playbook, self.now)?;
+        let current = customer.fresh_tag(tag, playbook, self.now);
         match self.past_values.iter().find(|(number, _)| *number == tag) {
-            Some((_, value)) => value.as_ref(),
-            None => Some(current),
+            // A window may have been emptied since, but a tag that may not be read now stays hidden.
+            Some((_, value)) if current.is_some() || self.has_emptied(tag) => value.as_ref(),
+            _ => current,
         }
+    }
+
+    fn has_emptied(&self, tag: TagNumber) -> bool {
+        self.clock != self.now && self.customer.tags.get(tag).is_none()
     }
 }

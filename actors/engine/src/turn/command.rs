@@ -1,6 +1,7 @@
 //! The commands that a customer accepts.
 
 use crate::effects::OutboundMessage;
+use crate::inputs::event::EventHistory;
 use crate::inputs::{Event, Response, TextReply};
 use crate::journeys::change_version::JourneyMigration;
 use crate::journeys::entry::RunEntry;
@@ -100,6 +101,8 @@ pub enum Command {
     Revive(Box<UnsentMessage>),
     /// Remove or replace imported purchases. Since `ClusterVersion::V4`.
     CorrectPurchases(products::correction::Correction),
+    /// Apply past events in order, in one turn. The reply is [`super::Reply::Events`]. Since `ClusterVersion::V7`.
+    ImportHistory(Vec<Event>, EventHistory),
 }
 
 impl Command {
@@ -107,7 +110,7 @@ impl Command {
     /// timestamps or its place in a protocol. That must hold whatever other commands run between the attempts, except for an erasure.
     pub fn is_idempotent(&self) -> bool {
         match self {
-            Command::Events(_) => true,
+            Command::Events(_) | Command::ImportHistory(..) => true,
             // The alias may have been added again.
             Command::Identity(step) => {
                 !matches!(**step, IdentityStep::RetireAlias { reassigned_at: None, .. })

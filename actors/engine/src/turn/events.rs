@@ -1,11 +1,14 @@
 //! Takes an event or a change of tags through the areas that react to it.
 
 use crate::effects::Effects;
+use crate::inputs::event::{EventHistory, Lateness};
 use crate::inputs::{Event, EventOutcome, Trigger, Turn};
 use crate::journeys::entry::triggered_journeys;
 use crate::journeys::exits::journeys_ended_by;
 use crate::profile::journey_inputs::CurrentEvent;
 use crate::state::{Customer, IdHash, Revision};
+use playbook::Tag;
+use playbook::base::command_error::CommandError;
 use playbook::orders::RESULT_EVENT;
 
 impl Customer {
@@ -19,6 +22,54 @@ impl Customer {
             events.iter().map(|event| self.on_event(event, turn, effects)).collect();
         effects.changed |= outcomes.contains(&EventOutcome::Accepted);
         outcomes
+    }
+
+    /// Applies events that enter no journey, or that only fill some tags.
+    pub(super) fn on_history(
+        &mut self,
+        events: &[Event],
+        history: &EventHistory,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<Vec<EventOutcome>, CommandError> {
+        if history.only.is_empty() {
+            return Ok(self.on_events(events, Turn { lateness: Lateness::History, ..turn }, effects));
+        }
+        let tags = history
+            .only
+            .iter()
+            .map(|id| turn.active.playbook.tag_to_fill(id))
+            .collect::<Result<Vec<_>, _>>()?;
+        if turn.before.is_empty() {
+            // Old files would bring back erased customers.
+            return Err(CommandError::new(
+                "unknown_subject",
+                "no customer has this id, and a fill creates none",
+            ));
+        }
+
+        let outcomes = Vec::from_iter(events.iter().map(|event| self.fill_tags(event, &tags, turn)));
+        effects.changed |= outcomes.contains(&EventOutcome::Accepted);
+        Ok(outcomes)
+    }
+
+    /// The event is deduplicated for each tag, apart from its own arrival and from the fills of other tags.
+    fn fill_tags(&mut self, event: &Event, tags: &[&Tag], turn: Turn<'_>) -> EventOutcome {
+        let hashes = tags
+            .iter()
+            .map(|tag| (tag.number, IdHash::event(&format!("{}\n{}", tag.id, event.source), &event.id)));
+        let (unfilled, hashes): (Vec<_>, Vec<_>) =
+            hashes.filter(|(_, hash)| !self.recent.contains_event(*hash)).unzip();
+        if unfilled.is_empty() {
+            return EventOutcome::Duplicate;
+        }
+        if let Err(refusal) = self.as_profile().fill_from_event(event, &unfilled, turn) {
+            return EventOutcome::Rejected(refusal);
+        }
+        for hash in hashes {
+            self.recent.record_event(hash, turn.now);
+        }
+        EventOutcome::Accepted
     }
 
     /// Applies one event. A rejected event's id is not recorded, so it can be corrected and resent.
@@ -50,6 +101,8 @@ impl Customer {
         // Journey rules may also read tags that change with time alone.
         self.refresh_under(Revision::for_version(turn.version), &turn.active.playbook, turn.now);
         let trigger = Some(Trigger { at: applied.at, is_order_result: current.kind == RESULT_EVENT });
+        let is_late = applied.at < turn.now && turn.lateness != Lateness::History;
+        let turn = if is_late { Turn { lateness: Lateness::Late(applied.at), ..turn } } else { turn };
         self.as_journeys().advance_journeys_on_event(&current, &triggered, Turn { trigger, ..turn }, effects);
         EventOutcome::Accepted
     }

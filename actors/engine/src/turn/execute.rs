@@ -24,6 +24,9 @@ impl Customer {
         Ok(match command {
             // The profile.
             Command::Events(events) => Reply::Events(self.on_events(events, turn, effects)),
+            Command::ImportHistory(events, history) => {
+                Reply::Events(self.on_history(events, history, turn, effects)?)
+            }
             Command::PatchTags(patch) => {
                 let patched = self.as_profile().on_patch(patch, turn, effects)?;
                 self.follow_tag_changes(turn, effects);

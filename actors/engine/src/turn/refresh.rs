@@ -111,7 +111,8 @@ impl Customer {
         }
 
         // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
-        if !matches!(command, Command::Events(_)) || !playbook.models.is_empty() {
+        if !matches!(command, Command::Events(_) | Command::ImportHistory(..)) || !playbook.models.is_empty()
+        {
             return self.refresh_under(revision, playbook, turn.now);
         }
 

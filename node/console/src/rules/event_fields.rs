@@ -41,5 +41,6 @@ fn as_tag(id: &Name, kind: TagKind) -> Tag {
         derived: None,
         is_accumulated: false,
         has_formula: false,
+        coverage: None,
     }
 }

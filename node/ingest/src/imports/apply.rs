@@ -12,7 +12,6 @@ pub(crate) mod order_owners;
 pub(crate) mod source_lines;
 pub(crate) mod subjects;
 
-use crate::events::EventTally;
 use crate::lines::{Line, LineFormat};
 use aliases::ALIAS_LINES;
 use consents::ConsentLines;
@@ -42,6 +41,8 @@ pub(crate) trait RowTally {
     fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
         Ok(())
     }
+    /// Marks the rows as history, if they are events.
+    fn treat_as_history(&mut self) {}
     /// Sends lines to their customers.
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem>;
     /// Sets whether the lines that are sent next may have been applied before.
@@ -92,11 +93,8 @@ pub(crate) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
         ImportFormat::Consents { now, mapping, marker } => {
             apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, source, lines).await
         }
-        ImportFormat::Events => {
-            let mut tally = EventTally::for_import();
-            tally.apply(core, lines).await.ok()?;
-            Some(PartialResult::encode(tally.response, tally.failed_count, tally.first_failure))
-        }
+        ImportFormat::Events => events::apply_relayed(core, None, lines).await,
+        ImportFormat::History(history) => events::apply_relayed(core, Some(history), lines).await,
     }
 }
 

@@ -12,6 +12,7 @@ use super::apply::responses::RESPONSE_LINES;
 use super::apply::tag_lines::TagLines;
 use super::apply::tally::ImportTally;
 use super::apply::{CONTACT_LINES, ImportLines, RowTally};
+use super::event_history;
 use super::hold::narrow_hold;
 use super::pipeline::Arrival;
 use super::read::rows::{ImportRows, unclear_table};
@@ -120,7 +121,8 @@ pub async fn events(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<EventsAnswer> {
-    let mut tally = EventTally::for_import();
+    let mut tally =
+        EventTally::for_import(event_history::requested(&core, query.history, query.only.as_deref())?);
     Door { request: &request, core: &core, query: &query, kind: RowKind::Events }
         .import(payload, &mut tally)
         .await?;
@@ -192,6 +194,9 @@ impl Door<'_> {
             }
             return Ok(verdict);
         }
+        if verdict.is_history && self.query.history.is_none() {
+            tally.treat_as_history();
+        }
 
         let content = arrival.as_ref().map(|arrival| &arrival.sample.content).or(self.query.checked.as_ref());
         self.apply(contents, content.filter(|_| self.kind == RowKind::Events), tally).await?;
@@ -226,7 +231,8 @@ impl Door<'_> {
         };
 
         sample.name = import_name(self.query.source.as_deref().unwrap_or("HTTP"));
-        let options = CheckQuery { force: self.query.force, strict: false, dry_run: self.query.dry_run };
+        let ImportQuery { force, dry_run, ref only, .. } = *self.query;
+        let options = CheckQuery { force, strict: false, dry_run, only: only.clone() };
         let mask = Some(TagMask::from_request(self.request, self.core));
         Ok((Arrival { kind, sample, options, folder: None, mask, truncation: None, is_brief }, contents))
     }
@@ -262,7 +268,9 @@ impl Door<'_> {
             }
 
             if let Some(content) = content.take_if(|_| tally.counts().applied > 0) {
-                files::remember(self.core, &import_name(content), (self.core.clock)()).await?;
+                for key in event_history::file_keys(&import_name(content), self.query.only.as_deref()) {
+                    files::remember(self.core, &key, (self.core.clock)()).await?;
+                }
             }
         }
         self.apply_ownerless(ownerless, tally).await

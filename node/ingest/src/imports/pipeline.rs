@@ -1,7 +1,9 @@
 //! What happens to every file between its reading and its rows, and after them, whichever door it came through.
 
+use super::event_history;
 use super::guard::{self, Finding, NOT_COMPARED, Severity};
 use super::hold::{hold_marketing, release_hold};
+use super::record::files::KnownFile;
 use super::record::stopped::settle;
 use super::record::{files, words};
 use node_api::import_checks::{CheckQuery, ImportCheckAnswer, ImportSample};
@@ -37,7 +39,19 @@ impl Arrival {
     /// Judges the file, and places the hold under which it is applied or waits. The door narrows that hold to the file's customers.
     pub async fn admit(&self, core: &Core) -> Result<ImportCheckAnswer, Problem> {
         let Arrival { kind, sample, options, .. } = self;
-        let known = if *kind == RowKind::Tags { None } else { files::find(core, &sample.content).await? };
+        let only = options.only.as_deref().filter(|_| *kind == RowKind::Events);
+        event_history::requested(core, None, only)?;
+        let mut known = None;
+        for key in event_history::file_keys(&sample.content, only) {
+            if *kind != RowKind::Tags
+                && let Some(file) = files::find(core, &key).await?
+                && known
+                    .as_ref()
+                    .is_none_or(|other: &KnownFile| file.first_imported_at < other.first_imported_at)
+            {
+                known = Some(file);
+            }
+        }
         let mut findings = guard::judge(core, *kind, sample, self.mask.as_ref(), options.strict).await?;
         let is_in_doubt = findings.iter().any(|finding| finding.severity == Severity::Broken);
 
@@ -50,7 +64,8 @@ impl Arrival {
         let (reasons, notes) = self.split(findings);
         let stopped = (!reasons.is_empty()).then(|| self.stopped_file(core, reasons.join("; ")));
         let first_imported_at = known.map(|known| Time(known.first_imported_at));
-        let mut answer = ImportCheckAnswer { stopped, notes, hold: None, first_imported_at };
+        let is_history = event_history::is_mostly_old(core, sample);
+        let mut answer = ImportCheckAnswer { stopped, notes, hold: None, first_imported_at, is_history };
         if options.dry_run {
             return Ok(answer);
         }

@@ -202,7 +202,7 @@ impl<'a> CallApplier<'a> {
     async fn flush_events(&mut self) -> Result<(), Problem> {
         let (indexes, events): (Vec<usize>, _) =
             self.pending_events.drain(..).map(|(index, customer, event)| (index, (customer, event))).unzip();
-        for (index, status) in indexes.into_iter().zip(apply_each(self.core, events).await.0) {
+        for (index, status) in indexes.into_iter().zip(apply_each(self.core, events, None).await.0) {
             match status {
                 EventStatus::Accepted | EventStatus::Duplicate => {}
                 EventStatus::Retry(reason) => return Err(retry_problem(&reason)),

@@ -5,6 +5,7 @@
 //! that do not follow from an id, such as an archived offer.
 
 mod defaults;
+mod indicators;
 mod item_changes;
 mod sections;
 mod tags;
@@ -127,8 +128,11 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let next = next.playbook;
     let changes = Box::pin(sample_changes(core, &active, &next)).await?;
 
+    let incomplete = Box::pin(indicators::find(core, &active, &next, now)).await;
+
     let compare = move || {
         let mut breakages = changed_defaults;
+        breakages.extend(incomplete);
         let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
             let count = breakages.len();
             breakages.extend(after.into_iter().filter(|problem| !before.contains(problem)));

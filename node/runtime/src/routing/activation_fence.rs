@@ -101,7 +101,7 @@ impl ActivationFence {
 
 /// The next playbook may declare its type, and a refusal would be final.
 fn has_unknown_event(command: &Command, playbook: &Playbook) -> bool {
-    let Command::Events(events) = command else { return false };
+    let (Command::Events(events) | Command::ImportHistory(events, _)) = command else { return false };
     events.iter().any(|event| !playbook.events.contains_key(event.kind.as_str()))
 }
 

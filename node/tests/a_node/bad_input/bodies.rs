@@ -81,13 +81,14 @@ const OF_A_SAMPLE: &[&str] = &[
     "source",
     "meanings",
     "events_per_customer_max",
+    "median_time",
 ];
 
 fn import_check(operation: &'static str, kind: &str) -> Body {
     let sample = json!({
         "name": "night.csv", "content": "0123456789abcdef", "row_count": 2, "rows": ["{}"], "unreadable": ["age"], "is_table": true,
         "doubt": "its ids count the rows", "has_only_grants": false, "source": "crm", "meanings": {"ja": "granted"},
-        "events_per_customer_max": 1
+        "events_per_customer_max": 1, "median_time": "2026-01-01T00:00:00Z"
     });
     let path = format!("/v1/imports/{kind}/check?dry_run=true");
     Body {

@@ -13,8 +13,17 @@ pub fn check(
     args: &TransferArgs,
     is_strict: bool,
 ) -> Result<ImportCheckAnswer, Failure> {
-    let path =
-        format!("{}/check?force={}&strict={is_strict}&dry_run={}", route.path, args.force, args.dry_run);
+    check_with(sample, route, args, &format!("&strict={is_strict}"))
+}
+
+/// Like [`check`], with further parameters, each after a `&`.
+pub fn check_with(
+    sample: &ImportSample,
+    route: ImportRoute,
+    args: &TransferArgs,
+    parameters: &str,
+) -> Result<ImportCheckAnswer, Failure> {
+    let path = format!("{}/check?force={}&dry_run={}{parameters}", route.path, args.force, args.dry_run);
     let answer = args.call.client().post::<ImportCheckAnswer>(&path, sample)?.into_inner();
     for note in &answer.notes {
         print_status(&format_args!("note: {}", note.show()));

@@ -55,6 +55,23 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "since",
+        request: |client| {
+            let event = "events: [{type: total.paid, updates: [{tag: total_paid, add: 1}]}]";
+            publish_file(
+                client,
+                "total.yaml",
+                &format!("tags: [{{id: total_paid, type: number, since: 2027-01-01}}]\n{event}"),
+            )
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "history",
+        request: |client| client.lines("/v1/imports/events?history=true", ""),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

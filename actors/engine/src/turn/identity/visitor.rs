@@ -106,6 +106,7 @@ fn is_from_segment(record: &ConsentRecord) -> bool {
 fn identifies_person(command: &Command) -> bool {
     match command {
         Command::Events(events) => events.iter().any(|event| event.source != SEGMENT_SOURCE),
+        Command::ImportHistory(_, history) => history.only.is_empty(),
         Command::PatchTags(patch) => patch.source != SEGMENT_SOURCE,
         Command::ImportRow(row) => row.columns.source != SEGMENT_SOURCE,
         Command::PutConsents(records) => !records.iter().all(is_from_segment),

@@ -4,6 +4,7 @@ use super::RowTally;
 use super::relay::{ImportFormat, PartialResult};
 use crate::events::{EventTally, apply_events, rejected_event};
 use crate::lines::Line;
+use engine::inputs::event::EventHistory;
 use node_api::event::EventsAnswer;
 use node_api::import_history::ImportCounts;
 use node_runtime::call_error::Applied;
@@ -11,7 +12,22 @@ use node_tables::row::Reject;
 use node_web::Core;
 use node_web::error::Problem;
 
+/// Returns the encoded [`PartialResult`].
+pub(super) async fn apply_relayed(
+    core: &Core,
+    history: Option<EventHistory>,
+    lines: Vec<Line>,
+) -> Option<Vec<u8>> {
+    let mut tally = EventTally::for_import(history);
+    tally.apply(core, lines).await.ok()?;
+    Some(PartialResult::encode(tally.response, tally.failed_count, tally.first_failure))
+}
+
 impl RowTally for EventTally {
+    fn treat_as_history(&mut self) {
+        self.history.get_or_insert_default();
+    }
+
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
         apply_events(core, lines, self, None).await
     }
@@ -30,7 +46,7 @@ impl RowTally for EventTally {
     }
 
     fn format(&self) -> ImportFormat {
-        ImportFormat::Events
+        self.history.clone().map_or(ImportFormat::Events, ImportFormat::History)
     }
 
     fn has_failures(&self) -> bool {

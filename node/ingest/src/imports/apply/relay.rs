@@ -9,6 +9,7 @@ use super::{RowTally, apply_relayed};
 use crate::lines::Line;
 use crate::metrics;
 use bytes::Bytes;
+use engine::inputs::event::EventHistory;
 use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::{Applied, CallError};
@@ -56,6 +57,8 @@ pub(crate) enum ImportFormat {
         rows: Box<ImportFormat>,
         rejects_unknown: bool,
     },
+    /// Events that are history. Since `ClusterVersion::V7`.
+    History(EventHistory),
 }
 
 /// The lines for one node, each with its index in the body.
@@ -120,7 +123,11 @@ pub(crate) async fn distribute(
     }
 
     let ownership = core.node.ownership();
-    let field = if matches!(format, ImportFormat::Events) { IdField::Subject } else { IdField::Customer };
+    let field = if matches!(format, ImportFormat::Events | ImportFormat::History(_)) {
+        IdField::Subject
+    } else {
+        IdField::Customer
+    };
     let mut by_node = BTreeMap::<_, Vec<Line>>::new();
     for line in lines {
         let owner = text_of(&line).and_then(|text| field.hash(text)).map(|hash| ownership.route(hash).node);

@@ -9,6 +9,7 @@ use crate::imports::apply::source_lines;
 use crate::metrics;
 use bytes::Bytes;
 use engine::inputs::event::Event;
+use engine::inputs::event::EventHistory;
 use engine::turn::Reply;
 use node_api::limits::FieldError;
 use node_runtime::call_error::Applied;
@@ -39,6 +40,8 @@ pub(crate) struct RowContext<'a> {
     pub header: Option<Arc<str>>,
     /// The number of the file that the rows are part of.
     pub file: u64,
+    /// Set for a file of events that are mostly old.
+    pub history: Option<EventHistory>,
 }
 
 /// The error of a row that a table or an import has rejected with this code.
@@ -62,7 +65,7 @@ pub(crate) async fn apply(
     }
 
     let (statuses, created) = if context.kind == SourceRows::Events {
-        apply_events(core, context.policy, events).await
+        apply_events(core, context, events).await
     } else {
         Box::pin(source_lines::apply(core, context, lines)).await
     };
@@ -72,12 +75,12 @@ pub(crate) async fn apply(
 
 async fn apply_events(
     core: &Core,
-    policy: UnknownSubjects,
+    context: &RowContext<'_>,
     events: Vec<(CustomerId, Event)>,
 ) -> (Vec<EventStatus>, u64) {
     // A retirement creates no customer, and its subject is unknown when it is repeated.
     let subjects = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT).map(|(subject, _)| subject);
-    let failures = check_subjects(core, policy, subjects).await;
+    let failures = check_subjects(core, context.policy, subjects).await;
 
     let mut statuses = Vec::new();
     let mut admitted = Vec::new();
@@ -99,7 +102,7 @@ async fn apply_events(
         }
         statuses.push(failure);
     }
-    let (applied, created) = apply_each(core, admitted).await;
+    let (applied, created) = apply_each(core, admitted, context.history.as_ref()).await;
     let mut applied = applied.into_iter();
     (statuses.into_iter().filter_map(|status| status.or_else(|| applied.next())).collect(), created)
 }

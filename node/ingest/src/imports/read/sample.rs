@@ -3,6 +3,7 @@
 use crate::lines::Line;
 use aws_lc_rs::digest::{Context, SHA256};
 use node_api::import_checks::{ImportSample, SAMPLE_ROWS_MAX};
+use node_api::time::Time;
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::{ImportLine, Reject};
@@ -10,6 +11,7 @@ use node_tables::row_file::RowFile;
 use node_tables::sample::sample;
 use node_tables::source::{NO_ID, state_meanings};
 use node_tables::table::Table;
+use playbook::Timestamp;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::io::{self, Read};
@@ -49,6 +51,11 @@ pub fn of_file(file: &RowFile, kind: RowKind, mapping: &Mapping) -> io::Result<I
             file.lines((file.text.open)()?).take(IDENTIFYING_EVENTS).collect::<io::Result<Vec<_>>>()?;
         taken.row_count = head.len() as u64;
         taken.content = hash_events(head.iter().flatten().map(|row| &row.json[..]));
+        // A file that breaks off is reported when its rows are read.
+        let is_whole = head.len() < IDENTIFYING_EVENTS;
+        let sampled = if is_whole { None } else { file.sample_lines(SAMPLE_ROWS_MAX).ok() };
+        let rows = sampled.map_or(head, |(rows, _)| rows);
+        taken.median_time = median_time(rows.iter().flatten().map(|row| &row.json[..]));
         return Ok(taken);
     }
 
@@ -90,6 +97,7 @@ pub(crate) fn of_stream<'a>(
     let mut taken = ImportSample { is_table, row_count: rows.len() as u64, ..ImportSample::default() };
 
     if kind == RowKind::Events {
+        taken.median_time = median_time(rows.iter().copied().take(IDENTIFYING_EVENTS).flatten());
         taken.content = hash_events(rows.into_iter().take(IDENTIFYING_EVENTS).flatten());
     } else if let Some((first, rest)) = rows.split_first() {
         let sampled = sample(rest.iter().copied().map(Ok), SAMPLE_ROWS_MAX - 1).unwrap_or_default();
@@ -125,6 +133,16 @@ fn hash_events<'a>(lines: impl Iterator<Item = &'a [u8]>) -> String {
         hash.get_or_insert_with(Xxh3::new).update(format!("{id} {source} {subject} {time}\n").as_bytes());
     }
     hash.map_or_else(String::new, |hash| format!("{:032x}", hash.digest128()))
+}
+
+/// An event without a time is happening now.
+fn median_time<'a>(lines: impl Iterator<Item = &'a [u8]>) -> Option<Time> {
+    let keys = lines.filter_map(|line| serde_json::from_slice::<EventKey>(line).ok());
+    let mut times = Vec::from_iter(
+        keys.map(|key| key.time.as_str().and_then(Timestamp::parse).unwrap_or(Timestamp::MAX)),
+    );
+    times.sort_unstable();
+    times.get(times.len() / 2).copied().filter(|time| *time < Timestamp::MAX).map(Time)
 }
 
 /// Stops at the first other row.

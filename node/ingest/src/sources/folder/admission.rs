@@ -7,6 +7,7 @@ use crate::imports::pipeline::Arrival;
 use crate::imports::read::rows::ImportRows;
 use crate::imports::read::sample::{self, is_guarded};
 use crate::imports::record::files;
+use engine::inputs::event::EventHistory;
 use node_api::import_checks::{CheckQuery, ImportSample};
 use node_api::import_history::import_name;
 use node_api::import_problems::FileDecision;
@@ -19,6 +20,7 @@ pub struct Admitted {
     pub rows: ImportRows,
     pub arrival: Arrival,
     pub hold: Option<String>,
+    pub history: Option<EventHistory>,
 }
 
 /// `None` if the file was discarded.
@@ -58,7 +60,12 @@ pub async fn admit(
     if arrival.kind == RowKind::Events {
         files::remember(core, &arrival.sample.content, (core.clock)()).await?;
     }
-    Ok(Some(Admitted { rows, arrival, hold: verdict.hold }))
+    Ok(Some(Admitted {
+        rows,
+        arrival,
+        hold: verdict.hold,
+        history: verdict.is_history.then(EventHistory::default),
+    }))
 }
 
 async fn describe(file: &IncomingFile<'_>, truncation: Option<String>) -> Result<Arrival, Failure> {

@@ -108,7 +108,7 @@ pub async fn apply(
     let Some(admitted) = Box::pin(admission::admit(&file, &id, &progress, whole_lines)).await? else {
         return Ok(FileOutcome::Duplicate);
     };
-    let Admitted { mut rows, arrival, hold } = admitted;
+    let Admitted { mut rows, arrival, hold, history } = admitted;
     progress = file.register(&id, &progress).await?;
     let rejects =
         folder.join(REJECTS).join(format!("{}.{}.ndjson", progress.name.replace('/', "_"), &id[..8]));
@@ -117,7 +117,7 @@ pub async fn apply(
     let mut last_line = 0;
     chain.update(progress.name.as_bytes());
 
-    let context = row_context(source, &mut rows, &id);
+    let context = RowContext { history, ..row_context(source, &mut rows, &id) };
     let round_bytes = if kind == SourceRows::Events { BATCH_BYTES } else { QUEUES_MAX * BATCH_BYTES };
     let mut next = rows.next_batch(round_bytes);
     while !progress.is_done {
@@ -195,6 +195,7 @@ fn row_context<'a>(source: &'a FolderSource, rows: &mut ImportRows, id: &str) ->
         policy: source.unknown_subjects,
         header: rows.header.take().map(Arc::from),
         file: xxh3_64(id.as_bytes()),
+        history: None,
     }
 }
 

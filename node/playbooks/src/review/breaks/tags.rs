@@ -9,7 +9,7 @@ use std::collections::HashSet;
 const READERS_LISTED_MAX: usize = 10;
 
 /// The sections that keep messages from a customer.
-const PROTECTIONS: [&str; 3] = ["pauses", "caps", "quiet_hours"];
+pub(super) const PROTECTIONS: [&str; 3] = ["pauses", "caps", "quiet_hours"];
 
 /// Whether a protection reads the tag.
 pub(super) fn protects(id: &str, playbook: &Playbook) -> bool {
@@ -69,7 +69,7 @@ fn describe_change(before: &Tag, after: &Tag, active: &Playbook) -> Option<Strin
     }
     let keys = [
         ("values", removed_value(after, before).is_some()),
-        ("max_age", before.age_max_ms != after.age_max_ms),
+        ("max_age", before.age_max_ms != after.age_max_ms && before.coverage == after.coverage),
         ("consent", consent(before) != consent(after)),
         ("derivation", before.derived != after.derived),
         ("formula", !before.has_formula && after.has_formula),
