@@ -89,7 +89,7 @@ pub enum Command {
     /// Show, cancel and list the price plans issued to customers
     #[command(subcommand)]
     Plan(Remote<plan::PlanCommand>),
-    /// Report tag coverage and data quality
+    /// Report tag coverage and data quality, and propose bands
     #[command(subcommand)]
     Tags(tags::TagsCommand),
     /// Inspect and import models, and find lookalike audiences
@@ -281,6 +281,9 @@ mod tests {
         check("plan cancel c-1", false);
         check("plan list --json", true);
         check("tags quality --group billing --use-case sports --json", true);
+        check("tags bands spend --count 5", true);
+        check("tags bands spend --count 1", false);
+        check("import events a.csv b.csv --history --only spend,usual", true);
         check("cluster status --json", true);
         check("learning show --offer data-xl --limit 20 --json", true);
         check("learning show --limit 0", false);

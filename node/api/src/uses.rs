@@ -97,6 +97,8 @@ pub const OFFER_STARTS: &str = "offer_starts";
 /// The code of an edit that invalidates part of what a model has learned.
 pub const DISTURBS_MODEL: &str = "disturbs_model";
 
+/// The code of an indicator that would look complete and be wrong.
+pub const INDICATOR_INCOMPLETE: &str = "indicator_incomplete";
 /// The code of a price that changes by a quarter or more.
 pub const LARGE_PRICE_CHANGE: &str = "large_price_change";
 

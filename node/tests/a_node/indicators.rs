@@ -93,3 +93,26 @@ fn a_new_indicator_needs_since_and_is_filled_once_from_an_imported_file() {
     assert_eq!(import(&setup, "only=spend", "a", 1).json()["code"], "not_fillable");
     assert!(refusal(&setup, &playbook(&filled, "days: 60", "")).contains("declare a new tag"));
 }
+
+#[test]
+fn the_console_adds_since_if_the_events_already_flow() {
+    for (has_events, since) in [(true, json!("2031-03-11")), (false, Json::Null)] {
+        let setup = Setup::start(
+            site(&playbook("", "", "").replace("time}, ]", "time}, {id: spend, type: number}]")),
+            1,
+        );
+        if has_events {
+            ok(&import(&setup, "", "a", 3));
+        }
+
+        let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
+        let form = "form=f&once=1&do=publish&updates.1.tag=spend&updates.1.operation=sum&updates.1.value=data.amount&updates.1.days=30";
+        let reply =
+            setup.client().send("POST", "/console/settings/edit/events/recharge", &headers, form.as_bytes());
+        assert_eq!(reply.status, 303, "{}", String::from_utf8_lossy(&reply.body));
+        assert_eq!(
+            setup.client().get("/v1/playbooks/active/items/tags/spend").json()["item"]["since"],
+            since
+        );
+    }
+}

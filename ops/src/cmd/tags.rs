@@ -1,5 +1,7 @@
 //! `rapport tags`: data quality per tag: fresh, stale, missing, out-of-range and rejected values, and the owning team.
 
+mod bands;
+
 use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
@@ -21,6 +23,8 @@ const PAGE_ROWS: i64 = 1_000;
 pub enum TagsCommand {
     /// Sample customers and count, for each tag, present, missing and stale values
     Quality(QualityArgs),
+    /// Sample customers and print a formula tag that divides them into bands of equal size, such as deciles
+    Bands(bands::BandsArgs),
 }
 
 /// `rapport tags quality`.
@@ -40,7 +44,13 @@ pub struct QualityArgs {
 }
 
 pub fn run(command: &TagsCommand) -> Result<(), Failure> {
-    let TagsCommand::Quality(args) = command;
+    match command {
+        TagsCommand::Quality(args) => report_quality(args),
+        TagsCommand::Bands(args) => bands::run(args),
+    }
+}
+
+fn report_quality(args: &QualityArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
     let (customers, complete, mut tags) = count(&client, args)?;
     if tags.is_empty() {

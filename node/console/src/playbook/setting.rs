@@ -3,6 +3,7 @@
 //! One table ([`forms`]) provides the labels of both the [`editor`] and the review. Keys that a form does not have are left unchanged.
 
 mod forms;
+mod indicators;
 mod channel;
 pub(super) mod view;
 pub(super) mod editor;

@@ -2,7 +2,7 @@
 
 use super::channel::{self, CARRIES, Unedited};
 use super::forms::{GENERAL, MORE, SENDING};
-use super::{Control, Setting, numbered, view};
+use super::{Control, Setting, indicators, numbered, view};
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::formatting::capitalize;
@@ -58,8 +58,11 @@ pub(crate) async fn save(
     if form.text("do") == "test" {
         result = editor.test_connection(&form).await;
     } else if (change::is_submitted(&form) || form.has("remove") && !form.has("do"))
-        && let Some(change) = editor.change(&form)
+        && let Some(mut change) = editor.change(&form)
     {
+        if editor.setting.section == "events" {
+            indicators::add_since(&context, &form, &mut change).await?;
+        }
         match change::submit(&context, &form, change).await? {
             Ok(response) => return Ok(response),
             Err(rejection) => editor.report_errors(&form, rejection.error()),

@@ -196,6 +196,7 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("Values", &[
                 ("type", "Type", Select(Fixed(TYPES)), "Changing it later hides the stored values."),
                 ("values", "Choices", List, "For a choice, such as bronze, silver, gold."),
+                ("formula", "Computed as", Condition, "Such as `days_since(t.last_at)`. Empty: imports and events set it."),
                 ("private", "Private", Select(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
                 ("personalises", "Personalises texts", Select(NO_YES),
                     "For a name or a language: placeholders and translations use it without consent to profiling. Rules never do."),
@@ -206,6 +207,8 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("max", "Largest number", Number, ""),
                 ("money", "Is an amount of money", Select(NO_YES), ""),
                 ("max_age", "Outdated after", Duration, "An older value counts as unknown."),
+                ("since", "Events count from", Date, "Set for an indicator that was added while its events already arrived."),
+                ("filled_from", "Filled from files since", Date, "The first day of the files. Until then it is unknown, or until its period has passed."),
                 ("learn", "Models may use it", Select(YES_NO), ""),
                 ("explain", "Reasons may name it", Select(YES_NO), "Customers see reasons in the app, and agents read them out."),
                 ("group", "Listed under", Text, ""),
@@ -229,7 +232,8 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("updates.#.tag", "Attribute #", Optional(Options::Attributes), ""),
                 ("updates.#.operation", "Change #", Optional(Fixed(OPERATIONS)), ""),
                 ("updates.#.value", "Value #", Formula, "Such as `data.amount` or `event.time`."),
-                ("updates.#.window", "Period #", Duration, "Such as 30 days, for a sum or a count."),
+                ("updates.#.window", "Period #", Duration, "Such as 30 days."),
+                ("updates.#.days", "Or whole days #", Optional(Fixed(DAYS)), "Before today. Best for a sum or a count from daily files."),
                 ("updates.#.per", "Or per calendar #", Optional(Fixed(PERIODS)), "In the customer's time zone."),
                 ("updates.#.when", "Condition #", Condition, "Such as `data.amount >= 20`."),
             ]),
@@ -409,9 +413,19 @@ pub(super) const TYPES: &[(&str, &str)] = &[
 pub(super) const OPERATIONS: &[(&str, &str)] = &[
     ("set", "Set to the value"), ("add", "Add the value"), ("take", "Subtract the value"), ("count", "Count the events"),
     ("sum", "Sum of the values"), ("avg", "Average value"), ("max", "Largest value"), ("min", "Smallest value"),
+    ("median", "Usual value (median)"), ("most", "Most frequent value"), ("gap", "Usual days between events"),
     ("unset", "Clear"), ("own", "Owns the product"), ("disown", "No longer owns the product"),
 ];
 
+const DAYS: &[(&str, &str)] = &[
+    ("1", "Yesterday"),
+    ("7", "7 days"),
+    ("14", "14 days"),
+    ("28", "28 days"),
+    ("30", "30 days"),
+    ("60", "60 days"),
+    ("90", "90 days"),
+];
 const PERIODS: &[(&str, &str)] =
     &[("day", "Day"), ("week", "Week"), ("month", "Month"), ("quarter", "Quarter")];
 const NO_YES: Options = Fixed(&[("false", "No"), ("true", "Yes")]);

@@ -237,7 +237,7 @@ fn join_rule(facets: &Json) -> Option<String> {
 /// `{sum: data.mb}` becomes `{operation: sum, value: data.mb}`.
 fn split_update(mut update: Json) -> Json {
     if let Some(&(operation, _)) = OPERATIONS.iter().find(|(key, _)| update.get(key).is_some()) {
-        let value = (!matches!(operation, "count" | "unset")).then(|| update[operation].clone());
+        let value = (!matches!(operation, "count" | "gap" | "unset")).then(|| update[operation].clone());
         for (key, value) in
             [(operation, Json::Null), ("operation", operation.into()), ("value", value.into())]
         {
@@ -251,7 +251,7 @@ fn join_update(row: &Json) -> Json {
     let mut update = row.clone();
     if let Some(operation) = row["operation"].as_str() {
         update[operation] =
-            if matches!(operation, "count" | "unset") { true.into() } else { row["value"].clone() };
+            if matches!(operation, "count" | "gap" | "unset") { true.into() } else { row["value"].clone() };
     }
     set(&mut update, &["operation"], Json::Null);
     set(&mut update, &["value"], Json::Null);

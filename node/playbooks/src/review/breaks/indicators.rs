@@ -2,7 +2,7 @@
 
 use super::tags::PROTECTIONS;
 use engine::state::Customer;
-use node_api::uses::{Breakage, ItemUser};
+use node_api::uses::{Breakage, INDICATOR_INCOMPLETE, ItemUser};
 use node_web::{Core, sample};
 use playbook::base::day::Day;
 use playbook::base::version::ClusterVersion;
@@ -55,7 +55,7 @@ pub(super) async fn find(
             .flat_map(|event| &event.updates);
         let mut witnesses = updates.filter_map(|update| update.change.target_tag());
         if witnesses.any(|witness| stored.iter().flatten().all(|stored| stored.contains(&witness))) {
-            add(tag, "indicator_incomplete", problem);
+            add(tag, INDICATOR_INCOMPLETE, problem);
         }
     }
     breakages
