@@ -67,6 +67,11 @@ impl ComputedTags {
 }
 
 impl Playbook {
+    #[inline]
+    pub fn has_formulas(&self) -> bool {
+        self.computed.all().len() > self.models.len()
+    }
+
     /// Whether time alone can change the rule's result: through the clock, a window or `max_age`, also behind a formula or a model.
     pub fn depends_on_time(&self, rule: &Rule) -> bool {
         let ages = |number: &TagNumber| {

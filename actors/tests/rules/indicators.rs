@@ -98,7 +98,7 @@ impl Dice {
 }
 
 pub fn berlin() -> TimeZone {
-    TimeZone::get("Europe/Berlin").unwrap()
+    TimeZone::get("Europe/Berlin").expect("a zone")
 }
 
 /// The tags that rules would read now.

@@ -98,7 +98,7 @@ fn a_new_indicator_needs_since_and_is_filled_once_from_an_imported_file() {
 fn the_console_adds_since_if_the_events_already_flow() {
     for (has_events, since) in [(true, json!("2031-03-11")), (false, Json::Null)] {
         let setup = Setup::start(
-            site(&playbook("", "", "").replace("time}, ]", "time}, {id: spend, type: number}]")),
+            site(&playbook("", "", "").replace("type: time}, ]", "type: time}, {id: spend, type: number}]")),
             1,
         );
         if has_events {

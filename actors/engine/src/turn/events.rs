@@ -85,7 +85,7 @@ impl Customer {
         };
         self.recent.record_event(hash, turn.now);
         // A target, its order and its texts may read any formula.
-        if !turn.active.playbook.computed.all().is_empty() && !self.targets.is_empty() {
+        if turn.active.playbook.has_formulas() && !self.targets.is_empty() {
             self.as_profile().refresh_consents_and_tags(&turn.active.playbook, turn.now);
         }
         self.as_measurement().attribute_event(event, &applied, turn, effects);
