@@ -6,18 +6,18 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::{fmt, io};
 
 /// Parts of the words for an order that was not completed, or was taken back.
-const UNDONE_PARTS: &str = "undone refund cancel return void fail declin reject denied abandon revers chargeback \
-    unavailable storn erstatt retour annul devuel devol reembols rembours";
+const UNDONE_PARTS: &str = "undone refund cancel retur void fail declin reject denied abandon revers chargeback \
+    unavailable storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal zwrot iptal batal dikembalikan";
 const DONE_WORDS: &str = "done paid complete completed shipped delivered fulfilled invoiced settled captured closed \
     confirmed approved success successful succeeded sale purchase active renewed ended expired terminated bezahlt \
-    versendet geliefert abgeschlossen aktiv completado entregado pagado";
+    versendet geliefert abgeschlossen aktiv completado entregado pagado entregue pago livré livrée payé payée consegnato pagato selesai";
 /// Requests to take an order back, which may themselves fail.
 const REQUEST_WORDS: &str = "refund return cancel cancellation cancelation chargeback reversal storno stornierung erstattung \
     rückerstattung retoure retour annulation remboursement devolución devolucion reembolso";
 /// Beside [`UNDONE_PARTS`], what says that such a request has failed.
 const REFUSAL_PARTS: &str = "refus abgelehnt fehlgeschlagen rechaz rejet denegad withdrawn revoked";
 /// Of [`UNDONE_PARTS`], those that say that something was taken back. With another one, it has not been paid.
-const TAKING_BACK_PARTS: &str = "undone refund cancel return void revers chargeback storn erstatt retour annul devuel devol reembols rembours";
+const TAKING_BACK_PARTS: &str = "undone refund cancel retur void revers chargeback storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal zwrot iptal batal dikembalikan";
 /// Beside [`REFUSAL_PARTS`] and the words for a failure, what says that a request was given up.
 const WITHDRAWAL_WORDS: &str =
     "cancelled canceled voided reversed storniert annulé annulée anulado anulada cancelado cancelada";
@@ -248,7 +248,7 @@ mod tests {
     fn one_undoing_word_that_stands_is_enough() {
         let cells = "Return/Refund|Cancelled, no refund|Refund/Return|Return & Refund|RETURN_REFUNDED|Cancel/Refund|Refund/Cancelled|\
             Cancelled without refund|cancelled - not refunded|No refund, cancelled|Returned (refund denied)|Cancelled Refund Pending|\
-            Storniert, keine Erstattung|Retoure erstattet|annulée sans remboursement|Devolución y reembolso|Charge back";
+            Storniert, keine Erstattung|Retoure erstattet|annulée sans remboursement|Devolución y reembolso|Charge back|Anulado|Retur|Dibatalkan";
         cells
             .split('|')
             .for_each(|cell| assert_eq!(OrderState::judge(cell), Some(OrderState::Undone), "{cell}"));

@@ -18,7 +18,8 @@ const TOTAL_PARTS: [&str; 4] = [
 ];
 const PRICE_PARTS: &str = "price preis prix precio preco preço prezzo prijs harga fiyat";
 pub(super) const QUANTITY_PARTS: &str = "quantity qty menge anzahl stück quantit qté qte cantidad unidades quantidade qtd units aantal ilość adet kuantitas";
-const OTHER_PARTS: &str = "tax vat discount rabatt remise descuento desconto ship freight cost items channel";
+const DISCOUNT_PARTS: &str = "discount rabatt remise descuento desconto sconto diskon";
+const OTHER_PARTS: &str = "tax vat ship freight cost items channel";
 
 impl ProposedMapping {
     /// The amount is a line's total, or else its price times any quantity. The customer and the time must be mapped.
@@ -35,6 +36,7 @@ impl ProposedMapping {
         let is_amount = |index: usize, name: &str, parts: &str| {
             has_part(name, parts)
                 && !has_part(name, OTHER_PARTS)
+                && !has_part(name, DISCOUNT_PARTS)
                 && !is_id_name(name)
                 && (is_of_returns || !is_return_name(name))
                 && !has_part(name, QUANTITY_PARTS)
@@ -61,11 +63,24 @@ impl ProposedMapping {
         if let Some((price, quantity)) = self.column_of("amount").zip(quantity) {
             self.rules[price]["times"] = self.header[quantity].clone().into();
         }
+
+        let is_discount = |index: &usize| {
+            has_part(&self.header[*index], DISCOUNT_PARTS)
+                && sample(export, *index).any(|cell| cell.contains(|ch| ('1'..='9').contains(&ch)))
+        };
+        let discount = self.free_columns().find(is_discount).filter(|_| self.column_of("amount").is_some());
+        if let Some(index) = discount {
+            self.warnings.push(format!(
+                "{} is not deducted from the price. For the net revenue, export each line's total",
+                self.header[index]
+            ));
+        }
     }
 }
 
 pub(super) fn is_money_name(name: &str) -> bool {
-    let is_amount = TOTAL_PARTS.into_iter().chain([OTHER_PARTS]).any(|parts| has_part(name, parts));
+    let is_amount =
+        TOTAL_PARTS.into_iter().chain([OTHER_PARTS, DISCOUNT_PARTS]).any(|parts| has_part(name, parts));
     has_part(name, PRICE_PARTS) || is_amount && !has_part(name, QUANTITY_PARTS) && !has_part(name, "items")
 }
 

@@ -107,8 +107,10 @@ impl ProposedMapping {
         let Some(order) = order else { return };
         let spread = Spread::read(export, order, None);
         let is_sale = names_id(&self.header[order], SALE_NOUNS) || spread.copies > 0;
+        // Some copies differ in their spelling.
         if is_sale
-            && spread.shared + spread.empty == 0
+            && spread.empty == 0
+            && spread.shared <= spread.copies.min(spread.rows / 50)
             && spread.rows >= SINGLE_ORDERS_MIN
             && !counts_rows(export, order)
         {
