@@ -128,7 +128,7 @@ pub fn parse_purchase(json: &[u8]) -> Option<ImportedPurchase> {
 }
 
 /// The value of `returns` in a file of returns that names no orders.
-const ANY_PURCHASE: &str = "any";
+pub const ANY_PURCHASE: &str = "any";
 
 /// The lines of one correction, which a node holds in memory.
 pub const CORRECTION_LINES_MAX: usize = 100_000;

@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 /// Parts of the words for an order that was not completed, or was taken back.
 const UNDONE_PARTS: &str = "undone refund cancel retur void fail declin reject denied abandon revers chargeback \
-    unavailable storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal zwrot iptal batal dikembalikan";
+    unavailable storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal iptal batal dikembalikan";
 const DONE_WORDS: &str = "done paid complete completed shipped delivered fulfilled invoiced settled captured closed \
     confirmed approved success successful succeeded sale purchase active renewed ended expired terminated bezahlt \
     versendet geliefert abgeschlossen aktiv completado entregado pagado entregue pago livré livrée payé payée consegnato pagato selesai";
@@ -17,7 +17,7 @@ const REQUEST_WORDS: &str = "refund return cancel cancellation cancelation charg
 /// Beside [`UNDONE_PARTS`], what says that such a request has failed.
 const REFUSAL_PARTS: &str = "refus abgelehnt fehlgeschlagen rechaz rejet denegad withdrawn revoked";
 /// Of [`UNDONE_PARTS`], those that say that something was taken back. With another one, it has not been paid.
-const TAKING_BACK_PARTS: &str = "undone refund cancel retur void revers chargeback storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal zwrot iptal batal dikembalikan";
+const TAKING_BACK_PARTS: &str = "undone refund cancel retur void revers chargeback storn erstatt retour annul devuel devol reembols rembours anulad anulow rimbors terugbetaal iptal batal dikembalikan";
 /// Beside [`REFUSAL_PARTS`] and the words for a failure, what says that a request was given up.
 const WITHDRAWAL_WORDS: &str =
     "cancelled canceled voided reversed storniert annulé annulée anulado anulada cancelado cancelada";

@@ -11,7 +11,7 @@ use actix_web::http::StatusCode;
 use engine::inputs::event::EventOutcome;
 use engine::profile::products::ImportedPurchase;
 use engine::turn::{Command, Reply};
-use node_api::purchase::PurchaseLine;
+use node_api::purchase::{ANY_PURCHASE, PurchaseLine};
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::error::Problem;
@@ -30,13 +30,13 @@ pub(crate) const PURCHASE_LINES: ObjectLines<PurchaseLine, ImportedPurchase> =
 fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLine> {
     let customer = match (&line.customer, &line.returns) {
         (Some(id), _) => parse_customer_id(id)?,
-        (None, Some(order)) => {
+        (None, Some(order)) if order != ANY_PURCHASE => {
             let detail = format!(
                 "not exactly one customer has the order {order}; import its sale with that id first, or name the customer"
             );
             return Err(BadLine { customer: None, code: UNKNOWN_ORDER, detail });
         }
-        (None, None) => {
+        (None, _) => {
             return Err(BadLine {
                 customer: None,
                 code: "bad_request",

@@ -79,17 +79,20 @@ fn a_return_flag_is_the_state_and_a_price_is_multiplied() {
 #[test]
 fn what_reports_will_lack_is_remarks() {
     let setup =
-        Setup::new(&of(PEOPLE, PLANS, "Kunde,SKU,Datum,Menge\nann,s,2026-01-05,1\nann,s,2026-01-09,-1\n"))
-            .unwrap();
+        Setup::new(&of(PEOPLE, PLANS, "Kunde,SKU,Datum\nann,s,2026-01-05\nann,s,2026-01-09\n")).unwrap();
     assert!(
         setup.files[0].1.contains("{id: purchase, from: purchases}\n")
             && !setup.files[0].1.contains("refunds")
     );
 
     let remarks = [setup.notes, setup.warnings].concat().concat();
-    for expected in ["reports show no revenue", "reports deduct none", "count as no refund"] {
+    for expected in ["reports show no revenue", "reports deduct none"] {
         assert!(remarks.contains(expected), "{expected}: {remarks}");
     }
+
+    let with_quantities =
+        Setup::new(&of(PEOPLE, PLANS, "Kunde,SKU,Datum,Menge\nann,s,2026-01-05,1\n")).unwrap();
+    assert!(with_quantities.files[0].1.contains("from: refunds"), "a later file may have returns");
 }
 
 #[test]

@@ -162,7 +162,7 @@ fn states_are_judged_at_every_import_and_lines_inherit_them() {
             &setup.mappings.purchases.unwrap().to_string(),
             ["product", "state", "order"]
         ),
-        ["desk undone -", "rug undone -", "rug done -", "vase done -"]
+        ["desk undone 2", "rug undone 2", "rug undone 3", "rug done 4", "vase done 5"]
     );
 
     let contracts = "Customer,SKU,Start,End,Status\nann,lamp,2026-01-01,2026-05-01,cancelled\nben,lamp,2026-01-01,,active\n";
