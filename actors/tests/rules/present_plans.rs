@@ -8,8 +8,10 @@ use compiler::compile::compile;
 use engine::decision::Revision;
 use engine::forecast::preflight::{Extent, FindingSeverity, Preflight};
 use engine::inputs::response::Response;
+use engine::profile::products::{ImportedPurchase, RowMeaning};
 use engine::profile::tags::TagPatch;
 use engine::sending::dispatch_report::DispatchResult;
+use engine::state::fact::FactKind;
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::base::consent::ConsentState;
@@ -329,6 +331,54 @@ fn payments_for_a_held_plan_are_no_new_purchases() {
     check(&[("l", 150), ("l", 120), ("s", 90), ("s", 60), ("l", 30), ("l", 0)], &[150, 30]);
     check(&[("cover", 60), ("cover", 30)], &[60, 30]);
     check(&Vec::from_iter((0..60).rev().map(|month| ("l", 30 * month))), &[30 * 59]);
+}
+
+/// A payment of 1, or a contract.
+fn row(ann: &Subject, plan: &str, days_ago: i64, meaning: RowMeaning) -> Command {
+    let row = ImportedPurchase::new(plan.into(), ann.now.plus_ms(-days_ago * DAY_MS), None);
+    Command::ImportPurchases(vec![ImportedPurchase { meaning, amount: Some(1.0), ..row }])
+}
+
+#[test]
+fn contracts_that_are_stated_to_run_are_held_side_by_side() {
+    let mut ann = customer();
+    for is_new in [true, false] {
+        for (plan, age) in [("l", 900), ("s", 300)] {
+            let contract = row(&ann, plan, age, RowMeaning::Complete);
+            assert_eq!(ann.apply(&contract).effects.changed, is_new);
+        }
+    }
+    set_plan(&mut ann, "s");
+    assert_eq!((owned(&mut ann), offered(&mut ann)), ("l s".into(), "cover".into()));
+}
+
+#[test]
+fn outcomes_count_a_plans_first_payment_in_any_order() {
+    let outcomes =
+        "outcomes: [{id: purchase, from: purchases, amount: data.amount, worth: data.amount, within: 90d}]";
+    let playbook = playbook_from(&format!("{PLAYBOOK}{outcomes}"));
+    let check = |tags: &[&str], payments: &[(&str, i64)], expected: f64| {
+        for order in [Vec::from_iter(payments), Vec::from_iter(payments.iter().rev())] {
+            let mut ann = Subject::consenting(Arc::clone(&playbook));
+            tags.iter().for_each(|plan| set_plan(&mut ann, plan));
+            ann.wait(70 * DAY_MS);
+            tags.last().into_iter().for_each(|plan| set_plan(&mut ann, plan));
+
+            let mut worth = 0.0;
+            for (plan, age) in order {
+                let facts = ann.apply(&row(&ann, plan, *age, RowMeaning::Partial)).effects.facts;
+                let outcomes = facts.iter().filter(|fact| fact.kind == FactKind::Outcome);
+                worth += outcomes.filter_map(|fact| fact.body.number("worth")).sum::<f64>();
+            }
+            assert_eq!(worth, expected, "{tags:?} {payments:?}");
+        }
+    };
+    let monthly = |product| [(product, 61), (product, 31), (product, 1)];
+    check(&[], &monthly("cover"), 3.0);
+    check(&[], &monthly("l"), 1.0);
+    check(&["l"], &monthly("l"), 0.0);
+    check(&["s", "l"], &monthly("l"), 1.0);
+    check(&[], &[("s", 400), ("s", 61), ("l", 31), ("l", 1)], 1.0);
 }
 
 #[test]

@@ -46,7 +46,10 @@ impl MeasurementMut<'_> {
             // On another day it may belong to other reports.
             let has_moved =
                 |known: &mut CountedPurchase| known.start.is_some_and(|counted| counted != *start);
-            if let Some(mut wrong) = known.take_if(|known| line.is_void() || has_moved(known)) {
+            // The earlier payments for a plan may arrive later.
+            let is_renewal = || self.is_renewal(product, *start, &turn.active.playbook, turn.now);
+            if let Some(mut wrong) = known.take_if(|known| line.is_void() || has_moved(known) || is_renewal())
+            {
                 wrong.product.get_or_insert_with(|| Name::clone(product));
                 self.restate(&wrong, None, turn, effects);
                 self.experiments_mut().results.forget_purchase(wrong.key);
@@ -125,6 +128,9 @@ impl MeasurementMut<'_> {
         let playbook = &*turn.active.playbook;
         let expiry = |within_ms: i64| start.plus_ms(within_ms + LATE_PURCHASE_MS);
         let expires_at = playbook.results.purchase_window_ms().map(expiry).filter(|at| turn.now <= *at)?;
+        if self.is_renewal(product, start, playbook, turn.now) {
+            return None;
+        }
         let has_lines = turn.version >= ClusterVersion::V7;
 
         let at = attributed_at(start, playbook).min(turn.now);

@@ -82,8 +82,12 @@ fn replace(editor: &mut LineEditor<'_>, rows: &[ImportedPurchase], counts: Corre
 }
 
 fn count_rows_missing_from(holdings: &Holdings, rows: &Holdings) -> u64 {
+    let is_same =
+        |row: &Report, other: &Report| (row.at, row.kind, row.end) == (other.at, other.kind, other.end);
     reports_of(rows)
-        .filter(|(product, row)| row.kind.is_row() && !holdings.reports(product).contains(row))
+        .filter(|(product, row)| {
+            row.kind.is_row() && !holdings.reports(product).iter().any(|other| is_same(row, other))
+        })
         .count() as u64
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A row that an earlier release stored has a holding and perhaps a counted purchase, but no line. It gets one when a row refers to it.
 
+use super::plans::is_plan;
 use super::{ImportedPurchase, RowMeaning};
 use crate::inputs::{EventOutcome, Turn};
 use crate::state::measurement::results::{CountedPurchase, ReportMemberships};
@@ -394,7 +395,9 @@ fn follow_lines(
         let is_reopened = end == Timestamp::MAX
             && (has_new_end || is_complete == Some(true))
             && holdings.reopen_row(product, *at);
-        if holdings.record(product, Report::new(kind, *at, Some(end), playbook), now) || is_reopened {
+        let mut report = Report::new(kind, *at, Some(end), playbook);
+        report.is_running = is_complete == Some(true) && report.end.is_none() && is_plan(product, playbook);
+        if holdings.record(product, report, now) || is_reopened {
             changed.insert(key.clone());
         }
     }

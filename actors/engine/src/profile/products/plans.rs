@@ -196,12 +196,16 @@ impl Customer {
     }
 }
 
+pub(super) fn is_plan(product: &str, playbook: &Playbook) -> bool {
+    playbook.offer(product).is_some_and(|offer| playbook.plan_families.family_of(offer).is_some())
+}
+
 fn recurring_plan<'a>(product: &str, playbook: &'a Playbook) -> Option<(&'a Offer, &'a PlanFamily)> {
     let plan = playbook.offer(product)?;
     Some((plan, playbook.plan_families.family_of(plan).filter(|family| family.is_recurring)?))
 }
 
-/// Whether the source has said neither when the holding ends, nor that it would.
+/// Whether the source has said neither when the holding ends, nor that it is still running.
 fn has_unknown_end(report: &Report) -> bool {
-    report.end.is_none() && report.kind != ReportKind::Inventory
+    report.end.is_none() && report.kind != ReportKind::Inventory && !report.is_running
 }

@@ -12,6 +12,8 @@ const KIND_MASK: u8 = 0x0f;
 const IS_DATE: u8 = 0x10;
 const HAS_END: u8 = 0x20;
 const HAS_NEXT: u8 = 0x40;
+/// Since `ClusterVersion::V7`.
+const IS_RUNNING: u8 = 0x80;
 
 /// A duration is written in the first of these that divides it.
 const UNITS_MS: [i64; 4] = [DAY_MS, HOUR_MS, 1000, 1];
@@ -56,6 +58,7 @@ impl ProductReports {
         for (ix, report) in self.0.iter().enumerate() {
             let flags = flag(IS_DATE, report.is_date)
                 | flag(HAS_END, report.end.is_some())
+                | flag(IS_RUNNING, report.is_running)
                 | flag(HAS_NEXT, ix + 1 < self.0.len());
             out.push(report.kind as u8 | flags);
 
@@ -81,7 +84,14 @@ impl ProductReports {
             let at = Timestamp::from_ms((*previous_day * DAY_MS).saturating_add(read_duration(input)?));
             let end = if head & HAS_END == 0 { None } else { Some(at.plus_ms(read_duration(input)?)) };
 
-            reports.0.push(Report { at, kind, end, day, is_date: head & IS_DATE != 0 });
+            reports.0.push(Report {
+                at,
+                kind,
+                end,
+                day,
+                is_date: head & IS_DATE != 0,
+                is_running: head & IS_RUNNING != 0,
+            });
             if head & HAS_NEXT == 0 {
                 return Ok(reports);
             }

@@ -49,6 +49,9 @@ pub struct Report {
     pub(super) day: i32,
     /// Whether `at` stands for that whole day.
     pub(super) is_date: bool,
+    /// A complete row of a plan without an end: its file would have had one. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_running: bool,
 }
 
 /// A period of ownership. Since `ClusterVersion::V4`.
@@ -100,11 +103,12 @@ impl Report {
             end: end.filter(|end| *end != Timestamp::MAX),
             day: (date - jiff::civil::date(1970, 1, 1)).get_days(),
             is_date: bare_date.is_some(),
+            is_running: false,
         }
     }
 
     pub(super) fn in_utc(kind: ReportKind, at: Timestamp) -> Self {
-        Report { at, kind, end: None, day: at.utc_day(), is_date: false }
+        Report { at, kind, end: None, day: at.utc_day(), is_date: false, is_running: false }
     }
 
     pub(crate) fn day(&self) -> i32 {
@@ -241,7 +245,9 @@ impl ProductReports {
     /// Replaces the report with the same key, except that a row without an end keeps the known one, and a sale its first terms.
     pub fn insert(&mut self, report: Report) {
         match self.0.binary_search_by_key(&report.key(), Report::key) {
-            Ok(_) if report.kind == ReportKind::Import && report.end.is_none() => {}
+            Ok(ix) if report.kind == ReportKind::Import && report.end.is_none() => {
+                self.0[ix].is_running |= report.is_running;
+            }
             Ok(ix) if report.kind == ReportKind::Sale && !self.0[ix].is_instant() => {}
             Ok(ix) => self.0[ix] = report,
             Err(ix) => self.0.insert(ix, report),
