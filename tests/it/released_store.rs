@@ -16,6 +16,7 @@ pub mod open_work;
 mod resumed;
 mod clusters;
 mod first_edition;
+mod first_round;
 
 use crate::harness::node::free_port;
 use crate::harness::{Client, Gateway, Home, event, rapport, until};

@@ -507,6 +507,7 @@ fn compile_sections(
     // The remaining fields are computed from the assembled playbook.
     classify_tags(&mut playbook);
     coverage::apply(source, &mut playbook, diagnostics);
+    stages::classify_moves(&mut playbook);
     tags::check_personalising(source, &playbook, diagnostics);
     addresses::warn_of_unshared_opt_outs(source, &playbook, diagnostics);
     tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);

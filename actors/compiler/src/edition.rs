@@ -13,6 +13,9 @@ use playbook::replies::REPLY_EVENT;
 use std::cell::RefCell;
 use std::sync::Arc;
 
+/// The default of `lifecycle.daily`: after most nightly files, and before the day's marketing.
+const ROUND_TIME: &str = "06:00";
+
 /// The value of the key `edition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Edition(pub i64);
@@ -79,6 +82,11 @@ pub(crate) fn resolve_defaults(source: &mut Source) {
 pub(crate) fn resolve_file_defaults(source: &mut Source) {
     Resolver::run(source, Edition::of_files(), OldDefaults::Omit);
     resolve_prices(source);
+
+    // Converted files take this default too: the review of their first publication announces the rounds.
+    if let Some(life_cycle) = source.lifecycle.as_mut().filter(|_| ClusterVersion::V7.is_active()) {
+        life_cycle.daily.get_or_insert(Located { value: ROUND_TIME.to_owned(), at: life_cycle.tag.at });
+    }
 }
 
 /// Sets the omitted keys of a stored playbook to the defaults of its edition, so that it can be compared with new ones.

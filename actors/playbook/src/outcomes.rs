@@ -65,13 +65,15 @@ pub enum OutcomeSource {
     Purchases,
     /// The rows that undo a purchase which an outcome has counted.
     Refunds,
+    /// The moves into this stage of the life cycle.
+    Stage(Name),
 }
 
 impl OutcomeDefinition {
     pub fn event_type(&self) -> Option<&Name> {
         match &self.source {
             OutcomeSource::Event(kind) => Some(kind),
-            OutcomeSource::Purchases | OutcomeSource::Refunds => None,
+            OutcomeSource::Purchases | OutcomeSource::Refunds | OutcomeSource::Stage(_) => None,
         }
     }
 }
@@ -104,6 +106,11 @@ impl ResultRules {
 
     pub fn with_source(&self, source: OutcomeSource) -> impl Iterator<Item = &OutcomeDefinition> {
         self.outcomes.iter().filter(move |outcome| outcome.source == source)
+    }
+
+    /// Whether reaching a stage is an outcome.
+    pub fn counts_stages(&self) -> bool {
+        self.outcomes.iter().any(|outcome| matches!(outcome.source, OutcomeSource::Stage(_)))
     }
 
     /// The longest window of an outcome that counts imported purchases.

@@ -110,6 +110,7 @@ mod derived;
 mod decimal_sums;
 mod imported_months;
 mod life_cycle;
+mod silence;
 mod kernel;
 mod experiments;
 mod phases;

@@ -2,6 +2,7 @@
 
 mod failures;
 mod falls;
+mod late_events;
 mod losses;
 mod webhook;
 
@@ -79,6 +80,7 @@ async fn search(core: &Core, playbook: &Playbook) -> JobResult {
 pub(crate) async fn list(core: &Core, mask: &TagMask) -> Result<AttentionAnswer, Problem> {
     let mut answer = failures::find(core, mask).await?;
     answer.items.splice(..0, findings(core).peek_or_default().await?.items);
+    answer.items.splice(..0, late_events::find(core).await?);
     answer.items.splice(..0, import_items(core).await?);
     Ok(answer)
 }

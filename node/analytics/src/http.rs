@@ -5,6 +5,7 @@ mod diagnoses;
 mod journey_messages;
 pub mod learning;
 pub mod reports;
+mod stages;
 pub mod what_if;
 
 use node_web::limits::Limits;
@@ -87,6 +88,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/diagnoses/{id}", "showDiagnosis", Report, diagnoses::show)
         .summary("Get a diagnosis: what moved, and its causes with what each has cost.")
         .errors(&[400, 404]),
+    route!(Get, "/v1/stages", "showStages", Report, stages::show)
+        .summary("Get the size of each stage of the life cycle by month, and the moves between stages.")
+        .errors(&[400, 403, 503]),
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
         .summary("Get the amounts that partners owe for accepted offers, by day, partner and offer.")
         .errors(&[400]),

@@ -26,6 +26,9 @@ pub const STOPPED: &str = "stopped";
 /// The reason for a word that a source sends in place of a consent's state.
 pub const UNREADABLE_STATE: &str = "unreadable_state";
 
+/// The reason for events that are later than usual, or whose file holds up the life cycle's round.
+pub const LATE_EVENTS: &str = "late_events";
+
 /// The problems of the last seven days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionAnswer {
@@ -55,7 +58,7 @@ pub struct AttentionItem {
     /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
     /// The most frequent reason code; `order_failed` or `doubtful` for an order, `round_over` for daily entries, `undelivered` for failure receipts,
-    /// `held_back` or `degraded` for the model, `fell` or `worse`, and `stopped` or `unreadable_state` for an import.
+    /// `held_back` or `degraded` for the model, `fell` or `worse`, and `stopped`, `unreadable_state` or `late_events` for an import.
     pub reason: String,
     /// With `fell`. `total` is then the usual count of a week, and `failed` is how much of it the last week lacked.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -32,7 +32,7 @@ pub struct FactsQuery {
     #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`,
-    /// `erasure`, `revocation`, `blocklist`, `voucher`, `erasure_request`.
+    /// `erasure`, `revocation`, `blocklist`, `voucher`, `erasure_request`, `stage`.
     pub types: Option<String>,
     /// `true`: stream new facts until the caller disconnects.
     pub follow: Option<bool>,

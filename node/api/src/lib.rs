@@ -82,6 +82,7 @@ pub mod attention;
 pub mod call;
 pub mod diagnosis;
 pub mod report;
+pub mod stages;
 pub mod origin;
 pub mod backtest;
 pub mod what_if;

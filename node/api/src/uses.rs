@@ -112,7 +112,7 @@ pub struct Breakage {
     /// Its title, or else its id.
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
-    /// `large_price_change`, `new_phase`, `disturbs_model`, `changed_default`, `indicator_incomplete` or `indicator_missing`.
+    /// `large_price_change`, `new_phase`, `disturbs_model`, `changed_default`, `first_round`, `indicator_incomplete` or `indicator_missing`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

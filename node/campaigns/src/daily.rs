@@ -1,18 +1,20 @@
-//! `entry.daily`: one recurring scan for each time of day, shared by all journeys of that time.
+//! `entry.daily` and the life cycle's round: one recurring scan for each time of day, shared by everything of that time.
 //!
 //! It has a run's schedule and entry command, but no budget, rate or report: the playbook defines it, and the journeys count their entries.
 
 mod entries;
+mod stages;
 
 use crate::rounds::CHECK_INTERVAL;
 use crate::schedule::{Anchor, Interval};
+use engine::profile::stage_rounds::StageRound;
 use jiff::tz::TimeZone;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::scan::{self, NewScan, ScanKind, ScanStart};
-use playbook::Timestamp;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
+use playbook::{Journey, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::ops::Range;
@@ -33,6 +35,12 @@ struct DailyRound {
     minute: u16,
     /// The planned start. Before the first round: when the time was published.
     since: Timestamp,
+    /// Set if the scan moves and counts stages. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    stages: Option<StageRound>,
+    /// The scan leaves out what waits for a file of events, and a whole one follows. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
 }
 
 /// The first round after `after`, at `minute` minutes after midnight.
@@ -54,14 +62,13 @@ async fn start_rounds(core: &Core, job: &JobContext) -> JobResult {
         if let Some(active) = core.node.playbook() {
             let now = (core.clock)();
             let mut latest = Vec::new();
-            for minute in active.playbook.journeys.daily_minutes() {
+            for minute in active.playbook.daily_minutes() {
                 let previous = rounds.iter().copied().find(|round| round.minute == minute);
                 let previous = match previous {
                     Some(round) => round,
-                    None => DailyRound { minute, since: published_at(core, &active.playbook.id).await? },
+                    None => DailyRound::new(minute, published_at(core, &active.playbook.id).await?),
                 };
-                latest
-                    .push(start_if_due(core, previous, checked_at..now, &active.playbook.tenant.zone).await?);
+                latest.push(start_if_due(core, previous, checked_at..now, &active.playbook).await?);
             }
             if latest != rounds {
                 record().update(|stored| stored.clone_from(&latest)).await?;
@@ -87,31 +94,49 @@ async fn start_if_due(
     core: &Core,
     previous: DailyRound,
     elapsed: Range<Timestamp>,
-    zone: &TimeZone,
+    playbook: &Playbook,
 ) -> JobResult<DailyRound> {
+    let zone = &playbook.tenant.zone;
     let now = elapsed.end;
     core.node.observe_stored_time(previous.since, now);
     let last_at = if previous.since.is_future_dated(now) { elapsed.start } else { previous.since };
 
     let next = |after: &Timestamp| Some(next_start(previous.minute, *after, zone));
     let starts = std::iter::successors(next(&last_at.max(now.plus_ms(-2 * DAY_MS))), next);
-    let Some(since) = starts.take(3).take_while(|start| *start <= now).last() else { return Ok(previous) };
+    let due = starts.take(3).take_while(|start| *start <= now).last();
+    let Some(since) = due.or(previous.is_partial.then_some(previous.since)) else { return Ok(previous) };
     let previous_id = previous.scan_id(zone);
-    if scan::running(core).await?.iter().any(|scan| scan.id == previous_id) {
+    if due.is_some() && scan::running(core).await?.iter().any(|scan| scan.id == previous_id) {
         return Ok(previous);
     }
-    let round = DailyRound { since, ..previous };
-    let id = round.scan_id(zone);
-    scan::start(
-        core,
-        NewScan { id: &id, kind: KIND.name, params: json!(round), start: ScanStart::Beginning },
-    )
-    .await?;
+
+    let round = stages::plan(core, DailyRound::new(previous.minute, since), playbook).await?;
+    let has_entries =
+        playbook.journeys.iter().any(|journey| !journey.is_archived && round.enters(journey, playbook));
+    if round != previous && (has_entries || round.stages.is_some()) {
+        let id = round.scan_id(zone);
+        scan::start(
+            core,
+            NewScan { id: &id, kind: KIND.name, params: json!(round), start: ScanStart::Beginning },
+        )
+        .await?;
+    }
     Ok(round)
 }
 
 impl DailyRound {
+    fn new(minute: u16, since: Timestamp) -> Self {
+        DailyRound { minute, since, stages: None, is_partial: false }
+    }
+
+    fn enters(self, journey: &Journey, playbook: &Playbook) -> bool {
+        journey.entry.daily_minute == Some(self.minute)
+            && !(self.is_partial && stages::waits_for_files(journey, playbook))
+    }
+
     fn scan_id(self, zone: &TimeZone) -> String {
-        format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60)
+        let id =
+            format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60);
+        if self.is_partial { id + "-partial" } else { id }
     }
 }

@@ -66,7 +66,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/versions", web::get().to(versions::list))
         .route("/settings/versions/id/{id}/impact", web::get().to(impact::fragment))
         .route(
-            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies}",
+            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies|lifecycle}",
             web::get().to(setting::lists::show),
         )
         .route("/settings/general", web::get().to(general::show))

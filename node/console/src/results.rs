@@ -19,6 +19,7 @@ mod partners;
 mod period;
 mod report;
 mod revenue;
+mod stages;
 mod strategy;
 mod why;
 mod tested_text;
@@ -38,13 +39,14 @@ use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
 use period::Period;
 
-const TABS: [&str; 4] = ["Programme", "Audiences", "Fairness", "Learning"];
+const TABS: [&str; 5] = ["Programme", "Audiences", "Stages", "Fairness", "Learning"];
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/home", web::get().to(home::show))
         .route("/reports", web::get().to(report::programme))
         .route("/reports/audiences", web::get().to(audiences::show))
+        .route("/reports/stages", web::get().to(stages::show))
         .route("/reports/fairness", web::get().to(fairness::show))
         .route("/reports/fairness", web::post().to(fairness::start))
         .route("/reports/why", web::post().to(why::start))

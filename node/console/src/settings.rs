@@ -23,6 +23,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("replies", "Reply keywords", "Words with which customers accept, decline or opt out."),
     ("attributes", "Attributes", "What is known about each customer."),
     ("events", "Events", "What your systems report, and what it changes."),
+    ("lifecycle", "Life cycle", "Stages such as active or dormant, and what moves customers between them."),
     ("outcomes", "Outcomes", "What reports count as a success or a loss."),
     ("channels", "Channels", "Apps, SMSCs, mail relays and other gateways."),
     ("orders", "Orders", "Purchases and rewards, with their costs, limits and budgets."),

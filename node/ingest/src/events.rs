@@ -33,6 +33,7 @@ use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
+use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::EVENTS_PER_TURN_MAX;
 use playbook::base::value_map::ShortText;
@@ -343,11 +344,12 @@ struct SentEvent {
     index: u64,
     id: ShortText,
     kind: ShortText,
+    at: Option<Timestamp>,
 }
 
 impl SentEvent {
     fn new(index: u64, event: &Event) -> Self {
-        SentEvent { index, id: event.id.clone(), kind: event.kind.clone() }
+        SentEvent { index, id: event.id.clone(), kind: event.kind.clone(), at: event.at }
     }
 }
 
@@ -378,7 +380,7 @@ impl EventResults {
         }
     }
 
-    /// Reports the outcomes to the node's sample of recent events.
+    /// Reports the outcomes to the node's sample of recent events, and to its counts by day.
     fn record_recent(&self, core: &Core, customer: &CustomerId) {
         let recent = core.state::<RecentEvents>();
         let now = (core.clock)();
@@ -390,6 +392,9 @@ impl EventResults {
 
         for (ix, event) in self.events.iter().enumerate() {
             let id_and_type = (event.id.as_str(), event.kind.as_str());
+            if self.outcomes.get(ix) == Some(&EventOutcome::Accepted) {
+                core.event_counts.record(&event.kind, event.at, now);
+            }
             match (self.outcomes.get(ix), &failure) {
                 (Some(EventOutcome::Rejected(error)), _) => {
                     recent.record_rejected(now, customer, id_and_type, (error.code, &error.detail));

@@ -33,6 +33,7 @@ pub const FEATURE: Feature = Feature {
         core.start_busy_jobs("folders", sources::folder::start_job);
         core.start_busy_jobs("imports", imports::apply::relay::start_job);
         history::start_job(core);
+        node_web::event_days::start_job(core);
         words::start_job(core);
         audiences::backfill::start_job(core);
     },

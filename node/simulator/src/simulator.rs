@@ -11,6 +11,7 @@ pub use gateways::GatewayBehaviour;
 
 use crate::timeline::{Record, RecordKind, Timeline};
 use engine::inputs::{Turn, UnitsLeft};
+use engine::profile::stage_rounds::StageRound;
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
@@ -23,6 +24,7 @@ use node_campaigns::daily::next_start;
 use node_campaigns::simulation::{Population, SimulatedRun};
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::day::Day;
 use playbook::base::hold::Holds;
 use playbook::base::identity::AliasRoute;
 use playbook::base::version::ClusterVersion;
@@ -140,7 +142,7 @@ impl Simulator {
         true
     }
 
-    /// Plans the next round of `entry.daily` for this time of day.
+    /// Plans the next round of `entry.daily` and the life cycle for this time of day.
     pub fn schedule_daily_entries(&mut self, minute: u16) {
         self.daily_rounds.insert(minute, next_start(minute, self.now, &self.active.playbook.tenant.zone));
     }
@@ -188,10 +190,21 @@ impl Simulator {
     }
 
     fn run_daily_entries(&mut self, minute: u16) {
+        // A simulation has all its data, and begins in a system that has had rounds before.
+        let playbook = &self.active.playbook;
+        let today = Day::from_timestamp(self.now, &playbook.tenant.zone);
+        let [previous, as_of] = [today.plus(-1), today].map(|day| day.start(&playbook.tenant.zone));
+        let has_stages = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.daily_minute == Some(minute));
+        let round = has_stages.then_some(StageRound { since: self.now, as_of, previous: Some(previous) });
+
         for mut customer in self.customers() {
             customer.refresh(&self.active.playbook, self.now);
             let turn = Turn::new(&self.active, self.now, ClusterVersion::active());
-            for entry in customer.daily_entries(minute, self.now, turn) {
+            let work = customer.plan_daily_work(minute, self.now, round.as_ref(), turn);
+            if let Some(round) = round.filter(|_| work.has_stage_turn) {
+                self.run_turn(customer.customer_id(), &Command::MoveStage(round), None);
+            }
+            for entry in work.entries {
                 self.run_turn(customer.customer_id(), &Command::EnterJourney(Box::new(entry)), None);
             }
         }

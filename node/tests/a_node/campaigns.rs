@@ -29,6 +29,7 @@ mod scan_order;
 mod attention;
 mod notices;
 mod daily_entry;
+mod silence;
 mod recipes_at_size;
 mod late_activation;
 mod stale_pages;

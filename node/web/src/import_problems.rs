@@ -4,17 +4,24 @@
 
 use crate::Core;
 use crate::error::Problem;
+use node_api::import_history::ImportSummary;
 use node_api::import_problems::{StoppedFile, UnreadableWord};
 use node_runtime::store::kv::Document;
 use playbook::base::version::ClusterVersion;
 use storage::StoreError;
 
+const IMPORTS_KEY: &str = "recent-imports";
 /// Since `ClusterVersion::V7`.
 const FILES_KEY: &str = "stopped files";
 /// Since `ClusterVersion::V7`.
 const WORDS_KEY: &str = "unreadable states";
 /// Beyond this, the oldest file that pauses nothing is forgotten.
 const FILES_MAX: usize = 100;
+
+/// The recent imports, the latest first.
+pub fn recent_imports(core: &Core) -> Document<'_, Vec<ImportSummary>> {
+    Document::new(&*core.store, IMPORTS_KEY)
+}
 
 pub fn stopped_files(core: &Core) -> Document<'_, Vec<StoppedFile>> {
     Document::new(&*core.store, FILES_KEY)

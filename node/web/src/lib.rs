@@ -31,6 +31,8 @@ pub mod customer_rows;
 pub mod personal_rows;
 pub mod origin_totals;
 pub mod missed_entries;
+pub mod event_days;
+pub mod stage_rounds;
 pub mod import_problems;
 pub mod list_loads;
 pub mod bulk;
@@ -126,6 +128,7 @@ pub struct Core {
     pub sign_on: Option<SignOn>,
     pub audit: AuditLog,
     pub traffic: traffic::Traffic,
+    pub event_counts: event_days::UnsavedCounts,
     /// Counts the bodies and responses in memory.
     pub buffer_budget: Arc<BufferBudget>,
     /// Runs work that is too slow for the HTTP worker threads.
@@ -184,6 +187,7 @@ impl Core {
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),
             file_passes: file_erasure::Passes::default(),
+            event_counts: event_days::UnsavedCounts::default(),
             traffic: traffic::Traffic::default(),
             read_throttle: scan::ScanThrottle::for_reads(&options),
             scan_throttle: scan::ScanThrottle::new(options.thread_count),

@@ -97,6 +97,7 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
             "/v1/journeys/",
             "/v1/reports",
             "/v1/kpis",
+            "/v1/stages",
             "/v1/overview",
             "/v1/attention",
             "/v1/diagnoses",

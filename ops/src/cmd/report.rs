@@ -6,6 +6,7 @@ mod attention;
 mod feedback;
 mod kpis;
 mod leads;
+mod stages;
 mod teams;
 mod why;
 
@@ -24,6 +25,7 @@ use node_api::report::{
 use node_api::url::encode;
 use node_tables::cells::csv_line;
 use serde_json::{Value, json};
+use stages::StagesArgs;
 use teams::TeamsArgs;
 use why::WhyArgs;
 
@@ -47,6 +49,8 @@ pub enum ReportCommand {
     Why(WhyArgs),
     /// KPIs over time: decisions, clicks, acceptances, outcomes, and why offers were excluded
     Kpis(KpisArgs),
+    /// The size of each stage of the life cycle by month, and the moves between stages
+    Stages(StagesArgs),
     /// Which recommendations agents followed, and why they dismissed the others
     Feedback(FeedbackArgs),
     /// What partners owe for accepted offers
@@ -102,6 +106,7 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Attention(args) => return args.run(),
         ReportCommand::Why(args) => return args.run(),
         ReportCommand::Kpis(args) => return args.run(),
+        ReportCommand::Stages(args) => return args.run(),
         ReportCommand::Feedback(args) => return args.run(),
         ReportCommand::Leads(args) => return args.run(),
         ReportCommand::Teams(args) => return args.run(),

@@ -151,7 +151,7 @@ fn check(dir: &Path, store: &str, home: &Home, options: NodeOptions) {
 }
 
 /// The node's clock shows `origin` plus its uptime.
-fn start_node(options: NodeOptions, origin: &TestClock) -> BackgroundNode {
+pub(super) fn start_node(options: NodeOptions, origin: &TestClock) -> BackgroundNode {
     let origin = origin.clock();
     let uptime = node_runtime::clock::uptime();
     let clock = Arc::new(move || Timestamp::from_ms(origin().ms() + uptime.ms() as i64));

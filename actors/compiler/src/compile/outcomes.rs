@@ -32,7 +32,8 @@ pub fn results(
         cx.error(first_excess.id.at, message, format!("use at most {OUTCOMES_MAX}"));
         return ResultRules::default();
     }
-    let mut outcomes = Vec::from_iter(source.outcomes.iter().filter_map(|raw| outcome(raw, events, cx)));
+    let mut outcomes =
+        Vec::from_iter(source.outcomes.iter().filter_map(|raw| outcome(raw, source, events, cx)));
     link_refunds(source, &mut outcomes, cx);
     let name = |text: &Text| Name::from(text.value.as_str());
     let offers = source.offers.iter().filter_map(|offer| {
@@ -153,11 +154,15 @@ fn contact_costs(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name,
 
 fn outcome(
     raw: &Raw,
+    playbook: &Source,
     events: &HashMap<Name, EventType>,
     cx: &mut CompileContext<'_>,
 ) -> Option<OutcomeDefinition> {
     let label = cx.enter("outcomes", &raw.id.value);
-    let (source, data) = source_and_data(raw, events, &label, cx)?;
+    let (source, data) = match &raw.on_stage {
+        Some(stage) => (stage_source(stage, raw, playbook, &label, cx)?, BTreeMap::new()),
+        None => source_and_data(raw, events, &label, cx)?,
+    };
     let when = optional(&raw.when, |text| cx.rule_with_data(text, &data, &label))?;
     let amount = optional(&raw.amount, |text| cx.formula_with_data(Formula::number, text, &data, &label))?;
     let worth = optional(&raw.worth, |text| cx.formula_with_data(Formula::number, text, &data, &label))?;
@@ -188,6 +193,35 @@ fn outcome(
     })
 }
 
+/// A move may be taken back, so its outcome is a plain count.
+fn stage_source(
+    stage: &Text,
+    raw: &Raw,
+    playbook: &Source,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<OutcomeSource> {
+    let others = [
+        ("on", &raw.on),
+        ("from", &raw.from),
+        ("when", &raw.when),
+        ("amount", &raw.amount),
+        ("worth", &raw.worth),
+    ];
+    if let Some((key, text)) = others.into_iter().find_map(|(key, text)| Some((key, text.as_ref()?))) {
+        return cx.fail(text.at, format!("{label} has both on_stage and {key}"), format!("remove {key}"));
+    }
+
+    let stages = || {
+        playbook.lifecycle.iter().flat_map(|life_cycle| &life_cycle.stages).map(|stage| stage.value.as_str())
+    };
+    if stages().all(|name| name != stage.value) {
+        let fix = suggest(&stage.value, stages(), "name one of the stages of lifecycle");
+        return cx.fail(stage.at, format!("{label}: unknown stage {}", stage.value), fix);
+    }
+    Some(OutcomeSource::Stage(stage.value.as_str().into()))
+}
+
 /// What the outcome counts, and the fields that its rule and formulas may read.
 fn source_and_data(
     raw: &Raw,
@@ -213,8 +247,10 @@ fn source_and_data(
             format!("{label} has both on and from"),
             "keep one, or declare an outcome for each",
         ),
-        (None, None) => {
-            cx.fail(raw.id.at, format!("{label} counts nothing"), "add on: EVENT, or from: purchases")
-        }
+        (None, None) => cx.fail(
+            raw.id.at,
+            format!("{label} counts nothing"),
+            "add on: EVENT, from: purchases, or on_stage: STAGE",
+        ),
     }
 }

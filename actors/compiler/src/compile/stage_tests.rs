@@ -112,6 +112,11 @@ fn an_invalid_life_cycle_is_reported() {
         &cycle("{from: any, to: new, when: \"true\"}"),
         "x.yaml:3: warning: lifecycle: no move leads to active",
     );
+    check(&format!("{}  daily: '25:00'\n", cycle(valid_move)), "x.yaml:6: lifecycle: daily is 25:00");
+    let outcome = |keys: &str| format!("outcomes: [{{id: won, {keys}}}]\n{}", cycle(valid_move));
+    assert_eq!(diagnostics(&outcome("on_stage: active")), Vec::<String>::new());
+    check(&outcome("on_stage: activ"), "x.yaml:1: outcome won: unknown stage activ; did you mean active?");
+    check(&outcome("on_stage: active, worth: '5'"), "x.yaml:1: outcome won has both on_stage and worth");
     let set = "events:\n  - {type: e, updates: [{tag: stage, set: \"'new'\"}]}\n";
     check(
         &format!("{set}{}", cycle(valid_move)),

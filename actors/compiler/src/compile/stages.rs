@@ -2,13 +2,14 @@
 
 use super::accepted_by::event_type;
 use super::context::{CompileContext, optional};
+use super::times::daily_minute;
 use crate::source::{LifeCycle as RawLifeCycle, Move as RawMove, Source, Text};
 use playbook::base::case_folding::fold_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
-use playbook::life_cycle::{LifeCycle, LifeStage, Pause, StageTransition};
-use playbook::{EventType, Tag, TagKind};
+use playbook::life_cycle::{LifeCycle, LifeStage, Pause, StageTransition, TimeInputs};
+use playbook::{EventChange, EventType, Playbook, Rule, Tag, TagKind, Update};
 use std::collections::{BTreeMap, HashMap};
 
 /// Maximum life-cycle stages and transitions.
@@ -50,7 +51,48 @@ pub fn life_cycle(
             cx.warning("unreachable_stage", raw.stages[ix].at, message, "add one, or have tag loads set it");
         }
     }
-    Some(LifeCycle { tag: tag.number, stages, transitions: moves })
+    let daily_minute = optional(&raw.daily, |text| daily_minute(text, LABEL, cx))?;
+    Some(LifeCycle { tag: tag.number, stages, transitions: moves, daily_minute, time_inputs: None })
+}
+
+/// Finds the moves that depend on time, and what they read. Needs the assembled playbook.
+pub fn classify_moves(playbook: &mut Playbook) {
+    let Some(mut life_cycle) = playbook.life_cycle.take() else { return };
+    for transition in life_cycle.transitions.iter_mut().filter(|transition| transition.on.is_none()) {
+        transition.depends_on_time =
+            transition.when.as_ref().is_some_and(|when| playbook.depends_on_time(when));
+    }
+    life_cycle.time_inputs = time_inputs(&life_cycle, playbook);
+    playbook.life_cycle = Some(life_cycle);
+}
+
+fn time_inputs(life_cycle: &LifeCycle, playbook: &Playbook) -> Option<TimeInputs> {
+    let rules = |is_wanted: fn(&&StageTransition) -> bool| {
+        life_cycle.transitions.iter().filter(is_wanted).filter_map(|transition| transition.when.as_ref())
+    };
+    let timed = Vec::from_iter(rules(|transition| transition.depends_on_time));
+    if timed.is_empty() {
+        return None;
+    }
+
+    let tags = playbook.with_sources(timed.iter().flat_map(|rule| rule.reads_tags()));
+    let reads_products = timed.iter().any(|rule| rule.reads_products());
+    let changes_input = |update: &&Update| match &update.change {
+        EventChange::Own(_) | EventChange::Disown(_) => reads_products,
+        change => change.changed_tag().is_some_and(|tag| tags.contains(&tag)),
+    };
+    let mut events = Vec::new();
+    let mut needed = Vec::from_iter(rules(|transition| transition.on.is_none()).flat_map(Rule::reads_tags));
+    needed.extend(playbook.tenant.zone_tag.into_iter().chain(playbook.tenant.bill_day_tag));
+    for (kind, event_type) in &playbook.events {
+        let updates = Vec::from_iter(event_type.updates.iter().filter(changes_input));
+        events.extend((!updates.is_empty()).then(|| Name::clone(kind)));
+        needed.extend(updates.into_iter().flat_map(Update::tags));
+    }
+    events.sort_unstable();
+
+    let needed_tags = Vec::from_iter(playbook.with_sources(needed));
+    Some(TimeInputs { tags: Vec::from_iter(tags), events, needed_tags })
 }
 
 fn stages(raw: &RawLifeCycle, tag: &Tag, cx: &mut CompileContext<'_>) -> Option<Vec<LifeStage>> {
@@ -103,7 +145,8 @@ fn compile_move(
     }
     let when = optional(&raw.when, |text| cx.rule_with_data(text, data.unwrap_or(&no_data), LABEL))?;
     let on = raw.on.as_ref().map(|on| Name::from(on.value.as_str()));
-    Some(StageTransition { from: from.into_iter().collect::<Option<_>>()?, to: to?, on, when })
+    let from = from.into_iter().collect::<Option<_>>()?;
+    Some(StageTransition { from, to: to?, on, when, depends_on_time: false })
 }
 
 fn stage_index(text: &Text, stages: &[LifeStage], cx: &mut CompileContext<'_>) -> Option<usize> {

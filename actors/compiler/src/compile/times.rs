@@ -189,6 +189,15 @@ pub fn date(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Dat
     date
 }
 
+/// The value of a key `daily`.
+pub(crate) fn daily_minute(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<u16> {
+    let minute = minute_of_day(&text.value).filter(|minute| *minute < 24 * 60);
+    if minute.is_none() {
+        cx.error(text.at, format!("{label}: daily is {}", text.value), "write a time from 00:00 to 23:59");
+    }
+    minute
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

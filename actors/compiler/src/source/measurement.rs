@@ -138,7 +138,7 @@ maps! {
     OUTCOME: Outcome, named("outcome") {
         /// Its name.
         id: Text = Text, required;
-        /// The event. Required without `from`.
+        /// The event. Required without `from` or `on_stage`.
         on: Option<Text> = Text, title("event type"), names("events");
         /// Only while this holds. May read `data`.
         when: Option<Text> = Expression, title("rule");
@@ -154,6 +154,8 @@ maps! {
         worth: Option<Text> as omitted = Expression, title("formula");
         /// Counts imported purchases, or their refunds, in place of an event. Their `data` has `product`, and `amount` if the purchase has one.
         from: Option<Text> as omitted = OneOf(&["purchases", "refunds"]);
+        /// Counts the moves into this stage of `lifecycle`, in place of an event. Such an outcome has no rule, amount or worth.
+        on_stage: Option<Text> as omitted = Text, title("stage"), since(ClusterVersion::V7);
     }
 
     /// A segment.

@@ -133,6 +133,8 @@ maps! {
         stages: Vec<Text> = List(&Expression), title("list of texts");
         /// Transitions between stages. The first one that matches is taken.
         moves: Vec<Move> = List(&Object(&LIFECYCLE_MOVE));
+        /// When the daily round starts, in the tenant's zone. It makes the moves that depend on time, and counts the stages.
+        daily: Option<Text> as omitted = Text, title("time of day"), since(ClusterVersion::V7) => "06:00";
     }
 
     /// A transition between stages. It needs `on`, `when` or both.

@@ -6,6 +6,7 @@ use crate::effects::decision::Decision;
 use crate::inputs::response::is_verdict;
 use crate::inputs::{Event, Response};
 use crate::state::encoding::compact::round_to_short;
+use crate::state::profile::lifecycle::StageChange;
 use crate::state::{
     Contact, Fact, FactFields, FactKind, JourneyInstance, LedgerEntry, Order, OrderState, Override, Revision,
 };
@@ -15,7 +16,7 @@ use playbook::base::origin::Origin;
 use playbook::base::response::ResponseBy;
 use playbook::base::word::InternedStr;
 use playbook::outcomes::OutcomeDefinition;
-use playbook::{Name, Timestamp};
+use playbook::{Name, Playbook, Timestamp};
 
 /// Adds the fields of an origin to a fact's body.
 pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {
@@ -252,6 +253,26 @@ pub(crate) fn from_outcome(
         }
     };
     Fact { kind: FactKind::Outcome, at, body, personal }
+}
+
+/// A move between stages. It names no stage of a private tag.
+pub(crate) fn from_stage_change(change: &StageChange, playbook: &Playbook) -> Fact {
+    let tag = playbook.life_cycle.as_ref().and_then(|life_cycle| playbook.tags.get(&life_cycle.tag));
+    let mut body = FactFields::new();
+    if tag.is_some_and(|tag| !tag.private) {
+        body = body.with("from", &change.from).with("to", &change.to);
+    }
+    Fact { kind: FactKind::Stage, at: change.at, body, personal: FactFields::new() }
+}
+
+/// A move that counts as an outcome.
+pub(crate) fn from_stage_outcome(rule: &OutcomeDefinition, at: Timestamp) -> Fact {
+    Fact {
+        kind: FactKind::Outcome,
+        at,
+        body: FactFields::new().with("outcome", &rule.id),
+        personal: FactFields::new(),
+    }
 }
 
 /// What has reported an outcome.

@@ -118,6 +118,7 @@ impl JourneysMut<'_> {
     /// Resumes and enters journeys after tags or products changed.
     pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for _ in 0..ROUNDS_MAX {
+            self.report_stage_updates(turn, effects);
             if self.pending_changes.is_empty() {
                 return;
             }

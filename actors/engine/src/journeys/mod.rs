@@ -7,7 +7,8 @@
 //! `actors/src/serving/shard/definitions.rs`, `node/playbooks/src/versions/archive.rs`.
 
 pub mod entry;
-pub(crate) mod daily;
+pub mod daily;
+mod stages;
 pub(crate) mod steps;
 pub(crate) mod waits;
 pub(crate) mod message;

@@ -457,6 +457,8 @@ impl JourneysMut<'_> {
         let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
         let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
+        let held =
+            self.timed_rules_before(playbook, turn.now, |inputs| is_stage || inputs.tags.contains(&number));
         let stage_write =
             value.filter(|_| is_stage).and_then(|value| self.as_profile().set_stage(value, &applied_event));
         let write = stage_write.unwrap_or_else(|| match value {
@@ -465,7 +467,7 @@ impl JourneysMut<'_> {
         });
         if write == TagWrite::Changed {
             self.as_profile().record_tag_change(number, playbook);
-            self.as_profile().advance_lifecycle(None, &applied_event);
+            self.as_profile().advance_lifecycle(None, &applied_event, held);
         }
     }
 }

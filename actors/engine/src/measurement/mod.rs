@@ -10,6 +10,7 @@ mod covariates;
 pub mod results;
 pub mod own_control;
 mod purchases;
+mod stages;
 pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;
 pub(crate) mod funnel;

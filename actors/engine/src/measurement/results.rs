@@ -272,7 +272,7 @@ impl MeasurementMut<'_> {
     }
 
     /// Credits a result to the universal holdouts, in their phases at its time.
-    fn credit_programme(
+    pub(super) fn credit_programme(
         &mut self,
         at: Timestamp,
         result: ReportOutcome<'_>,
@@ -462,7 +462,7 @@ fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
 }
 
 /// Whether `at` lies in the membership's phase of an experiment or holdout. Always true for other reports.
-fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> bool {
+pub(super) fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> bool {
     let phases = &turn.active.phases;
     if membership.kind != ReportKind::Experiment {
         true
@@ -482,7 +482,7 @@ pub(crate) fn is_holdout_report(report_id: &str, turn: Turn<'_>) -> bool {
 }
 
 /// The dates of `at` and of now, in the tenant's time zone.
-fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
+pub(super) fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
     [at, turn.now].map(|at| Day::from_timestamp(at, &turn.active.playbook.tenant.zone))
 }
 

@@ -72,6 +72,7 @@ impl ProfileMut<'_> {
         if turn.before.is_empty() || after == stored {
             return Ok(false);
         }
+        let held = self.timed_rules_before(playbook, turn.now, |inputs| inputs.tags.contains(&tag));
         if let Some(load) = after {
             // A merge keeps the newer value, and a staged one must not displace a membership.
             let as_of = if load > 0 { turn.now } else { Timestamp::from_ms(0) };
@@ -90,6 +91,7 @@ impl ProfileMut<'_> {
             self.advance_lifecycle(
                 None,
                 &AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now },
+                held,
             );
         }
         Ok(has_changed)

@@ -31,12 +31,15 @@ impl ProfileMut<'_> {
         turn: Turn<'a>,
     ) -> Result<AppliedEvent<'a>, CommandError> {
         let (source, event_type, applied_event) = self.prepare_event(event, turn)?;
+        self.review_round_moves((source, event_type), &applied_event, turn);
+        let held = self
+            .timed_rules_before(applied_event.playbook, applied_event.at, |inputs| inputs.has_event(source));
         for update in &event_type.updates {
             if update.since.is_none_or(|since| applied_event.at >= since) {
                 self.on_update(update, &applied_event, source, turn);
             }
         }
-        self.advance_lifecycle(Some(&event.kind), &applied_event);
+        self.advance_lifecycle(Some(&event.kind), &applied_event, held);
         self.compute_for_event(event_type, applied_event.playbook, turn.now);
         Ok(applied_event)
     }
@@ -78,7 +81,13 @@ impl ProfileMut<'_> {
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
-    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name, turn: Turn<'_>) {
+    pub(super) fn on_update(
+        &mut self,
+        update: &Update,
+        event: &AppliedEvent<'_>,
+        source: &Name,
+        turn: Turn<'_>,
+    ) {
         if update
             .change
             .target_tag()

@@ -2,12 +2,20 @@
 
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
+use crate::profile::timed_rules::HeldBefore;
+use crate::state::profile::lifecycle::{StageHistory, StageUpdate};
 use crate::state::{Customer, TagWrite};
 use playbook::{LifeCycle, Playbook, StageTransition, TagValue, Timestamp};
 
 impl ProfileMut<'_> {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
-    pub(crate) fn advance_lifecycle(&mut self, event: Option<&str>, applied_event: &AppliedEvent<'_>) {
+    /// Those that time alone has made true are left to the daily round, if there is one.
+    pub(crate) fn advance_lifecycle(
+        &mut self,
+        event: Option<&str>,
+        applied_event: &AppliedEvent<'_>,
+        held: HeldBefore,
+    ) {
         // Transitions may depend on model scores, and models on the stage.
         self.rescore(applied_event.playbook, applied_event.local_now.now);
         let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
@@ -27,20 +35,30 @@ impl ProfileMut<'_> {
         };
         let fired: Vec<&StageTransition> = lifecycle.transitions.iter().filter(fires).collect();
         if !fired.is_empty() {
-            self.lifecycle_mut().record_transitions(lifecycle, fired.into_iter(), applied_event.at);
+            self.change_stages(|history| {
+                history.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
+            });
         }
         // Bounded by the number of stages, so that a cycle of conditions terminates.
         for _ in 0..lifecycle.stages.len() {
             let Some(current) = self.lifecycle.stage() else { break };
-            let ix = lifecycle.stages.iter().position(|stage| stage.name == current.name);
-            let applies = |transition: &&StageTransition| {
-                let from_here =
-                    transition.from.is_empty() || ix.is_some_and(|ix| transition.from.contains(&ix));
-                transition.on.is_none() && from_here && Some(transition.to) != ix && holds(self, transition)
-            };
-            let Some(next) = lifecycle.transitions.iter().find(applies) else { break };
             let at = applied_event.at.max(current.since);
-            self.lifecycle_mut().record_transitions(lifecycle, std::iter::once(next), at);
+            let has_changed = held.0.is_some() || before.as_ref() != Some(&current);
+            let applies = |&(ix, transition): &(usize, &StageTransition)| {
+                if transition.depends_on_time && lifecycle.daily_minute.is_some() {
+                    has_changed
+                        && self.is_true_by_change(
+                            (ix, transition),
+                            held,
+                            applied_event.at,
+                            applied_event.playbook,
+                        )
+                } else {
+                    holds(self, &transition)
+                }
+            };
+            let Some((_, next)) = lifecycle.conditions_from(&current.name).find(applies) else { break };
+            self.change_stages(|history| history.record_transitions(lifecycle, std::iter::once(next), at));
             if self.lifecycle.stage().as_ref() == Some(&current) {
                 break;
             }
@@ -60,7 +78,7 @@ impl ProfileMut<'_> {
         let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
         self.backdate_lifecycle(applied_event.at, applied_event.local_now.now);
         let before = self.lifecycle.stage();
-        if !self.lifecycle_mut().set(&stage.name, applied_event.at) {
+        if !self.change_stages(|history| history.set(&stage.name, applied_event.at)) {
             return Some(TagWrite::Ignored);
         }
         self.write_stage_tag(lifecycle, applied_event.playbook);
@@ -68,8 +86,25 @@ impl ProfileMut<'_> {
         Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
     }
 
+    /// Edits the history, and notes the moves that appear or disappear. A late transition may change all that follow it.
+    pub(super) fn change_stages<T>(&mut self, edit: impl FnOnce(&mut StageHistory) -> T) -> T {
+        let mut vanished = self.lifecycle.recent_changes();
+        let result = edit(self.lifecycle_mut());
+        let mut added = self.lifecycle.recent_changes();
+        added.retain(|change| {
+            vanished.iter().position(|old| old == change).map(|ix| vanished.remove(ix)).is_none()
+        });
+
+        vanished.retain(|change| !self.lifecycle.is_settled(change.at) && !self.round_moves.is_quiet(change));
+        added.retain(|change| !self.round_moves.is_quiet(change));
+        let updates =
+            vanished.into_iter().map(StageUpdate::Retracted).chain(added.into_iter().map(StageUpdate::Moved));
+        self.stage_updates_mut().extend(updates);
+        result
+    }
+
     /// Lets a transition at `at` count as newer than the future-dated ones.
-    fn backdate_lifecycle(&mut self, at: Timestamp, now: Timestamp) {
+    pub(super) fn backdate_lifecycle(&mut self, at: Timestamp, now: Timestamp) {
         if self.lifecycle.newest_at().is_some_and(|newest| newest.is_future_dated(now)) {
             self.lifecycle_mut().backdate(at.plus_ms(-1));
         }

@@ -11,6 +11,8 @@ pub mod tag_row;
 mod tags_at_event;
 pub mod audiences;
 pub(crate) mod lifecycle;
+pub mod stage_rounds;
+pub(crate) mod timed_rules;
 pub(crate) mod month_import;
 pub(crate) mod consents;
 pub mod undated;
@@ -29,11 +31,12 @@ use crate::state::journey::ChangedTags;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::holdings::Holdings;
-use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::lifecycle::{StageHistory, StageUpdate};
 use crate::state::profile::merges::SetTag;
 use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
+use crate::state::profile::round_moves::RoundMoves;
 use crate::state::profile::tags::TagVector;
 use playbook::Name;
 use std::collections::BTreeSet;
@@ -50,6 +53,8 @@ area! {
         ownership_times_mut: ownership_times as Section<OwnershipTimes>,
         purchases_mut: purchases as Section<Purchases>,
         lifecycle_mut: lifecycle as Section<StageHistory>,
+        round_moves_mut: round_moves as Section<RoundMoves>,
+        stage_updates_mut: stage_updates as Vec<StageUpdate>,
         pending_changes_mut: pending_changes as ChangedTags,
         set_tags_mut: set_tags as Vec<SetTag>,
     }

@@ -82,6 +82,9 @@ impl ProfileMut<'_> {
             };
             self.set_tags_mut().extend(plain.iter().map(set_tag));
         }
+        let held = self.timed_rules_before(playbook, as_of, |inputs| {
+            plain.iter().any(|(number, _)| inputs.tags.contains(number)) || !others.is_empty()
+        });
         let mut writes = self.tags_mut().merge(plain, as_of, &source, turn.now);
 
         // The plain tags may include the billing day and the zone.
@@ -119,7 +122,7 @@ impl ProfileMut<'_> {
         }
 
         if patched.changed > 0 {
-            self.advance_lifecycle(None, &applied_event);
+            self.advance_lifecycle(None, &applied_event, held);
         }
         if affects_decisions {
             self.invalidate_recommendations();

@@ -49,6 +49,8 @@ playbook::string_enum! {
         Voucher = "voucher",
         /// A request for erasure was recorded or withdrawn.
         ErasureRequest = "erasure_request",
+        /// The customer moved between stages of the life cycle. Since `ClusterVersion::V7`.
+        Stage = "stage",
     }
 }
 
@@ -68,6 +70,13 @@ impl Fact {
     #[must_use]
     pub fn with_channel(mut self, channel: &Name) -> Self {
         self.body = self.body.with_optional_field("channel", Some(channel));
+        self
+    }
+
+    /// Marks the fact as the undoing of an earlier one.
+    #[must_use]
+    pub fn retracted(mut self) -> Self {
+        self.body = self.body.with("retracted", true);
         self
     }
 

@@ -19,6 +19,7 @@ pub mod profile {
     pub mod tags;
     pub(crate) mod derived_tags;
     pub(crate) mod lifecycle;
+    pub(crate) mod round_moves;
     pub mod consent;
     pub mod retirements;
     pub(crate) mod identity;
@@ -137,11 +138,12 @@ use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::derived_tags::calendar::Calendar;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
-use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::lifecycle::{StageHistory, StageUpdate};
 use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
 use crate::state::profile::retirements;
+use crate::state::profile::round_moves::RoundMoves;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::addresses;
 use crate::state::sending::feedback::Feedback;
@@ -216,6 +218,10 @@ pub struct Customer {
     pub holdings: Section<Holdings>,
     /// The imported rows behind the holdings.
     pub order_lines: Section<Records<OrderLines>>,
+    /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
+    pub round_moves: Section<RoundMoves>,
+    /// This turn's moves between stages, until they are reported. Not stored.
+    pub(crate) stage_updates: Vec<StageUpdate>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// What this turn has set, if the customer has merges. Not stored.

@@ -52,6 +52,7 @@ macro_rules! sections {
                 pending_changes: ChangedTags::default(),
                 arithmetic: Arithmetic::Decimal,
                 set_tags: Vec::new(),
+                stage_updates: Vec::new(),
                 learned_tags: None,
             }
         }
@@ -110,6 +111,8 @@ sections! {
     51 => holdings,
     // Since `ClusterVersion::V7`.
     52 => order_lines,
+    // Since `ClusterVersion::V7`.
+    54 => round_moves,
 }
 
 /// The only MessagePack section that grows with a customer's age: the orders.
@@ -326,10 +329,15 @@ fn check_checksum(bytes: &[u8]) -> Result<(), Unreadable> {
 }
 
 /// The byte range of each section.
-#[derive(Default)]
 struct SectionRanges {
     snapshot: Option<Arc<[u8]>>,
     ranges: [Range<usize>; NUMBERS.len()],
+}
+
+impl Default for SectionRanges {
+    fn default() -> Self {
+        SectionRanges { snapshot: None, ranges: [const { 0..0 }; NUMBERS.len()] }
+    }
 }
 
 impl SectionRanges {
@@ -365,7 +373,7 @@ fn read_section_table(snapshot: &[u8]) -> Result<[Range<usize>; NUMBERS.len()], 
     if !table.is_sorted_by_key(|(number, _)| *number) {
         return Err(Unreadable::new(FORMAT_NAME, "its sections are not in order"));
     }
-    let mut ranges = <[Range<usize>; NUMBERS.len()]>::default();
+    let mut ranges = [const { 0..0 }; NUMBERS.len()];
     let mut start = end - input.len();
     for (number, length) in table {
         let Ok(ix) = NUMBERS.binary_search(number) else {

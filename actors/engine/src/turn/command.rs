@@ -9,6 +9,7 @@ use crate::offers::plans::PlanCancel;
 use crate::orders::OrderReport;
 use crate::policy::external_contact::ExternalContact;
 use crate::policy::imported_response;
+use crate::profile::stage_rounds::StageRound;
 use crate::profile::tags::TagPatch;
 use crate::profile::{audiences, products, tag_row, undated};
 use crate::sending::at_most_once::AttemptClaim;
@@ -103,6 +104,8 @@ pub enum Command {
     CorrectPurchases(products::correction::Correction),
     /// Apply past events in order, in one turn. The reply is [`super::Reply::Events`]. Since `ClusterVersion::V7`.
     ImportHistory(Vec<Event>, EventHistory),
+    /// Make the moves of the life cycle's daily round. Since `ClusterVersion::V7`.
+    MoveStage(StageRound),
 }
 
 impl Command {
@@ -147,6 +150,8 @@ impl Command {
             Command::MoveJourney(_) => true,
             // A retry finds that the customer has already entered.
             Command::EnterJourney(_) => true,
+            // A retry finds the moves of its round.
+            Command::MoveStage(_) => true,
             // A retry would find no abandoned message.
             Command::SendAgain(_) | Command::Revive(_) => false,
             // A second claim is refused, and a second copy would be sent.

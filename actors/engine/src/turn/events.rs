@@ -89,6 +89,7 @@ impl Customer {
             self.as_profile().refresh_consents_and_tags(&turn.active.playbook, turn.now);
         }
         self.as_measurement().attribute_event(event, &applied, turn, effects);
+        self.as_journeys().report_stage_updates(turn, effects);
         self.as_offers().add_event_to_targets(event, &applied, turn);
 
         let current = CurrentEvent { kind: &event.kind, data: applied.data, at: applied.at };

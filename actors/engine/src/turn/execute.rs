@@ -121,6 +121,9 @@ impl Customer {
                 let refusal_code = self.as_journeys().on_run_entry(entry, turn, effects)?;
                 Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) }
             }
+            Command::MoveStage(round) => {
+                Reply::StageMoved(self.as_journeys().on_stage_round(round, turn, effects))
+            }
             Command::MoveJourney(migration) => {
                 Reply::JourneyMoved { moved: self.as_journeys().on_journey_move(migration, turn, effects)? }
             }

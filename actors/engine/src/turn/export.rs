@@ -18,10 +18,11 @@ use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::holdings::Holdings;
 use crate::state::profile::identity::Identity;
-use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::lifecycle::{StageChange, StageHistory};
 use crate::state::profile::order_lines::OrderLines;
 use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::retirements::Retirements;
+use crate::state::profile::round_moves::RoundMove;
 use crate::state::sending::outbox::sent::SentMessages;
 use crate::state::sending::trace::Trace;
 use crate::state::{
@@ -76,6 +77,9 @@ pub struct ExportState {
     /// The history of lifecycle stages.
     #[serde(rename = "life")]
     pub lifecycle: StageHistory,
+    /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub round_moves: Vec<ExportedMove>,
     /// Aliases and merges, with their progress.
     pub identity: Identity,
     /// Impressions of top recommendations that await a response.
@@ -144,7 +148,29 @@ pub struct UndeclaredTag {
     pub source: Name,
 }
 
+/// A move of a daily round. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ExportedMove {
+    pub change: StageChange,
+    pub is_taken_back: bool,
+    /// The tags that its rule has read, by id.
+    pub tags: Vec<(Name, TagValue)>,
+}
+
 impl Customer {
+    fn export_move(&self, made: &RoundMove, playbook: &Playbook) -> ExportedMove {
+        let mut tags = Vec::new();
+        if let Some(mut inputs) =
+            made.inputs.as_ref().and_then(|bytes| Customer::decode(&self.id, bytes).ok())
+        {
+            inputs.refresh_tags(playbook, made.as_of);
+            let named =
+                inputs.tags.iter().filter_map(|entry| Some((playbook.tags.get(&entry.number)?, entry)));
+            tags.extend(named.map(|(tag, entry)| (Name::clone(&tag.id), entry.value.clone())));
+        }
+        ExportedMove { change: made.change.clone(), is_taken_back: made.inputs.is_none(), tags }
+    }
+
     pub(crate) fn export(&self, playbook: &Playbook, now: Timestamp) -> Export {
         // The view already has all contacts, products, purchases and agent feedback. `swept_on` and `future_contacts` are not customer
         // data, and `log_chain` adds nothing to the logged decisions.
@@ -161,6 +187,8 @@ impl Customer {
             decision_count,
             feedback,
             lifecycle,
+            round_moves,
+            stage_updates: _,
             swept_on: _,
             identity,
             impressions,
@@ -216,6 +244,7 @@ impl Customer {
             presented: recommendations.presented(now).cloned().collect(),
             decision_count: **decision_count,
             lifecycle: (**lifecycle).clone(),
+            round_moves: round_moves.all().iter().map(|made| self.export_move(made, playbook)).collect(),
             identity: (**identity).clone(),
             impressions: (**impressions).clone(),
             plans: plans.0.clone(),

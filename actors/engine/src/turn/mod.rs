@@ -88,7 +88,8 @@ impl Customer {
             }
         }
 
-        // 5. Plans and orders are final now, so each order is booked once, in its last state.
+        // 5. The stage, plans and orders are final now, so each order is booked once, in its last state.
+        self.as_journeys().report_stage_updates(turn, effects);
         effects.facts.extend(effects.plans.iter().map(facts::from_plan));
         if !effects.orders.is_empty() {
             self.as_orders().book_orders(turn, effects);

@@ -5,6 +5,7 @@ use crate::state::encoding::log_chain;
 use crate::state::{Customer, Revision, contact_retention_ms};
 use crate::turn::command::Command;
 use playbook::Playbook;
+use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 
 impl Customer {
@@ -68,10 +69,10 @@ impl Customer {
         }
         self.as_policy().remove_unneeded_impressions(playbook, now);
         self.recommendations.remove_expired(now);
-        let local_now = self.local_now(playbook, now);
-        let declared =
-            |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
-        self.derivations.remove_expired(declared, &local_now);
+        self.remove_expired_inputs(playbook, now);
+        if self.round_moves.has_expired(now) {
+            self.round_moves.remove_expired(now);
+        }
         if !self.first_places.is_empty() {
             self.first_places.remove_expired(now);
         }
@@ -100,6 +101,22 @@ impl Customer {
             self.billing.orders.remove_expired(now);
         }
         self.as_orders().prune_sales_ledger(playbook, now);
+    }
+
+    /// A daily round evaluates its rules for an earlier time, so their windows keep their inputs for longer.
+    fn remove_expired_inputs(&mut self, playbook: &Playbook, now: Timestamp) {
+        let round_tags = playbook.stage_rounds().map_or(&[][..], |(_, inputs)| &inputs.tags);
+        let declared = |number, is_of_rounds| {
+            let tag = playbook.tags.get(&playbook.current_number(number))?;
+            (round_tags.contains(&tag.number) == is_of_rounds).then_some(tag.derived.as_ref())
+        };
+
+        let local_now = self.local_now(playbook, now);
+        self.derivations.remove_expired(|number| declared(number, false), &local_now);
+        if !round_tags.is_empty() {
+            let earlier = self.local_now(playbook, now.plus_ms(-LATE_MAX_MS));
+            self.derivations.remove_expired(|number| declared(number, true), &earlier);
+        }
     }
 
     /// Refreshes as much as the command may read.

@@ -169,6 +169,8 @@ pub enum Reply {
     },
     /// To [`Command::CorrectPurchases`]. Since `ClusterVersion::V4`.
     PurchasesCorrected(crate::profile::products::correction::Corrected),
+    /// To [`Command::MoveStage`]. Since `ClusterVersion::V7`.
+    StageMoved(crate::profile::stage_rounds::RoundEffect),
 }
 
 /// Proof of an erasure that does not identify the customer.

@@ -53,7 +53,7 @@ impl<'a> TurnChannels<'a> {
     fn urgency(&self, channel: &Name, group: &ProbeGroup) -> Urgency {
         match self.command {
             Command::Unpark(place) if place.channel == *channel => Urgency::Backlog,
-            Command::Timer(_) => Urgency::Backlog,
+            Command::Timer(_) | Command::MoveStage(_) => Urgency::Backlog,
             _ if self.is_from_scan() => Urgency::Backlog,
             _ if self.priority == CallPriority::Bulk => {
                 self.shared.backlog().urgency_in_batch(channel, group)

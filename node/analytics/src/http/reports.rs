@@ -323,7 +323,11 @@ pub async fn partner_leads(
 }
 
 /// The first and the last day of a query.
-fn parse_day_range(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day, Day), Problem> {
+pub(super) fn parse_day_range(
+    core: &Core,
+    from: Option<&str>,
+    to: Option<&str>,
+) -> Result<(Day, Day), Problem> {
     let to = parse_day("to", to)?.unwrap_or_else(|| today(core));
     let from = parse_day("from", from)?.unwrap_or_else(|| to.plus(1 - DEFAULT_DAYS));
     let count = to.since(from) + 1;

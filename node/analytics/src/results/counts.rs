@@ -104,6 +104,15 @@ pub struct CountedBody {
     /// All arms of a customer who is in an overlapping test. Since `ClusterVersion::V6`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     experiments: Vec<ListedArm>,
+    /// How the fact corrects an earlier outcome. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    correction: Option<Name>,
+    /// The stage that a move leaves. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    from: Option<Name>,
+    /// The stage that it enters. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    to: Option<Name>,
 }
 
 /// Since `ClusterVersion::V6`.
@@ -557,6 +566,9 @@ pub struct Activity {
     /// Whether small offers were dropped from the breakdown. Since `ClusterVersion::V6`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_dropped_offers: bool,
+    /// The moves between stages, by the stage left and the stage entered. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stage_moves: BTreeMap<String, BTreeMap<String, i64>>,
 }
 
 /// Agent feedback on the recommendations of one offer.
@@ -693,7 +705,7 @@ impl ActivityCounts {
 fn merge_outcomes(totals: &mut Outcomes, other: &Outcomes) {
     for (id, count) in other {
         let existing = totals.entry(id.clone()).or_default();
-        existing.events += count.events;
+        existing.events = existing.events.wrapping_add(count.events);
         existing.sum += count.sum;
         existing.squares += count.squares;
         existing.worth += count.worth;
@@ -717,9 +729,14 @@ impl Activity {
             }
             "outcome" => {
                 let Some(id) = &body.outcome else { return false };
+                let events = match body.correction.as_deref() {
+                    None => 1,
+                    Some("withdrawn") => 1_u64.wrapping_neg(),
+                    Some(_) => 0,
+                };
                 let sum = body.amount.unwrap_or(0.0);
                 let worth = body.worth.unwrap_or(0.0);
-                let count = ResultCount { customers: 0, events: 1, sum, squares: sum.powi(2), worth };
+                let count = ResultCount { customers: 0, events, sum, squares: sum.powi(2), worth };
                 let increment = Outcomes::from([(id.to_string(), count)]);
                 merge_outcomes(&mut self.outcomes, &increment);
                 for key in body.breakdown_keys(None).into_iter().filter(|key| !key.starts_with("channel:")) {
@@ -740,6 +757,7 @@ impl Activity {
             }
             "order" | "consent" if counts != ActivityCounts::default() => body.offer.as_ref(),
             "journey" => return self.add_entry(body),
+            "stage" => return self.add_stage_move(body),
             _ => return has_unsent,
         };
         if let (Some(partner), Some(pays), Some(offer)) = (&body.partner, body.partner_pays, offer) {
@@ -821,6 +839,20 @@ impl Activity {
         true
     }
 
+    fn add_stage_move(&mut self, body: &CountedBody) -> bool {
+        let (Some(from), Some(to)) = (&body.from, &body.to) else { return false };
+        let targets = self.stage_moves.entry(from.to_string()).or_default();
+        *targets.entry(to.to_string()).or_default() += if body.retracted { -1 } else { 1 };
+        true
+    }
+
+    /// Prepares stored counts for reading: an outcome's retraction may be counted before the outcome, or without it.
+    pub fn normalize(&mut self) {
+        for outcomes in self.outcome_breakdown.values_mut().chain([&mut self.outcomes]) {
+            outcomes.retain(|_, count| count.events as i64 > 0);
+        }
+    }
+
     fn add_feedback(&mut self, body: &CountedBody) {
         let is_agent = body.by.as_deref() == Some("agent");
         let is_at_desk = body.channel.as_deref() == Some("desk");
@@ -881,6 +913,7 @@ impl Activity {
         self.unsent.add_all(&other.unsent);
         self.refused.add_all(&other.refused);
         self.entries.add_all(&other.entries);
+        self.stage_moves.add_all(&other.stage_moves);
         for (partner, offers) in &other.leads {
             for (offer, count) in offers {
                 let existing =

@@ -99,12 +99,10 @@ pub async fn read_groups(
 }
 
 pub async fn read_activity(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
-    store
-        .rows(RowRange::single(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY)
-        .await?
-        .first()
-        .map(decode)
-        .transpose()
+    let rows = store.rows(RowRange::single(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY).await?;
+    let mut activity: Option<Activity> = rows.first().map(decode).transpose()?;
+    activity.iter_mut().for_each(Activity::normalize);
+    Ok(activity)
 }
 
 pub(crate) fn groups_partition(kind: &str, id: &str) -> String {

@@ -112,9 +112,10 @@ pub async fn read_days(
     let mut days = Vec::new();
     for day in (0..count).map(|offset| from.plus(offset).to_string()) {
         let Some(mut activity) = read_activity(store, &day).await? else { continue };
-        // No report shows entries into journeys, so they alone give a day no row.
+        // These reports show neither entries into journeys nor moves between stages, so those alone give a day no row.
         let entries = std::mem::take(&mut activity.entries);
-        if entries.is_empty() || activity != Activity::default() {
+        let moves = std::mem::take(&mut activity.stage_moves);
+        if entries.is_empty() && moves.is_empty() || activity != Activity::default() {
             days.push((day, activity));
         }
     }

@@ -9,3 +9,4 @@ mod known_answers;
 mod purchases;
 mod adjustment;
 mod error_rates;
+mod churn;

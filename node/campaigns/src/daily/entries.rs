@@ -1,12 +1,15 @@
-//! Enters the customers of one round into its journeys.
+//! Moves the customers of one round between stages, and enters them into its journeys.
 //!
 //! A journey that keeps waiting for its channel is detached from the shared scan, and gets one of its own. That scan reads everybody
 //! again, but selects only those who have not entered yet.
 
+use super::stages::{self, STOCK_OF};
 use super::{DailyRound, KIND, next_start};
 use crate::pass::PAGE_ROWS_MAX;
 use engine::inputs::Turn;
+use engine::journeys::daily::DailyWork;
 use engine::journeys::entry::RunEntry;
+use engine::profile::stage_rounds::{RoundEffect, StageRound};
 use engine::state::Customer;
 use engine::turn::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
@@ -16,6 +19,7 @@ use node_runtime::jobs::JobResult;
 use node_web::scan::writing::{NoOutcome, WritingScan, count_outcomes, outcome_of_error};
 use node_web::scan::{self, NewScan, PartPage, Scan, ScanCounters, ScanPart, ScanStart};
 use node_web::{Core, missed_entries};
+use parking_lot::Mutex;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
@@ -23,6 +27,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -42,6 +47,8 @@ struct Entries<'a> {
     /// When each journey first met a busy channel.
     waiting_since: RefCell<BTreeMap<Name, Instant>>,
     detached: RefCell<BTreeSet<Name>>,
+    /// The customers of the current page, by their stage after the round.
+    stock: Arc<Mutex<BTreeMap<Name, u64>>>,
 }
 
 pub(super) fn start_part<'a>(core: &'a Core, part: &'a mut ScanPart) -> LocalBoxFuture<'a, JobResult> {
@@ -50,11 +57,19 @@ pub(super) fn start_part<'a>(core: &'a Core, part: &'a mut ScanPart) -> LocalBox
         let round = DailyRound::deserialize(&part.scan().params)?;
         let own_scans = detached_scans(core, &scan_id).await?;
         let detached = RefCell::new(own_scans.iter().filter_map(|id| only_journey(id)).collect());
-        part.write_all(&Entries { core, scan_id, round, waiting_since: RefCell::default(), detached }).await
+        let entries = Entries {
+            core,
+            scan_id,
+            round,
+            waiting_since: RefCell::default(),
+            detached,
+            stock: Arc::default(),
+        };
+        part.write_all(&entries).await
     })
 }
 
-/// Records the missed entries. Cancelling a round also cancels the journeys that were detached from it.
+/// Records the stages and the missed entries. Cancelling a round also cancels the journeys that were detached from it.
 pub(super) async fn finish(core: &Core, scan: &Scan) -> JobResult {
     if scan.state == ScanState::Cancelled {
         for id in detached_scans(core, &scan.id).await? {
@@ -63,6 +78,10 @@ pub(super) async fn finish(core: &Core, scan: &Scan) -> JobResult {
     }
 
     let round = DailyRound::deserialize(&scan.params)?;
+    let is_complete = scan.state != ScanState::Cancelled && only_journey(&scan.id).is_none();
+    if let Some(stage_round) = round.stages.filter(|_| is_complete) {
+        stages::finish(core, stage_round, &scan.counters).await?;
+    }
     for (name, count) in &scan.counters {
         if let Some(journey) = name.strip_prefix(MISSED_OF) {
             tracing::warn!(journey, count, "daily entries still waited at the next round, and were missed");
@@ -73,8 +92,8 @@ pub(super) async fn finish(core: &Core, scan: &Scan) -> JobResult {
 }
 
 impl WritingScan for Entries<'_> {
-    type Item = (CustomerId, Vec<RunEntry>);
-    /// Each journey, with the code of its outcome.
+    type Item = (CustomerId, DailyWork);
+    /// Each journey, with the code of its outcome. That of the life cycle has no name.
     type Outcome = Vec<(Name, String)>;
 
     async fn read(&self, part: &mut ScanPart) -> JobResult<Option<PartPage<Self::Item>>> {
@@ -84,23 +103,35 @@ impl WritingScan for Entries<'_> {
         // This node's clock may be behind that of the node which started the round.
         let now = (self.core.clock)().max(round.since);
 
+        let stock = Arc::clone(&self.stock);
+        stock.lock().clear();
+
         let select = move |mut customer: Customer| {
-            customer.refresh_tags(&active.playbook, now);
+            let playbook = &*active.playbook;
+            customer.refresh_tags(playbook, now);
             let turn = Turn::new(&active, now, ClusterVersion::active());
-            let mut entries = customer.daily_entries(round.minute, round.since, turn);
-            entries.retain(|entry| only.as_ref().is_none_or(|journey| *journey == entry.journey));
-            (!entries.is_empty()).then(|| (customer.customer_id().clone(), entries))
+            let mut work = customer.plan_daily_work(round.minute, round.since, round.stages.as_ref(), turn);
+            work.entries.retain(|entry| {
+                only.as_ref().is_none_or(|journey| *journey == entry.journey)
+                    && playbook
+                        .journeys
+                        .get(&entry.journey)
+                        .is_some_and(|journey| round.enters(journey, playbook))
+            });
+            if let Some(stage) = round.stages.and_then(|_| customer.lifecycle.stage()) {
+                *stock.lock().entry(stage.name).or_default() += 1;
+            }
+            (work.has_stage_turn || !work.entries.is_empty()).then(|| (customer.customer_id().clone(), work))
         };
         part.read(PAGE_ROWS_MAX, select).await
     }
 
-    async fn attempt(
-        &self,
-        (customer, entries): &Self::Item,
-        _: Duration,
-    ) -> Result<Self::Outcome, NoOutcome> {
+    async fn attempt(&self, (customer, work): &Self::Item, _: Duration) -> Result<Self::Outcome, NoOutcome> {
         let mut outcomes = Vec::new();
-        for entry in entries {
+        if let Some(round) = self.round.stages.filter(|_| work.has_stage_turn) {
+            outcomes.push((Name::default(), self.move_stage(customer, round).await?));
+        }
+        for entry in &work.entries {
             outcomes.push((Name::clone(&entry.journey), self.enter(customer, entry).await?));
         }
         Ok(outcomes)
@@ -111,14 +142,30 @@ impl WritingScan for Entries<'_> {
         for (journey, _) in outcomes.iter().flatten().filter(|(_, code)| code == MISSED) {
             *counters.entry(format!("{MISSED_OF}{journey}")).or_default() += 1;
         }
+        counters
+            .extend(self.stock.lock().iter().map(|(stage, count)| (format!("{STOCK_OF}{stage}"), *count)));
         Ok(counters)
     }
 }
 
 impl Entries<'_> {
+    async fn move_stage(&self, customer: &CustomerId, round: StageRound) -> Result<String, NoOutcome> {
+        let code = match self.core.router.call_scanned(customer, Command::MoveStage(round)).await {
+            Ok(response) => match response.reply {
+                Reply::StageMoved(RoundEffect::Moved) => "moved",
+                Reply::StageMoved(RoundEffect::Quiet) => "moved_quietly",
+                Reply::StageMoved(RoundEffect::Unchanged) => "not_moved",
+                Reply::Refused(refusal) => refusal.code,
+                _ => return Err(NoOutcome::Failure("the customer's turn returned no move".into())),
+            },
+            Err(error) => return outcome_of_error(error),
+        };
+        Ok(code.to_owned())
+    }
+
     async fn enter(&self, customer: &CustomerId, entry: &RunEntry) -> Result<String, NoOutcome> {
         let playbook = self.core.node.require_playbook()?.playbook;
-        let DailyRound { minute, since } = self.round;
+        let DailyRound { minute, since, .. } = self.round;
         if self.detached.borrow().contains(&entry.journey) {
             return Ok(DETACHED.to_owned());
         }

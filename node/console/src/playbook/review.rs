@@ -38,7 +38,7 @@ pub(super) fn noun(section: &str) -> String {
 pub(super) fn subject(section: &str, id: &str, item: &Json) -> String {
     match section {
         "quiet_hours" | "suppress" | "context_weights" | "tenant" | "languages" | "aliases"
-        | "preferred_channel" | "approvals" | "campaign_approvals" => noun(section),
+        | "preferred_channel" | "approvals" | "campaign_approvals" | "lifecycle" => noun(section),
         _ => format!("{}: {}", noun(section), name(section, id, item)),
     }
 }

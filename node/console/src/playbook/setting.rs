@@ -71,6 +71,7 @@ enum Options {
     Families,
     Attributes,
     Events,
+    Stages,
     Amounts,
     Metrics,
     Subjects,
@@ -87,6 +88,11 @@ enum Options {
 impl Setting {
     pub(super) fn from_section(section: &str) -> Option<&'static Setting> {
         SETTINGS.iter().find(|setting| setting.section == section)
+    }
+
+    /// The list whose rows the fields with `#` edit.
+    fn rows_key(&self) -> &'static str {
+        if self.section == "lifecycle" { "moves" } else { "updates" }
     }
 
     fn groups(&self, item: &Json) -> &'static [Group] {
@@ -222,6 +228,10 @@ impl Options {
                 .collect(),
             Options::Attributes => attributes(|_| true),
             Options::Events => playbook.events.keys().map(|id| (id.to_string(), id.to_string())).collect(),
+            Options::Stages => {
+                let stages = playbook.life_cycle.iter().flat_map(|life_cycle| &life_cycle.stages);
+                stages.map(|stage| to_option(&stage.name)).collect()
+            }
             Options::Amounts => {
                 let fields = playbook.events.values().flat_map(|event| &event.data);
                 let numbers =

@@ -10,7 +10,7 @@ use crate::ui;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
-use node_api::attention::{AttentionAnswer, AttentionItem, STOPPED, WORSE};
+use node_api::attention::{AttentionAnswer, AttentionItem, LATE_EVENTS, STOPPED, WORSE};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 
@@ -54,7 +54,7 @@ pub(crate) async fn settle_import(
 }
 
 fn action(context: &PageContext, item: &AttentionItem) -> Html {
-    if let Some(import) = &item.import {
+    if let Some(import) = item.import.as_ref().filter(|_| item.reason != LATE_EVENTS) {
         let button = |verb, label| context.button(PATH, label, "small", &[("do", verb), ("id", &item.id)]);
         return html! {
             @if crate::import::require(context).is_ok() {

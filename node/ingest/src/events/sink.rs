@@ -84,6 +84,8 @@ pub(crate) async fn apply_event(
     customer: &CustomerId,
     event: Event,
 ) -> Result<EventOutcome, Problem> {
+    let kind = event.kind.clone();
+    let at = event.at;
     let reply = if event.kind == RETIRED_EVENT {
         retire(core, customer, &event).await?
     } else {
@@ -92,6 +94,10 @@ pub(crate) async fn apply_event(
     match reply {
         Reply::Events(outcomes) => match outcomes.into_iter().next() {
             Some(EventOutcome::Rejected(refusal)) => Err(refusal.into()),
+            Some(EventOutcome::Accepted) => {
+                core.event_counts.record(&kind, at, (core.clock)());
+                Ok(EventOutcome::Accepted)
+            }
             Some(outcome) => Ok(outcome),
             None => Err(reply::unexpected_reply()),
         },

@@ -21,7 +21,7 @@ use super::read::{self, Contents, Upload};
 use super::record::{files, history};
 use crate::events::EventTally;
 use crate::lines::{Line, take_batch};
-use actix_web::{HttpRequest, web};
+use actix_web::{HttpMessage, HttpRequest, web};
 use engine::profile::undated;
 use futures_util::future::join;
 use node_api::event::EventsAnswer;
@@ -36,6 +36,7 @@ use node_tables::row::Reject;
 use node_web::Core;
 use node_web::bulk::while_awaited;
 use node_web::error::Problem;
+use node_web::event_days::while_loading;
 use node_web::import_problems::refusal;
 use node_web::masks::TagMask;
 use node_web::reply::ApiResult;
@@ -157,7 +158,10 @@ impl Door<'_> {
             join(self.run(upload, tally), pump).await.0
         };
 
-        let result = while_awaited(self.core, self.request, import).await;
+        let source = format!("HTTP {}", started_at.ms());
+        let is_file = self.kind == RowKind::Events && !self.request.content_type().contains("json");
+        let result =
+            while_loading(self.core, &source, is_file, while_awaited(self.core, self.request, import)).await;
         history::record_request(
             self.core,
             self.request,

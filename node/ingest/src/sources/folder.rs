@@ -21,9 +21,10 @@ use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
+use node_web::event_days::while_loading;
 use node_web::import_problems::stopped_files;
 use playbook::base::timestamp::DAY_MS;
-use playbook::sources::FolderSource;
+use playbook::sources::{FolderSource, SourceRows};
 use playbook::{Name, Timestamp};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -158,6 +159,7 @@ async fn read_files(
         let path: PathBuf = folder.join(name);
         let needs_line_end = source.trailer.is_none() && source.marker.is_none() && !tracked.has_waited;
         let applying = Box::pin(file::apply(core, source, &path, tracked.stamp, needs_line_end));
+        let applying = while_loading(core, &source.id, source.reading.rows == SourceRows::Events, applying);
         let result = core.router.while_leased(|| true, applying).await;
         match result.unwrap_or_else(|| Err(file::transient(LEASE_LAPSED))) {
             Ok(outcome) => {

@@ -26,8 +26,9 @@ const ITEM_CHANGES_MAX: usize = 100;
 const ROW_CHANGES_MAX: usize = EDITS_MAX + 1;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 13] = [
+const WHOLE_SECTIONS: [&str; 14] = [
     "kpi",
+    "lifecycle",
     "learning",
     "context_weights",
     "channels",

@@ -8,6 +8,7 @@ mod defaults;
 mod indicators;
 mod item_changes;
 mod sections;
+mod stage_rounds;
 mod tags;
 
 pub use item_changes::ItemChanges;
@@ -66,6 +67,7 @@ impl NextVersion {
             }
             Candidate::Draft(draft) => {
                 if active.id.starts_with(&draft.base)
+                    && !stage_rounds::awaits_rounds(active)
                     && !playbooks.is_of_earlier_edition(&draft.version).await?
                 {
                     return NextVersion::stored(playbooks, &draft.version).await;
@@ -124,7 +126,8 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let mut dependents = dependents::read_all(core).await?;
     let now = (core.clock)();
     let next = NextVersion::read(playbooks, candidate, &active).await?;
-    let changed_defaults = Box::pin(defaults::find(playbooks, &active, &next)).await?;
+    let mut changed_defaults = Box::pin(defaults::find(playbooks, &active, &next)).await?;
+    changed_defaults.extend(Box::pin(stage_rounds::find(core, &active, &next.playbook)).await?);
     let next = next.playbook;
     let changes = Box::pin(sample_changes(core, &active, &next)).await?;
 

@@ -29,7 +29,9 @@ impl Scenario {
     /// Like [`Self::run`]. Calls `intervene` before the inputs of each time, for example to activate another playbook.
     pub fn run_with(&self, playbook: &Arc<Playbook>, intervene: &mut dyn FnMut(&mut Simulator)) -> Report {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), self.start), self.start);
-        for minute in playbook.journeys.daily_minutes() {
+        // A round that only counts the stages changes nothing.
+        let has_rounds = playbook.stage_rounds().is_some();
+        for minute in if has_rounds { playbook.daily_minutes() } else { playbook.journeys.daily_minutes() } {
             simulator.schedule_daily_entries(minute);
         }
         let mut failures = Vec::new();

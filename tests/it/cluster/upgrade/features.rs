@@ -72,6 +72,20 @@ const FEATURES: &[Feature] = &[
         request: |client| client.lines("/v1/imports/events?history=true", ""),
     },
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "daily",
+        request: |client| {
+            let text = "tags: [{id: drill_stage, type: enum, values: [active, dormant]}]
+lifecycle: {tag: drill_stage, stages: [active, dormant], daily: '05:00'}";
+            publish_file(client, "stages.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "on_stage",
+        request: |client| publish_item(client, "outcomes", "lapsed", &json!({"on_stage": "dormant"})),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

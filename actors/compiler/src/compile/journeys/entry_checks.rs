@@ -1,7 +1,7 @@
 //! Compiles `entry.daily`, and warns of journeys that would silently miss customers.
 
 use crate::compile::context::CompileContext;
-use crate::compile::times::minute_of_day;
+use crate::compile::times;
 use crate::source::{Source, Text, journeys as raw};
 use playbook::computed::{Computation, ComputedTags};
 use playbook::journeys::{Action, Journey, JourneyCatalogue};
@@ -22,11 +22,7 @@ pub(super) fn daily_minute(
     if entry.when.is_none() {
         return cx.fail(text.at, format!("{label}: daily has no rule to evaluate"), "add when: RULE");
     }
-    let minute = minute_of_day(&text.value).filter(|minute| *minute < 24 * 60);
-    if minute.is_none() {
-        cx.error(text.at, format!("{label}: daily is {}", text.value), "write a time from 00:00 to 23:59");
-    }
-    minute
+    times::daily_minute(text, label, cx)
 }
 
 pub fn warn_of_missed_customers(

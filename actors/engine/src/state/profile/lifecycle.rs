@@ -17,6 +17,24 @@ pub struct CurrentStage {
     pub since: Timestamp,
 }
 
+/// A move that has taken effect. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StageChange {
+    pub from: Name,
+    pub to: Name,
+    pub at: Timestamp,
+}
+
+/// What a turn has done to the stage history, until it is reported.
+#[derive(Clone, Debug, PartialEq)]
+pub enum StageUpdate {
+    Moved(StageChange),
+    /// A late event has undone the move.
+    Retracted(StageChange),
+    /// A move of the round that started at this time was taken back.
+    RoundCorrected(Timestamp),
+}
+
 /// A possible stage transition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum StageMove {
@@ -104,6 +122,35 @@ impl StageHistory {
         !is_duplicate && self.record(step.1, at)
     }
 
+    /// The moves that late events may still change, oldest first.
+    pub fn recent_changes(&self) -> Vec<StageChange> {
+        let Some(buffer) = &self.0 else { return Vec::new() };
+        let mut state = buffer.settled().0.clone();
+        let mut changes = Vec::new();
+        for (at, step) in buffer.recent() {
+            let from = state.as_ref().map(|stage| Name::clone(&stage.name));
+            step.apply(&mut state, *at);
+            if let Some((from, to)) = from.zip(state.as_ref()).filter(|(from, to)| *from != to.name) {
+                changes.push(StageChange { from, to: Name::clone(&to.name), at: *at });
+            }
+        }
+        changes
+    }
+
+    /// Whether the moves of this time are final.
+    pub fn is_settled(&self, at: Timestamp) -> bool {
+        self.0.as_ref().and_then(|buffer| buffer.settled().1).is_some_and(|settled_at| at <= settled_at)
+    }
+
+    /// Removes the transition behind a move. Returns false if it is final.
+    pub fn take_back(&mut self, change: &StageChange) -> bool {
+        let is_cause = |(at, step): &(Timestamp, StageMove)| {
+            *at == change.at
+                && matches!(step, StageMove::ByPaths(paths) if paths.iter().all(|path| path.to == change.to))
+        };
+        self.0.as_mut().is_some_and(|buffer| buffer.remove(is_cause))
+    }
+
     /// The time of the latest transition.
     pub fn newest_at(&self) -> Option<Timestamp> {
         self.0.as_ref()?.newest_at()
@@ -144,8 +191,13 @@ mod tests {
 
     fn life_cycle() -> LifeCycle {
         let stage = |(value, name): (u16, &str)| LifeStage { name: name.into(), value };
-        let transition =
-            |from: &[usize], to: usize| StageTransition { from: from.to_vec(), to, on: None, when: None };
+        let transition = |from: &[usize], to: usize| StageTransition {
+            from: from.to_vec(),
+            to,
+            on: None,
+            when: None,
+            depends_on_time: false,
+        };
         LifeCycle {
             tag: TagNumber(1),
             stages: (0..).zip(["new", "active", "leaving"]).map(stage).collect(),
@@ -154,6 +206,8 @@ mod tests {
                 transition(&[], LEAVING),
                 transition(&[LEAVING], ACTIVE),
             ],
+            daily_minute: None,
+            time_inputs: None,
         }
     }
 

@@ -123,8 +123,9 @@ impl<'a> Editor<'a> {
                     form.set("name", name);
                 }
             }
-            ("events", _) => {
-                view["updates"] = view::entries(&view["updates"]).cloned().chain([json!({})]).collect();
+            ("events" | "lifecycle", _) => {
+                let rows = setting.rows_key();
+                view[rows] = view::entries(&view[rows]).cloned().chain([json!({})]).collect();
             }
             _ if id.is_none() => inputs::set(&mut view, &["salt"], Json::Null),
             _ => {}
@@ -169,7 +170,9 @@ impl<'a> Editor<'a> {
         let variants = Vec::from_iter(variants);
         self.cards.extend((!variants.is_empty()).then(|| ("Variants".to_owned(), variants)));
         for &(title, fields) in self.setting.groups(view) {
-            for row in 0..if title.contains('#') { view::entries(&view["updates"]).count() } else { 1 } {
+            for row in
+                0..if title.contains('#') { view::entries(&view[self.setting.rows_key()]).count() } else { 1 }
+            {
                 let mut card = Vec::new();
                 for &(key, label, control, hint) in fields {
                     let key = numbered(key, row);
@@ -198,7 +201,7 @@ impl<'a> Editor<'a> {
     }
 
     fn is_named(&self) -> bool {
-        !matches!(self.setting.section, "quiet_hours" | "suppress" | "context_weights")
+        !matches!(self.setting.section, "quiet_hours" | "suppress" | "context_weights" | "lifecycle")
     }
 
     fn item_id(&self, form: &Form) -> String {
@@ -268,6 +271,8 @@ impl<'a> Editor<'a> {
                 inputs::set(&mut section_item, &["entries", id.as_str()], item.into());
                 ItemEdit::replace(section, section, section_item)
             }
+            None if section == "lifecycle" => ItemEdit::remove(section, section),
+            Some(item) if section == "lifecycle" => ItemEdit::replace(section, section, item),
             _ if !self.is_named() => {
                 let mut entries = Vec::from_iter(view::entries(&section_item["entries"]).cloned());
                 match self.id.and_then(|id| id.parse::<usize>().ok()) {

@@ -240,11 +240,28 @@ pub(super) const SETTINGS: &[Setting] = &[
         ],
     },
     Setting {
+        section: "lifecycle", noun: "life cycle", list: ("Life cycle", "settings/lifecycle"), required: &["tag", "stages"], template: "{}",
+        groups: &[
+            ("Stages", &[
+                ("tag", "The stage is in", Optional(Options::TextAttributes), "An attribute with a choice of values."),
+                ("stages", "Stages", List, "Its values, such as active, dormant. Customers begin in the first."),
+                ("daily", "Daily round at", Text, "It makes the moves that depend on time. Empty: 06:00."),
+            ]),
+            ("Move #", &[
+                ("moves.#.from", "From #", List, "One or more stages, or `any`."),
+                ("moves.#.to", "To #", Text, "Clear all fields to remove the move."),
+                ("moves.#.on", "On the event #", Optional(Options::Events), ""),
+                ("moves.#.when", "Condition #", Condition, "Such as `days_since(t.last_at) >= 30`."),
+            ]),
+        ],
+    },
+    Setting {
         section: "outcomes", noun: "outcome", list: ("Outcomes", "settings/outcomes"), required: &[], template: "{}",
         groups: &[
             ("What counts", &[
                 ("on", "Event", Optional(Options::Events), ""),
                 ("from", "Or a file", Optional(Fixed(&[("purchases", "Imported purchases")])), "In place of an event."),
+                ("on_stage", "Or reaching the stage", Optional(Options::Stages), "Such as dormant, for churn. It has no amount or worth."),
                 ("within", "Within", Duration, "After the contact. Empty: 30 days."),
                 ("better", "Aim", Select(Fixed(&[("more", "More of them"), ("less", "Fewer of them")])), ""),
                 ("amount", "Amount", Optional(Options::Amounts), "The field with its size."),

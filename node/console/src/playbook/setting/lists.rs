@@ -22,10 +22,11 @@ use node_outbound::allowlist::address;
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::contact_rules::CapWindow;
+use playbook::outcomes::OutcomeSource;
 use playbook::vouchers::voucher_pool_name;
 use serde_json::Value as Json;
 
-/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies}`
+/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies|lifecycle}`
 pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let setting = SETTINGS
@@ -35,6 +36,7 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
     let table = match setting.section {
         "tags" => attributes(&context, playbook),
         "events" => events(&context, playbook),
+        "lifecycle" => moves(&context, playbook),
         "outcomes" => outcomes(&context, playbook),
         "orders" => orders(&context, playbook),
         "partners" => partners(&context, playbook),
@@ -44,7 +46,11 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
         _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
     };
     let header = Header::new(setting.list.0).back_to(MenuItem::Settings);
-    let body = html! { (header.actions(edit::new_link(&context, setting.section, "primary"))) (table) };
+    let action = match setting.section {
+        "lifecycle" if playbook.life_cycle.is_some() => edit::link(&context, "lifecycle", "lifecycle"),
+        section => edit::new_link(&context, section, "primary"),
+    };
+    let body = html! { (header.actions(action)) (table) };
     Ok(context.page(setting.list.0, MenuItem::Settings, &body))
 }
 
@@ -81,10 +87,43 @@ fn events(context: &PageContext, playbook: &Playbook) -> Html {
         .render(context)
 }
 
+fn moves(context: &PageContext, playbook: &Playbook) -> Html {
+    let Some(life_cycle) = &playbook.life_cycle else {
+        return ui::empty(
+            "No life cycle",
+            "It puts each customer into a stage, such as active or dormant.",
+            "",
+        );
+    };
+    let stage = |ix: &usize| id_label(&life_cycle.stages[*ix].name);
+    Table::new("moves", &life_cycle.transitions)
+        .column("From", |transition| match transition.from.as_slice() {
+            [] => Cell::text("Any stage"),
+            from => Cell::text(Vec::from_iter(from.iter().map(stage)).join(", ")),
+        })
+        .column("To", |transition| Cell::text(stage(&transition.to)))
+        .column("Event", |transition| Cell::text(transition.on.as_deref().unwrap_or_default()))
+        .column("Condition", |transition| {
+            let sentence = transition.when.as_ref().map(|when| crate::rules::sentence(context, when.text()));
+            let is_daily = transition.depends_on_time && life_cycle.daily_minute.is_some();
+            Cell::text(sentence.unwrap_or_default()).note(if is_daily {
+                "Also checked every day"
+            } else {
+                ""
+            })
+        })
+        .empty(ui::empty("No moves", "Only imports and journeys set the stage.", ""))
+        .render(context)
+}
+
 fn outcomes(context: &PageContext, playbook: &Playbook) -> Html {
     Table::new("outcomes", &playbook.results.outcomes)
         .column("Outcome", |outcome| Cell::text(id_label(&outcome.id)))
-        .column("Event", |outcome| Cell::text(outcome.event_type().map_or("Imported purchases", |kind| kind)))
+        .column("Event", |outcome| match &outcome.source {
+            OutcomeSource::Event(kind) => Cell::text(kind),
+            OutcomeSource::Purchases | OutcomeSource::Refunds => Cell::text("Imported purchases"),
+            OutcomeSource::Stage(stage) => Cell::text(format!("Reaching the stage {stage}")),
+        })
         .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
         .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))

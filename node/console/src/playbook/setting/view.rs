@@ -133,6 +133,11 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             put("data", data);
             put("updates", list(entries(&view["updates"]).filter(|row| **row != json!({})).map(join_update)));
         }
+        "lifecycle" => {
+            let is_filled =
+                |row: &&Json| pairs(row).any(|(_, value)| !value.is_null() && *value != json!([]));
+            put("moves", list(entries(&view["moves"]).filter(is_filled).cloned()));
+        }
         "orders" if view["data"] == to_lines(&before["data"]) => put("data", before["data"].clone()),
         "orders" => put("data", parse_lines(text("data"))),
         "channels" => {

@@ -14,10 +14,9 @@ use node_api::import_problems::StoppedFile;
 use node_api::limits::check_name;
 use node_api::time::Time;
 use node_runtime::jobs::Job;
-use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::import_problems::{stopped_files, unreadable_words};
+use node_web::import_problems::{recent_imports, stopped_files, unreadable_words};
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use parking_lot::Mutex;
@@ -27,7 +26,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
 
-const KEY: &str = "recent-imports";
 /// About 25 KB.
 const IMPORTS_MAX: usize = 100;
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -42,7 +40,7 @@ pub struct UnsavedImports(Mutex<Vec<ImportSummary>>);
 pub async fn list(core: web::Data<Core>) -> ApiResult<ImportsAnswer> {
     save(&core).await?;
     Ok(reply::json(&ImportsAnswer {
-        imports: document(&core).get_or_default().await?,
+        imports: recent_imports(&core).get_or_default().await?,
         stopped: stopped_files(&core).get_or_default().await?,
         unreadable_words: unreadable_words(&core).get_or_default().await?,
     }))
@@ -59,7 +57,7 @@ pub async fn report(
         check_name(field, text, IMPORT_NAME_BYTES_MAX)
             .map_err(|error| Problem::bad_request(error.code, error.detail))?;
     }
-    document(&core)
+    recent_imports(&core)
         .update(|imports| {
             imports.retain(|other| !is_same_import(other, &summary));
             add(imports, summary.clone());
@@ -111,13 +109,9 @@ async fn save(core: &Core) -> Result<(), StoreError> {
     if unsaved.is_empty() {
         return Ok(());
     }
-    document(core)
+    recent_imports(core)
         .update(|imports| unsaved.iter().rev().for_each(|summary| add(imports, summary.clone())))
         .await
-}
-
-fn document(core: &Core) -> Document<'_, Vec<ImportSummary>> {
-    Document::new(&*core.store, KEY)
 }
 
 /// Moves the import to the front, with the sum of its counts.

@@ -76,6 +76,16 @@ impl<S: Clone, T: OrderedStep<S>> ReorderBuffer<S, T> {
         *self = ReorderBuffer::new(self.state(), Some(at));
     }
 
+    /// Removes the last buffered step that matches. Returns whether there was one.
+    pub fn remove(&mut self, is_match: impl Fn(&(Timestamp, T)) -> bool) -> bool {
+        self.recent.iter().rposition(is_match).map(|ix| self.recent.remove(ix)).is_some()
+    }
+
+    /// The state before the buffered steps, and the time of its last step.
+    pub fn settled(&self) -> (&S, Option<Timestamp>) {
+        (&self.settled, self.settled_at)
+    }
+
     /// The settled state, for changes whose order does not matter.
     pub fn settled_mut(&mut self) -> &mut S {
         &mut self.settled
