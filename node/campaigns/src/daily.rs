@@ -105,7 +105,7 @@ async fn start_if_due(
     let starts = std::iter::successors(next(&last_at.max(now.plus_ms(-2 * DAY_MS))), next);
     let due = starts.take(3).take_while(|start| *start <= now).last();
     let Some(since) = due.or(previous.is_partial.then_some(previous.since)) else { return Ok(previous) };
-    let previous_id = previous.scan_id(zone);
+    let previous_id = previous.job_id(zone);
     if due.is_some() && scan::running(core).await?.iter().any(|scan| scan.id == previous_id) {
         return Ok(previous);
     }
@@ -114,7 +114,7 @@ async fn start_if_due(
     let has_entries =
         playbook.journeys.iter().any(|journey| !journey.is_archived && round.enters(journey, playbook));
     if round != previous && (has_entries || round.stages.is_some()) {
-        let id = round.scan_id(zone);
+        let id = round.job_id(zone);
         scan::start(
             core,
             NewScan { id: &id, kind: KIND.name, params: json!(round), start: ScanStart::Beginning },
@@ -134,9 +134,12 @@ impl DailyRound {
             && !(self.is_partial && stages::waits_for_files(journey, playbook))
     }
 
-    fn scan_id(self, zone: &TimeZone) -> String {
-        let id =
-            format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60);
+    fn job_id(self, zone: &TimeZone) -> String {
+        let id = self.scan_id(zone);
         if self.is_partial { id + "-partial" } else { id }
+    }
+
+    fn scan_id(self, zone: &TimeZone) -> String {
+        format!("daily:{}:{:02}{:02}", self.since.local_date(zone), self.minute / 60, self.minute % 60)
     }
 }

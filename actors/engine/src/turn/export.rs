@@ -77,9 +77,6 @@ pub struct ExportState {
     /// The history of lifecycle stages.
     #[serde(rename = "life")]
     pub lifecycle: StageHistory,
-    /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub round_moves: Vec<ExportedMove>,
     /// Aliases and merges, with their progress.
     pub identity: Identity,
     /// Impressions of top recommendations that await a response.
@@ -136,6 +133,9 @@ pub struct ExportState {
     /// The latest imported lines of orders, and their returns. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "OrderLines::is_empty")]
     pub order_lines: OrderLines,
+    /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub round_moves: Vec<ExportedMove>,
 }
 
 /// A tag that the active playbook does not declare.
