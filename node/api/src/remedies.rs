@@ -139,7 +139,7 @@ pub const IDENTITY: Remedies = &[
     ("alias_removed", "Add the alias again if it is still wanted: somebody removed it meanwhile."),
     ("not_fillable", "Declare a new tag with `since`, and fill that."),
     ("unknown_subject", "Import the customer or the alias, and send the event again."),
-    ("unknown_order", "Import the sale with its `order` or `line` first, or give the return its customer."),
+    ("unknown_sale", "Import the sale with its `order` or `line` first, or give the return its customer."),
     ("unmatched_return", "Nothing: the return is stored, and counts once its sale is imported."),
     ("merge_undone", "To merge the two again, send a new `merge_id`."),
     ("merge_interrupted", "Send the merge again. Nothing was merged."),

@@ -306,7 +306,7 @@ fn a_file_of_returns_needs_only_their_orders() {
         shop.expect(way, &[["lamp".to_owned()].into()], done_count * 1_000);
     }
     let report = shop.run_command("Sale,Reason\napi-1,broken\nnone,broken\n", &[]);
-    assert!(report.contains("unknown_order"), "{report}");
+    assert!(report.contains("unknown_sale"), "{report}");
 }
 
 #[test]

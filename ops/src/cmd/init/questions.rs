@@ -12,7 +12,7 @@ use std::io::{IsTerminal, stderr, stdin};
 const ATTEMPTS_MAX: usize = 3;
 
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Answers to its questions")]
+#[command(next_help_heading = "What the files may leave open")]
 pub struct AnswerArgs {
     /// The products are no plans: they are held together or bought again, as bundles are
     #[arg(long)]

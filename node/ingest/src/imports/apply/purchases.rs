@@ -21,7 +21,7 @@ use serde::Deserialize;
 use std::collections::HashSet;
 use std::iter;
 
-const UNKNOWN_ORDER: &str = "unknown_order";
+const UNKNOWN_SALE: &str = "unknown_sale";
 const UNMATCHED_RETURN: &str = "unmatched_return";
 
 pub(crate) const PURCHASE_LINES: ObjectLines<PurchaseLine, ImportedPurchase> =
@@ -34,7 +34,7 @@ fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLin
             let detail = format!(
                 "not exactly one customer has the order {order}; import its sale with that id first, or name the customer"
             );
-            return Err(BadLine { customer: None, code: UNKNOWN_ORDER, detail });
+            return Err(BadLine { customer: None, code: UNKNOWN_SALE, detail });
         }
         (None, _) => {
             return Err(BadLine {

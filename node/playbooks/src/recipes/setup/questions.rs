@@ -2,14 +2,13 @@
 
 use node_tables::TableError;
 use node_tables::export::Role;
-use serde::{Deserialize, Serialize};
 
 /// The answer that no column has what was asked for.
 pub const NO_COLUMN: &str = "none";
 
 playbook::string_enum! {
     /// Each is named after the flag of `rapport init`.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Topic {
         /// The column of the customers with their ids.
         Id = "id",
@@ -37,7 +36,7 @@ pub(super) const CHOICES_MAX: usize = 20;
 /// A flag with its value, which may be empty.
 pub type Answer = (Topic, String);
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct Answers(pub Vec<Answer>);
 
 impl Answers {

@@ -4,7 +4,8 @@ use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::ui;
 use maud::{Html, html};
-use node_playbooks::recipes::setup::questions::{Answer, Question};
+use node_playbooks::recipes::setup::questions::{Answer, Question, Topic};
+use serde_json::{Value as Json, json};
 
 /// The hidden field with the earlier answers, as JSON.
 pub(super) const ANSWERS: &str = "answers";
@@ -15,8 +16,7 @@ const CHOSEN: &str = "chosen";
 pub(super) fn take_answers(form: &mut Form) -> Vec<Answer> {
     let texts =
         [form.text(ANSWERS)].into_iter().chain(form.all(CHOSEN)).filter(|_| form.text("do") != "ask-again");
-    let answers =
-        Vec::from_iter(texts.flat_map(|text| serde_json::from_str::<Vec<Answer>>(text).unwrap_or_default()));
+    let answers = Vec::from_iter(texts.flat_map(from_json));
 
     form.set(ANSWERS, if answers.is_empty() { String::new() } else { to_json(&answers) });
     form.remove(CHOSEN);
@@ -35,5 +35,10 @@ pub(super) fn card(question: &Question, form: &Form) -> Html {
 }
 
 fn to_json(answers: &[Answer]) -> String {
-    serde_json::json!(answers).to_string()
+    Json::from_iter(answers.iter().map(|(topic, value)| json!([topic.as_str(), value]))).to_string()
+}
+
+fn from_json(text: &str) -> Vec<Answer> {
+    let pairs: Vec<(String, String)> = serde_json::from_str(text).unwrap_or_default();
+    pairs.into_iter().filter_map(|(topic, value)| Some((Topic::from_name(&topic)?, value))).collect()
 }
