@@ -60,7 +60,7 @@ fn files(text: &str) -> [(String, String); 2] {
 }
 
 fn playbook_from(text: &str) -> Arc<Playbook> {
-    let compiled = compile(&files(text), &Dictionary::default()).unwrap();
+    let compiled = compile(&files(text), &Dictionary::default()).expect("a valid playbook");
     assert_eq!(compiled.warnings, []);
     Arc::new(compiled.playbook)
 }
