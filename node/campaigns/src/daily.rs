@@ -28,6 +28,8 @@ pub(crate) const KIND: ScanKind = ScanKind {
 };
 /// The record of each time's latest round.
 const ROUNDS_KEY: &str = "daily-entries";
+/// Follows the id of a partial round's scan. Since `ClusterVersion::V7`.
+const PARTIAL_SUFFIX: &str = "-partial";
 
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 struct DailyRound {
@@ -110,7 +112,7 @@ async fn start_if_due(
         return Ok(previous);
     }
 
-    let round = stages::plan(core, DailyRound::new(previous.minute, since), playbook).await?;
+    let round: DailyRound = stages::plan(core, DailyRound::new(previous.minute, since), playbook).await?;
     let has_entries =
         playbook.journeys.iter().any(|journey| !journey.is_archived && round.enters(journey, playbook));
     if round != previous && (has_entries || round.stages.is_some()) {
@@ -136,7 +138,7 @@ impl DailyRound {
 
     fn job_id(self, zone: &TimeZone) -> String {
         let id = self.scan_id(zone);
-        if self.is_partial { id + "-partial" } else { id }
+        if self.is_partial { id + PARTIAL_SUFFIX } else { id }
     }
 
     fn scan_id(self, zone: &TimeZone) -> String {
