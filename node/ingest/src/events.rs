@@ -661,7 +661,7 @@ mod tests {
     fn every_event_is_counted_once_and_retryable_ones_are_marked() {
         let results = |outcomes: Vec<EventOutcome>, error: TurnError| EventResults {
             events: (0..4)
-                .map(|index| SentEvent { index, id: format!("e{index}").into(), kind: "t".into() })
+                .map(|index| SentEvent { index, id: format!("e{index}").into(), kind: "t".into(), at: None })
                 .collect(),
             outcomes,
             failure: Some(EventFailure::Call(error.into())),

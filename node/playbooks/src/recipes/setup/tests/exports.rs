@@ -81,7 +81,7 @@ fn keys_are_found_by_their_values_and_small_numbers_need_a_name_too() {
 #[test]
 fn only_what_is_for_sale_is_offered_at_its_current_price() {
     let check = |products: &str, expected: &str| {
-        assert_eq!(on_sale(&of_goods("", products, "")), expected, "{products}")
+        assert_eq!(on_sale(&of_goods("", products, "")), expected, "{products}");
     };
     check("SKU,Name,Price,Discontinued\na,A,1,1\nb,B,2,0\nc,C,3,\n", "B 2, C 3");
     check(
