@@ -14,6 +14,7 @@ const NOT_STORED: &[&str] = &[
     "node_console",
     "node_ingest::imports::read",
     "node_outbound",
+    "node_playbooks::recipes::setup",
     "node_protocols",
     "node_simulator",
     "node_tables",

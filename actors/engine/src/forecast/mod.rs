@@ -17,3 +17,4 @@ pub mod comparison;
 pub mod backtest;
 pub mod placing;
 pub mod sample;
+pub mod daily_work;

@@ -1,5 +1,8 @@
 //! Tag patches: validated as a whole, then written with their timestamp.
 
+mod month_import;
+mod widened_tags;
+
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;

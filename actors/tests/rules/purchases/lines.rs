@@ -81,11 +81,11 @@ fn day(number: i64) -> Timestamp {
 /// Reads `tv day=3 amount=26 order=A line=1 quantity=-1 returns=B undone`. Without a product, the text begins with a space.
 fn row(text: &str) -> ImportedPurchase {
     let mut words = text.split(' ');
-    let mut row = ImportedPurchase::new(words.next().unwrap().into(), day(1), None);
+    let mut row = ImportedPurchase::new(words.next().unwrap_or_default().into(), day(1), None);
     for word in words {
         match word.split_once('=').unwrap_or((word, "")) {
-            ("day", number) => row.at = day(number.parse().unwrap()),
-            ("end", number) => row.ended_at = Some(day(number.parse().unwrap())),
+            ("day", number) => row.at = day(number.parse().expect("a day")),
+            ("end", number) => row.ended_at = Some(day(number.parse().expect("a day"))),
             ("amount", number) => row.amount = number.parse().ok(),
             ("quantity", number) => row.line.quantity = number.parse().ok(),
             ("discount", number) => row.line.discount = number.parse().ok(),

@@ -6,8 +6,8 @@
 use super::stages::{self, STOCK_OF};
 use super::{DailyRound, KIND, next_start};
 use crate::pass::PAGE_ROWS_MAX;
+use engine::forecast::daily_work::DailyWork;
 use engine::inputs::Turn;
-use engine::journeys::daily::DailyWork;
 use engine::journeys::entry::RunEntry;
 use engine::profile::stage_rounds::{RoundEffect, StageRound};
 use engine::state::Customer;

@@ -30,6 +30,8 @@ const OPENERS: &[(&str, u16)] = &[
     ("CellError::new(", 200),
     ("unreadable(", 200),
     ("UNREADABLE_STATE: &str =", 200),
+    ("UNKNOWN_SALE: &str =", 200),
+    ("UNMATCHED_RETURN: &str =", 200),
 ];
 /// Their codes stand in the answer beside what was done, unless the whole request is a [`Problem`].
 const IN_GOOD_ANSWERS: &[&str] = &[
