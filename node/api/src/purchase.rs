@@ -13,6 +13,9 @@ use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A larger one is an id or a time in the wrong column.
+const QUANTITY_MAX: f64 = 1e9;
+
 /// One line of an import of purchases.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -109,6 +112,10 @@ impl PurchaseLine {
         };
         if self.discount.is_some_and(|discount| discount < 0.0) {
             return Err(FieldError::new("bad_request", "discount is negative; write what is deducted"));
+        }
+
+        if self.quantity.is_some_and(|quantity| quantity.abs() > QUANTITY_MAX) {
+            return Err(FieldError::new("bad_request", "quantity is over a billion; check its column"));
         }
 
         let is_of_any = self.returns.as_deref() == Some(ANY_PURCHASE);

@@ -207,7 +207,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             json!({
                 "customer": "ann", "product": "router", "at": "2020-01-01T00:00:00Z",
                 "ended_at": "2021-01-01T00:00:00Z", "state": "done", "ends": "complete", "amount": 9.5,
-                "order": "A-1", "line": "1", "quantity": 1, "returns": "any", "discount": 0.5
+                "order": "A-1", "line": "1", "quantity": 1.5, "returns": "any", "discount": 0.5
             }),
             &[
                 "product", "at", "ended_at", "state", "ends", "amount", "order", "line", "quantity",
