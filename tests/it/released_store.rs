@@ -175,7 +175,7 @@ fn check_queued_messages_are_sent(home: &Home, version: &Path) {
     }
 }
 
-/// The files of every playbook that was ever active still compile to its id.
+/// The files of every playbook that was ever active still compile to its id, unless its life cycle gets the time of its daily round.
 pub fn assert_playbook_ids_unchanged(client: &Client) {
     let activations = client.get("/v1/playbooks").ok()["activations"].take();
     assert_ne!(activations, json!([]));
@@ -183,13 +183,21 @@ pub fn assert_playbook_ids_unchanged(client: &Client) {
         let id = activation["id"].as_str().expect("an id");
         let files = client.get(&format!("/v1/playbooks/{id}/files")).ok()["files"].take();
         let uploaded = client.json("POST", "/v1/playbooks", &json!({"files": files})).ok()["id"].take();
+        let uploaded = uploaded.as_str().expect("an id");
+        let [mut stored, compiled] =
+            [id, uploaded].map(|id| client.get(&format!("/v1/playbooks/{id}")).ok()["document"].take());
+        let gets_rounds = stored["lifecycle"]["daily"].is_null() && !compiled["lifecycle"]["daily"].is_null();
+        if gets_rounds {
+            stored["lifecycle"]["daily"] = json!("06:00");
+            assert_eq!(compiled["lifecycle"], stored["lifecycle"], "the life cycle of {id}");
+        }
 
-        if client.get(&format!("/v1/playbooks/{id}")).ok()["document"]["edition"] == 3 {
-            assert_eq!(uploaded, id);
+        if stored["edition"] == 3 {
+            assert!(compiled == stored && (gets_rounds || uploaded == id), "the files of {id}");
         } else {
-            let changes =
-                client.get(&format!("/v1/playbooks/{}/changes?from={id}", uploaded.as_str().unwrap()));
-            assert_eq!(changes.ok()["changed"], json!([]), "the converted files of {id}");
+            let changes = client.get(&format!("/v1/playbooks/{uploaded}/changes?from={id}"));
+            let expected = json!(Vec::from_iter(gets_rounds.then_some("lifecycle")));
+            assert_eq!(changes.ok()["changed"], expected, "the converted files of {id}");
         }
     }
 }
