@@ -3,7 +3,6 @@
 use super::declare::{keys, maps};
 use super::{Located, Text};
 use playbook::base::value::Value;
-#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 
