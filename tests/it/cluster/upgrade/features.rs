@@ -33,7 +33,7 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V7,
-        keyword: "a ? b : c",
+        keyword: "?",
         request: |client| {
             publish_item(client, "audiences", "chosen", &json!({"match": "1 < 2 ? true : false"}))
         },
