@@ -4,7 +4,7 @@ use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Turn};
 use crate::profile::ProfileMut;
 use crate::profile::products::PRODUCT_BYTES_MAX;
-use crate::profile::tags_at_event::TagsAtEvent;
+use crate::profile::tags::at_event::TagsAtEvent;
 use crate::state::journey::ChangedTags;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;

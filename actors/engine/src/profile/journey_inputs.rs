@@ -1,7 +1,7 @@
 //! The inputs of a journey's rules, which the texts and orders of its steps also read.
 
 use crate::inputs::Turn;
-use crate::profile::tags_at_event::TagsAtEvent;
+use crate::profile::tags::at_event::TagsAtEvent;
 use crate::state::Customer;
 use crate::state::profile::holdings::ReportKind;
 use playbook::journeys::StepTarget;

@@ -8,7 +8,6 @@ pub mod event;
 pub mod products;
 pub mod tags;
 pub mod tag_row;
-mod tags_at_event;
 pub mod audiences;
 pub(crate) mod lifecycle;
 pub mod stage_rounds;

@@ -1,5 +1,6 @@
 //! Tag patches: validated as a whole, then written with their timestamp.
 
+pub(super) mod at_event;
 mod month_import;
 mod widened_tags;
 
