@@ -13,6 +13,10 @@ mod web;
 mod events;
 mod month_series;
 mod accepted_by;
+mod fit;
+mod rewards;
+mod sites;
+pub(crate) mod offer_terms;
 mod call_reasons;
 mod catalogues;
 mod offers;
@@ -338,7 +342,7 @@ fn compile_sections(
     let call_reasons = call_reasons::call_reasons(source, &events, &mut cx);
     let kpis = offers::kpis(source);
     let kpi = offers::kpi(source, &kpis, &mut cx);
-    let fit_rules = extras::fit_rules(source, cx.section("fit"));
+    let fit_rules = fit::fit_rules(source, cx.section("fit"));
     let partners = partners::partners(source, &mut cx);
     let plans = price_plans::price_plans(source, &tenant.currency, &mut cx);
     let use_cases = policy::use_cases(source, &mut cx);
@@ -410,6 +414,7 @@ fn compile_sections(
 
     journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
+    rewards::check(source, &offers, &orders, &journeys, &caps, &mut cx);
     lasts::advise(source, &offers, &mut cx);
     orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
     order_texts::check(&orders, &offers, &journeys, &channels, &preferred_channel, &mut cx);
@@ -615,7 +620,7 @@ fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<pla
         });
     }
     if let Some(extras) = &offer.extras {
-        tags.extend(extras.volume_fit.iter().flat_map(|fit| fit.usage.reads_tags()));
+        tags.extend(extras.volume_fits.iter().flat_map(|fit| fit.usage.reads_tags()));
         let plan = extras.price_plan.iter();
         tags.extend(plan.clone().flat_map(|plan| plan.volume.formula.reads_tags()));
         tags.extend(plan.flat_map(|plan| plan.price.formula.reads_tags()));

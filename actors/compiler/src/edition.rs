@@ -82,6 +82,9 @@ pub(crate) fn resolve_defaults(source: &mut Source) {
 pub(crate) fn resolve_file_defaults(source: &mut Source) {
     Resolver::run(source, Edition::of_files(), OldDefaults::Omit);
     resolve_prices(source);
+    if ClusterVersion::V7.is_active() {
+        source.offers.iter_mut().for_each(crate::compile::offer_terms::insert_fixed_terms);
+    }
 
     // Converted files take this default too: the review of their first publication announces the rounds.
     if let Some(life_cycle) = source.lifecycle.as_mut().filter(|_| ClusterVersion::V7.is_active()) {

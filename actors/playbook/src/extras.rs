@@ -20,8 +20,11 @@ pub struct Extras {
     /// The exclusive calendar entry that the offer belongs to.
     pub campaign: Option<Name>,
     pub relations: Relations,
-    /// Requires the offer's volume to match the customer's usage.
-    pub volume_fit: Option<VolumeFit>,
+    pub volume: Option<f64>,
+    /// Its own figures, by name.
+    pub specs: BTreeMap<Name, f64>,
+    /// Each requires one of the offer's volumes to match the customer's usage.
+    pub volume_fits: Vec<VolumeFit>,
     /// Computes a personal volume and price for each customer.
     pub price_plan: Option<Arc<PricePlan>>,
     /// The location at which the offer is available.
@@ -93,6 +96,8 @@ pub struct AcceptedBy {
     pub sum: Option<Formula>,
     /// The target; `None`: any positive sum.
     pub at_least: Option<Formula>,
+    /// What reaching the target earns.
+    pub reward: Option<Formula>,
     /// How long after delivery events count.
     pub within_ms: i64,
     /// The order that is placed when reversals take an accepted sum below its target.
@@ -122,7 +127,9 @@ impl Extras {
         let Extras {
             campaign: _,
             relations: Relations { requires, excludes, follows, components, bundles, conflicting_offers: _ },
-            volume_fit,
+            volume: _,
+            specs: _,
+            volume_fits,
             price_plan,
             location,
             hours,
@@ -149,7 +156,7 @@ impl Extras {
             value_by_price: _,
         } = self;
         [requires, excludes, follows, components, bundles].into_iter().any(|ids| !ids.is_empty())
-            || volume_fit.is_some()
+            || !volume_fits.is_empty()
             || price_plan.is_some()
             || location.is_some()
             || !hours.is_empty()

@@ -7,7 +7,7 @@ use crate::base::value::Name;
 
 /// The fact kinds that a feed may subscribe to. Duplicates the names of `engine::state::fact::FactKind`, which this crate cannot depend
 /// on.
-pub const FACT_KINDS: [&str; 17] = [
+pub const FACT_KINDS: [&str; 18] = [
     "decision",
     "contact",
     "response",
@@ -25,6 +25,7 @@ pub const FACT_KINDS: [&str; 17] = [
     "voucher",
     "erasure_request",
     "stage",
+    "reservation",
 ];
 
 /// The kinds that exist for recovery alone. They name no customer, and are recorded only while a feed lists them.

@@ -56,6 +56,8 @@ pub struct OfferIndex {
     pub plain_texts: Classes,
     /// Offers with a personal price plan.
     pub with_plans: Bits,
+    /// Offers that events accept, and that place an order.
+    pub with_rewards: Bits,
     /// Offers of the kind `nothing`.
     pub nothing_offers: Bits,
     pub ids: ById,
@@ -113,6 +115,7 @@ impl OfferIndex {
                 &select_offers(offers, |offer| !shares_templates(offer)),
                 template_shape,
             ),
+            with_rewards: select_offers(offers, |offer| offer.accepted_by().and(offer.order()).is_some()),
             with_plans: select_offers(offers, |offer| offer.price_plan().is_some()),
             nothing_offers: select_offers(offers, |offer| offer.kind == OfferKind::Nothing),
             ids: ById::new(offers),
@@ -183,7 +186,8 @@ fn template_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
         });
         texts.push((key.to_owned(), msgpack::to_vec(&content)));
     }
-    (texts, offer.title == offer.id, offer.price.is_some(), offer.purpose.clone(), offer.owner.clone())
+    let specs = Vec::from_iter(offer.extras.iter().flat_map(|extras| extras.specs.keys().cloned()));
+    (texts, specs, offer.title == offer.id, offer.price.is_some(), offer.purpose.clone(), offer.owner.clone())
 }
 
 /// The offer fields that the stages before the rules depend on.

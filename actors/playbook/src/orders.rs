@@ -9,6 +9,7 @@ use crate::conditions::Conditions;
 use crate::contact_rules::{CalendarUnit, CapWindow};
 use crate::contents::Contents;
 use crate::extras::Variant;
+use crate::rules::expr::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -24,6 +25,8 @@ pub const RESULT_FIELDS: [(&str, TagKind); 7] = [
     ("journey", TagKind::Text),
     ("doubtful", TagKind::Bool),
 ];
+/// The fields of `c.*` that an order has, and a decision has not.
+pub const ORDER_FIELDS: [&str; 4] = ["sum", "unit", "valid_to", "journey"];
 /// A larger cost of one order is an input error.
 pub const COST_MAX: f64 = 1e9;
 /// The key of an order's confirmation.
@@ -52,6 +55,18 @@ pub struct OrderTemplate {
     /// Whether a definite failure undoes the acceptance's other effects.
     pub release_on_failure: bool,
     pub texts: OrderTexts,
+}
+
+impl OrderTemplate {
+    /// Its budget and its cost, if it has both, and the decision that sets a target can compute the cost.
+    pub fn reservable_budget(&self) -> Option<(OrderBudget, &Formula)> {
+        let is_known = |cost: &&Formula| {
+            cost.reads_data().is_empty()
+                && !cost.expr().any_node(|node| matches!(node, Expr::EventTime))
+                && cost.reads_context().iter().all(|path| !ORDER_FIELDS.contains(&&**path))
+        };
+        self.budget.zip(self.cost.as_ref().filter(is_known))
+    }
 }
 
 /// The service messages that report an order's result to the customer.

@@ -265,6 +265,14 @@ impl Leases {
         }
     }
 
+    /// Charges the units and amounts that a turn owes, even if none are left.
+    pub fn charge_debts(&self, changes: &UnitChanges) {
+        self.add(&changes.owed, -1);
+        for spending in &changes.overspent {
+            self.add([&spending.unit], -(spending.amount as i64));
+        }
+    }
+
     /// Releases a turn's units and returns any excess to the store, for other nodes.
     pub async fn release(self: &Arc<Self>, units: &[Unit]) {
         self.add(units, 1);

@@ -1,5 +1,7 @@
 //! Recharge and get: events accept an offer, and its bonus is ordered once.
 
+mod rewards;
+
 use crate::fixture::{Subject, map, playbook_of, request, response};
 use compiler::compile::compile;
 use engine::decision::Decision;

@@ -394,7 +394,7 @@ fn comparison_detects_every_injected_defect() {
         Defect::CountsWhatWasShownEverywhere,
         Defect::CapsRegulatoryNotices,
         Defect::TrustsTheTimeOfReading,
-        Defect::ReadsTagsOfToday,
+        Defect::ReadsInputsOfToday,
         Defect::ForgetsTheProvider,
         Defect::OneContactTooMany,
     ];

@@ -20,7 +20,7 @@ pub enum Defect {
     CountsWhatWasShownEverywhere,
     CapsRegulatoryNotices,
     TrustsTheTimeOfReading,
-    ReadsTagsOfToday,
+    ReadsInputsOfToday,
     ForgetsTheProvider,
     OneContactTooMany,
 }
@@ -167,7 +167,7 @@ impl Model {
     /// Whether a cap speaks of a contact.
     pub fn counts(&self, cap: &ModelCap, sent: &Sent) -> bool {
         let mut sent = sent.clone();
-        if self.flaw == Defect::ReadsTagsOfToday {
+        if self.flaw == Defect::ReadsInputsOfToday {
             sent.prepaid = self.prepaid;
         }
         if self.flaw == Defect::ForgetsTheProvider && sent.channel == "miniapp" {

@@ -136,6 +136,7 @@ mod results;
 mod answers;
 mod changed_minds;
 mod answers_against_model;
+mod names;
 mod notices;
 mod rule_functions;
 mod suppressions;

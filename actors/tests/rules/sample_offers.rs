@@ -46,7 +46,7 @@ fn may_get(ann: &Subject, is_meant: impl Fn(&Offer) -> bool) -> Vec<String> {
 #[test]
 fn unlimited_customer_gets_no_data_offer() {
     let sells_data = |offer: &Offer| {
-        let has_volume = offer.extras.as_ref().is_some_and(|extras| extras.volume_fit.is_some());
+        let has_volume = offer.extras.as_ref().is_some_and(|extras| !extras.volume_fits.is_empty());
         has_volume || matches!(&*offer.family, "data-boost" | "top-up" | "next-size")
     };
     let with = |plan: Option<&str>| {
@@ -86,7 +86,7 @@ fn roaming_pass_matches_the_usual_trip_length_and_is_sold_once() {
 
 #[test]
 fn no_plan_holds_less_than_is_used_or_more_than_twice_that() {
-    let volume = |offer: &Offer| offer.extras.as_ref()?.volume_fit.as_ref()?.volume;
+    let volume = |offer: &Offer| offer.extras.as_ref()?.volume_fits.first()?.volume;
     let mut sizes = 0;
     for used in [500, 4_000, 4_500, 8_000, 8_500, 12_000, 17_000, 27_000, 40_000, 55_000, 90_000, 200_000] {
         for contract in ["prepaid", "postpaid"] {

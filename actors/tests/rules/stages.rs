@@ -128,6 +128,37 @@ fn rivals_and_a_bundle_with_its_parts_never_share_a_list() {
 }
 
 #[test]
+fn rules_and_fit_read_each_bundle_s_own_figures() {
+    let bundle = |id, figures: &str| offer(id, 10, &format!("price: 5, lasts: 7d, specs: {{{figures}}}"));
+    let bundles = bundle("small", "mb: 100, minutes: 10")
+        + &bundle("wordy", "mb: 100, minutes: 900")
+        + &bundle("large", "mb: 900, minutes: 10");
+    let listed = |text: String| {
+        let mut ann = Subject::consenting(playbook(&text));
+        ann.tag("usage_mb", Value::Int(100));
+        let mut ids =
+            Vec::from_iter(ann.decide_with(inbound()).items.iter().map(|item| item.offer.to_string()));
+        ids.sort();
+        ids.join(" ")
+    };
+
+    let fit = "fit: [{spec: mb, usage: t.usage_mb}, {spec: minutes, usage: t.usage_mb / 10}, {spec: mb, usage: '0'}]\n";
+    assert_eq!(listed(bundles.clone() + fit), "small");
+    for (rule, expected) in [
+        ("c.specs.mb <= t.usage_mb", "small wordy"),
+        ("has(c.specs.minutes) && c.specs.minutes < t.usage_mb", "large small"),
+        ("c.price * 20 <= t.usage_mb && c.lasts == 7", "large small wordy"),
+        ("c.price * 21 <= t.usage_mb", ""),
+    ] {
+        assert_eq!(
+            listed(bundles.replace("price: 5", &format!("rules: {{suitable: '{rule}'}}, price: 5"))),
+            expected,
+            "{rule}"
+        );
+    }
+}
+
+#[test]
 fn a_volume_fits_the_usage_or_is_not_offered() {
     let plans = offer("plan-4gb", 90, "volume: 4096") + &offer("plan-3gb", 10, "volume: 3072");
     let rule = "fit: [{usage: t.usage_mb, min: 1, max: 1.5}]\n";

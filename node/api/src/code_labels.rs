@@ -55,6 +55,7 @@ pub fn reason(code: &str) -> String {
         "oversized" => "includes more than the customer uses",
         "undersized" => "includes less than the customer uses",
         "blocked" => "blocked by an override",
+        "order_budget" => "the order's budget is used up",
         "not_purchasable" => "its acceptance would be refused",
         "offer_stopped" => "stopped in every channel",
         "not_eligible" => "not eligible",

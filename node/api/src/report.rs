@@ -652,6 +652,9 @@ pub struct KpiAnswer {
     /// Orders that have failed or timed out. Their value and cost are left out.
     #[serde(default)]
     pub failed_orders: u64,
+    /// What budgets still hold for the rewards that were promised on these days. Once a reward is earned, it is in `cost`.
+    #[serde(default)]
+    pub reserved: f64,
     /// Whether an offer's row lacks days that had too many offers to keep its counts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,

@@ -3,21 +3,24 @@
 use super::context::{CompileContext, optional};
 use super::offers::OfferDependencies;
 use super::orders;
+use super::sites::Site;
 use crate::source::{Offer as RawOffer, Text, extras as raw};
 use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::extras::AcceptedBy;
+use playbook::fields::{REWARD, TARGET};
 use playbook::{EventType, Formula, Rule};
 use std::collections::HashMap;
 
 /// Compiles the key, if the offer has it.
 pub fn accepted_by(
-    extras: &raw::Extras,
+    offer: &RawOffer,
     dependencies: &OfferDependencies<'_>,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Box<AcceptedBy>> {
+    let extras = offer.extras.as_ref()?;
     let raw = extras.accepted_by.as_ref()?;
     if let Some(time) = extras.answer_within.values().next() {
         cx.warning(
@@ -42,27 +45,52 @@ pub fn accepted_by(
         Some(text) => Some(compile_event(text, raw, dependencies.events, &label, cx)?.0),
         None => None,
     };
-    let at_least =
-        optional(&raw.at_least, |text| cx.number_formula(text, format_args!("{label}, at_least")))?;
+    let at_least = optional(&raw.at_least, |text| {
+        cx.number_formula(text, Site::Offer(offer, &[TARGET, REWARD]), format_args!("{label}, at_least"))
+    })?;
+    let reward = optional(&raw.reward, |text| reward(text, offer, &label, cx))?;
     let on_reversal =
         raw.on_reversal.as_ref().and_then(|order| orders::resolve(order, dependencies.orders, &label, cx));
-    Some(Box::new(AcceptedBy { event, reversed_by, when, sum, at_least, within_ms, on_reversal }))
+    Some(Box::new(AcceptedBy { event, reversed_by, when, sum, at_least, reward, within_ms, on_reversal }))
 }
 
-/// The offer's `suitable` rule, extended to exclude customers whose target cannot be computed. This also subjects the target to the
+/// The offer's `suitable` rule, extended to exclude customers whose target or reward cannot be computed. This also subjects both to the
 /// restrictions on which tags an offer's rules may read.
 pub fn suitable(offer: &RawOffer, compiled: Option<&AcceptedBy>) -> Option<Text> {
-    let raw = offer.extras.as_ref().and_then(|extras| extras.accepted_by.as_ref()?.at_least.as_ref());
+    let mut suitable = offer.suitable.clone();
+    let Some((raw, compiled)) =
+        offer.extras.as_ref().and_then(|extras| extras.accepted_by.as_ref()).zip(compiled)
+    else {
+        return suitable;
+    };
+
     let is_variable =
         |formula: &&Formula| formula.reads_tags().next().is_some() || !formula.reads_context().is_empty();
-    let Some((raw, _)) = raw.zip(compiled.and_then(|rule| rule.at_least.as_ref()).filter(is_variable)) else {
-        return offer.suitable.clone();
-    };
-    let target_check = format!("({}) >= 0", raw.value);
-    Some(match &offer.suitable {
-        Some(rule) => Text { value: format!("({}) && {target_check}", rule.value), at: rule.at },
-        None => Text { value: target_check, at: raw.at },
-    })
+    for (text, formula) in [(&raw.at_least, &compiled.at_least), (&raw.reward, &compiled.reward)] {
+        let Some((text, _)) = text.as_ref().zip(formula.as_ref().filter(is_variable)) else { continue };
+        let check = format!("({}) >= 0", text.value);
+        suitable = Some(match suitable {
+            Some(rule) => Text { value: format!("({}) && {check}", rule.value), at: rule.at },
+            None => Text { value: check, at: text.at },
+        });
+    }
+    suitable
+}
+
+fn reward(text: &Text, offer: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> Option<Formula> {
+    let label = format!("{label}, reward");
+    let formula = cx.number_formula(text, Site::Offer(offer, &[REWARD]), &label)?;
+    if formula.reads_private() {
+        return cx.fail(
+            text.at,
+            format!("{label} reads a private tag"),
+            "use other tags: texts and reports show it",
+        );
+    }
+    if let Some(amount) = formula.constant().filter(|amount| *amount < 0.0) {
+        return cx.fail(text.at, format!("{label} is {amount}"), "give a number from 0");
+    }
+    Some(formula)
 }
 
 /// An event type, with `when` and `sum` checked against its data.

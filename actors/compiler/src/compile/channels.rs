@@ -10,6 +10,7 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::channels::{
     Adapter, BILLING, Channel, DeliveryGuarantee, Destination, PREFERRED, PreferredChannel,
 };
@@ -193,6 +194,9 @@ fn feed(raw: &RawFeed, cx: &mut CompileContext<'_>) -> Option<Feed> {
     let kinds = FACT_KINDS.map(|kind| (kind, kind));
     let types = raw.types.iter().filter_map(|kind| cx.keyword(kind, &label, &kinds)).map(Name::from);
     let types: Vec<Name> = types.collect();
+    for kind in raw.types.iter().filter(|kind| ["stage", "reservation"].contains(&&*kind.value)) {
+        cx.require_version(kind.at, &format!("the type {}", kind.value), ClusterVersion::V7);
+    }
     let transport = &raw.way;
     let kind = cx.keyword(&transport.kind, &label, &FEED_KINDS)?;
     let destination = compile_destination(kind, transport, &label, cx)?;

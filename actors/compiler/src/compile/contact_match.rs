@@ -2,22 +2,23 @@
 
 use super::context::CompileContext;
 use super::rule_names::{ContactOrigin, compared_texts};
+use super::sites::Site;
 use crate::edition::Edition;
 use crate::source::Text;
 use crate::text::{FilePosition, typo_correction};
 use playbook::Rule;
 use playbook::base::case_folding::is_same_name;
-use playbook::fields::{ORIGIN_FIELDS, ORIGIN_JOURNEY};
+use playbook::fields::{ORIGIN_FIELDS, ORIGIN_JOURNEY, is_offer_term};
 use playbook::rules::expr::Expr;
 use playbook::vocabulary::NameSet;
 
 /// Names from other parts of the playbook that no contact has.
-const FOREIGN_FIELDS: [&str; 7] = ["price", "volume", "unit", "valid_to", "step", "run", "use_case"];
+const FOREIGN_FIELDS: [&str; 5] = ["unit", "valid_to", "step", "run", "use_case"];
 
 pub fn contact_match(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Rule> {
     // In a stored playbook of an earlier edition, `c.journey` and `c.campaign` are fields of the request's context.
     if Edition::from_source(cx.source) < Edition::CURRENT {
-        return cx.rule(text, label);
+        return cx.rule(text, Site::Contact, label);
     }
 
     let compiled = Rule::compile(&text.value, &cx.scope().clone().with_origin());
@@ -40,7 +41,9 @@ fn check_fields(rule: &Rule, at: FilePosition, label: &str, cx: &mut CompileCont
 
         let hint = match typo_correction(path, ORIGIN_FIELDS.map(|(name, _)| name)) {
             Some(name) => format!("did you mean c.{name}?"),
-            None if FOREIGN_FIELDS.contains(&&**path) => "match by c.offer, c.journey or c.campaign.".into(),
+            None if FOREIGN_FIELDS.contains(&&**path) || is_offer_term(path) => {
+                "match by c.offer, c.journey or c.campaign.".into()
+            }
             None => continue,
         };
         let fix = format!("{hint} A field of your own context needs another name, such as c.session.{path}");

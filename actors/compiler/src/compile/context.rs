@@ -1,7 +1,8 @@
 //! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
-use super::references::{ReadsTags, Recorder};
+use super::references::{ReadsInputs, Recorder};
 use super::rule_names::{ContactOrigin, RuleVocabulary};
+use super::sites::Site;
 use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::map_halves;
@@ -208,8 +209,10 @@ impl<'a> CompileContext<'a> {
     }
 
     /// Compiles a rule that has no access to event data.
-    pub fn rule(&mut self, text: &Text, label: impl Display) -> Option<Rule> {
-        self.rule_for_origin(ContactOrigin::Internal, text, label)
+    pub fn rule(&mut self, text: &Text, site: Site<'_>, label: impl Display) -> Option<Rule> {
+        let rule = self.rule_for_origin(ContactOrigin::Internal, text, &label)?;
+        self.check_site(&rule, site, text.at, label);
+        Some(rule)
     }
 
     /// Compiles a rule about contacts of the given origin. Results are cached by text, since catalogues repeat their rules.
@@ -240,10 +243,7 @@ impl<'a> CompileContext<'a> {
         data: &BTreeMap<Name, DataField>,
         label: impl Display,
     ) -> Option<Rule> {
-        let compiled = Rule::compile(&text.value, &self.scope.with_data(data));
-        let rule = self.ok_or_report(compiled, text, &label)?;
-        self.check_names(&rule, ContactOrigin::Internal, text.at, label);
-        Some(rule)
+        self.formula_with_data(Rule::compile, text, data, label)
     }
 
     /// Reports unknown names in a rule.
@@ -293,8 +293,8 @@ impl<'a> CompileContext<'a> {
     }
 
     /// Compiles a rule that affects offers of every purpose, and so may not read purpose-restricted tags.
-    pub fn rule_for_all_purposes(&mut self, text: &Text, label: &str) -> Option<Rule> {
-        let rule = self.rule(text, label)?;
+    pub fn rule_for_all_purposes(&mut self, text: &Text, site: Site<'_>, label: &str) -> Option<Rule> {
+        let rule = self.rule(text, site, label)?;
         self.check_rule_unrestricted(&rule, text.at, label);
         Some(rule)
     }
@@ -347,12 +347,17 @@ impl<'a> CompileContext<'a> {
         self.formulas.extend(compile_all(&formulas, |text| Formula::number(text, scope)));
     }
 
-    pub fn optional_rule(&mut self, text: Option<&Text>, label: impl Display) -> Option<Rule> {
-        self.rule(text?, label)
+    pub fn optional_rule(
+        &mut self,
+        text: Option<&Text>,
+        site: Site<'_>,
+        label: impl Display,
+    ) -> Option<Rule> {
+        self.rule(text?, site, label)
     }
 
     /// Compiles a numeric formula that has no access to event data.
-    pub fn number_formula(&mut self, text: &Text, label: impl Display) -> Option<Formula> {
+    pub fn number_formula(&mut self, text: &Text, site: Site<'_>, label: impl Display) -> Option<Formula> {
         let compiled = match self.formulas.get(&text.value) {
             Some(compiled) => compiled.clone(),
             None if self.diagnostics.is_full() => return None,
@@ -365,12 +370,13 @@ impl<'a> CompileContext<'a> {
         let formula = self.ok_or_report(compiled, text, &label)?;
         if !formula.reads_context().is_empty() {
             self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
+            self.check_site(&formula, site, text.at, label);
         }
         Some(formula)
     }
 
     /// Compiles a formula that may also read an event's data. `compile` decides its type.
-    pub fn formula_with_data<T: ReadsTags>(
+    pub fn formula_with_data<T: ReadsInputs>(
         &mut self,
         compile: impl FnOnce(&str, &Scope<'_>) -> Result<T, Vec<RuleError>>,
         text: &Text,
@@ -378,17 +384,23 @@ impl<'a> CompileContext<'a> {
         label: impl Display,
     ) -> Option<T> {
         let compiled = compile(&text.value, &self.scope.with_data(data));
-        self.ok_or_report(compiled, text, label)
+        let compiled = self.ok_or_report(compiled, text, &label)?;
+        self.check_site(&compiled, Site::Customer, text.at, label);
+        Some(compiled)
     }
 
-    /// Compiles a formula of any type over customer and event data.
-    pub fn value_formula(
+    /// Compiles a formula of an order. `compile` decides its type.
+    pub fn order_formula(
         &mut self,
+        compile: impl FnOnce(&str, &Scope<'_>) -> Result<Formula, Vec<RuleError>>,
+        order: &str,
         text: &Text,
         data: &BTreeMap<Name, DataField>,
         label: &str,
     ) -> Option<Formula> {
-        let formula = self.formula_with_data(Formula::any_type, text, data, label)?;
+        let compiled = compile(&text.value, &self.scope.with_data(data));
+        let formula = self.ok_or_report(compiled, text, label)?;
+        self.check_site(&formula, Site::Order(order), text.at, label);
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
         self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
         Some(formula)
@@ -408,7 +420,7 @@ impl<'a> CompileContext<'a> {
     }
 
     /// Returns the compiled value and records what it reads, or reports its errors.
-    pub fn ok_or_report<T: ReadsTags>(
+    pub fn ok_or_report<T: ReadsInputs>(
         &mut self,
         compiled: Result<T, Vec<RuleError>>,
         text: &Text,

@@ -271,10 +271,13 @@ impl<'a> UpdateCompiler<'a> {
             }
             _ => {}
         }
-        let scope = cx.scope().with_data(self.data);
-        let compiled =
-            Formula::number(if matches!(operation, "count" | "gap") { "1" } else { &text.value }, &scope);
-        let formula = cx.ok_or_report(compiled, text, &self.label)?;
+        let counts_events = matches!(operation, "count" | "gap");
+        let formula = cx.formula_with_data(
+            |text, scope| Formula::number(if counts_events { "1" } else { text }, scope),
+            text,
+            self.data,
+            &self.label,
+        )?;
         if operation == "crosses" {
             let base = self.raw.terms.get("of");
             let percent_of =

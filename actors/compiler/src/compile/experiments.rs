@@ -2,9 +2,11 @@
 
 use super::context::{CompileContext, optional};
 use super::mails::{MailContext, SmtpChannels, apply_layout};
-use super::offers::{check_templates, contents, placeholder_scope};
+use super::offers::{check_templates, contents};
 use super::policy::ScopeResolver;
 use super::shared_texts::SharedTexts;
+use super::sites::Site;
+use super::texts::PlaceholderScope;
 use super::times::{DayBound, parse_time};
 use crate::source::{
     ArmLever as RawLever, Experiment as Raw, ExperimentArm as RawArm, Located, Source, Text,
@@ -132,7 +134,7 @@ fn experiment(raw: &Raw, arm_scope: &ArmScope<'_>, cx: &mut CompileContext<'_>) 
         (None, None) => 1.0,
     };
     let until = optional(&raw.until, |text| parse_time(text, DayBound::End, arm_scope.zone, &label, cx))?;
-    let segment = optional(&raw.segment, |text| cx.rule_for_all_purposes(text, &label))?;
+    let segment = optional(&raw.segment, |text| cx.rule_for_all_purposes(text, Site::Request, &label))?;
     let referenced = raw.kpi.iter().chain(&raw.guardrails);
     referenced
         .clone()
@@ -365,7 +367,7 @@ fn arm_content(
             }
         }
         if let Some(offer) = offer {
-            check_templates(&by_channel, placeholder_scope(offer), &label, cx);
+            check_templates(&by_channel, PlaceholderScope::Offer(offer), &label, cx);
         }
         by_offer.insert(cx.intern(id), contents(&by_channel, cx));
     }

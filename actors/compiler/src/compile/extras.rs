@@ -1,100 +1,28 @@
-//! Compiles the optional parts of an offer: volume, location, hours, trigger, partner payment and variants.
+//! Compiles the optional parts of an offer: specs, location, hours, trigger, partner payment and variants.
 //!
 //! For relations, see [`super::relations`]. For partners' access to tags, see [`super::partners`].
 
 use super::accepted_by::accepted_by;
 use super::context::CompileContext;
 use super::languages::check_language;
-use super::offers::{OfferDependencies, contents, placeholder_scope};
+use super::offers::{OfferDependencies, contents};
 use super::order_texts::order_texts;
 use super::texts::{PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
-use crate::source::{Located, Offer as RawOffer, Source, Text, extras as raw};
+use crate::source::{Located, Offer as RawOffer, Text, extras as raw};
 use jiff::tz::TimeZone;
 use playbook::arms::BUCKETS;
 use playbook::base::limits::RESPONSE_WINDOW_MS_MAX;
-use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
-use playbook::extras::{
-    GeoCircle, OpenHours, Relations, ResponseWindows, Trigger, TriggerTime, Variant, VolumeFit,
-};
-use playbook::{Extras, Formula, TagKind, UseCase};
-use std::collections::BTreeSet;
+use playbook::extras::{GeoCircle, OpenHours, Relations, ResponseWindows, Trigger, TriggerTime, Variant};
+use playbook::{Extras, TagKind, UseCase};
+use std::collections::BTreeMap;
 
-/// Default upper limit on the ratio of offered volume to usage.
-const FIT_MAX_DEFAULT: f64 = 1.5;
 /// Half the earth's circumference.
 const WITHIN_M_MAX: f64 = 20_040_000.0;
-
-/// A volume-to-usage rule for the offers of a family or group.
-pub struct FitRule {
-    family: Option<Name>,
-    group: Option<Name>,
-    usage: Formula,
-    times_min: f64,
-    times_max: f64,
-}
-
-/// The fit rules, in the order of the files.
-pub fn fit_rules(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FitRule> {
-    let label = "fit rule";
-    let with_volume: Vec<_> = source
-        .offers
-        .iter()
-        .filter(|offer| {
-            let extras = offer.extras.as_ref();
-            extras.is_some_and(|extras| extras.volume.is_some() || extras.price_plan.is_some())
-        })
-        .collect();
-    let families: BTreeSet<&str> = with_volume.iter().map(|offer| family(offer)).collect();
-    let groups: BTreeSet<&str> =
-        with_volume.iter().filter_map(|offer| offer.group.as_ref()).map(|text| text.value.as_str()).collect();
-    let mut rules = Vec::new();
-    for rule in &source.fit {
-        for (name, declared, field) in [(&rule.family, &families, "family"), (&rule.group, &groups, "group")]
-        {
-            name.iter().for_each(|name| cx.refer(field, &name.value));
-            if let Some(name) = name
-                && !declared.contains(name.value.as_str())
-            {
-                let fix = suggest(
-                    &name.value,
-                    declared.iter().copied(),
-                    "give offers of it a volume, or leave the rule out",
-                );
-                let message = format!("{label}: no offer with a volume has the {field} {}", name.value);
-                cx.error(name.at, message, fix);
-            }
-        }
-        let usage = cx.number_formula(&rule.usage, format_args!("{label}, usage"));
-        let mut ratio_or = |number: &Option<Located<f64>>, default: f64, field: &str| match number {
-            Some(number) => {
-                cx.check_range(number, 0.0, 1e6, format_args!("{label}: {field}")).unwrap_or(default)
-            }
-            None => default,
-        };
-        let times_min = ratio_or(&rule.min, 0.0, "min");
-        let times_max = ratio_or(&rule.max, FIT_MAX_DEFAULT, "max");
-        if times_min > times_max {
-            let message = format!("{label}: min {times_min} is above max {times_max}");
-            cx.error(rule.usage.at, message, "give a min that is not above max (1.5 when left out)");
-        }
-        if let Some(usage) = usage {
-            let to_name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
-            let family = to_name(&rule.family);
-            let group = to_name(&rule.group);
-            rules.push(FitRule { family, group, usage, times_min, times_max });
-        }
-    }
-    rules
-}
-
-fn family(offer: &RawOffer) -> &str {
-    offer.family.as_ref().unwrap_or(&offer.id).value.as_str()
-}
 
 /// The offer's use case. One that admits everybody needs no check and is omitted.
 pub(super) fn use_case(
@@ -118,7 +46,12 @@ pub fn extras(
 ) -> Option<Box<Extras>> {
     let raw = offer.extras.as_deref()?;
     let raw_location = raw.place.as_ref();
-    let accepted_by = accepted_by(raw, dependencies, label, cx);
+    let accepted_by = accepted_by(offer, dependencies, label, cx);
+    let volume = raw
+        .volume
+        .as_ref()
+        .and_then(|volume| cx.check_range(volume, 0.0, 1e15, format_args!("volume of {label}")));
+    let specs = specs(raw, label, cx);
     Some(Box::new(Extras {
         campaign: None,
         relations: Relations {
@@ -128,7 +61,9 @@ pub fn extras(
             components: names(&raw.components),
             ..Relations::default()
         },
-        volume_fit: fit(offer, raw, dependencies.fit_rules, label, cx),
+        volume_fits: super::fit::fits(offer, volume, &specs, dependencies.fit_rules),
+        volume,
+        specs,
         price_plan: price_plans::resolve(offer, dependencies.plans, label, cx),
         location: raw_location.and_then(|raw_location| location(raw_location, label, cx)),
         hours: raw.hours.iter().filter_map(|raw_hours| hours(raw_hours, label, cx)).collect(),
@@ -146,7 +81,7 @@ pub fn extras(
         variants: raw
             .variants
             .iter()
-            .map(|raw_variant| variant(raw_variant, placeholder_scope(offer), label, cx))
+            .map(|raw_variant| variant(raw_variant, PlaceholderScope::Offer(offer), label, cx))
             .collect(),
         journey_only: raw.journey_only.as_ref().is_some_and(|flag| flag.value),
         campaign_only: raw.campaign_only.as_ref().is_some_and(|flag| flag.value),
@@ -173,6 +108,19 @@ pub fn extras(
     }))
 }
 
+fn specs(raw: &raw::Extras, label: &str, cx: &mut CompileContext<'_>) -> BTreeMap<Name, f64> {
+    let spec = |(name, number): (&String, &Located<f64>)| {
+        let is_name = name.starts_with(|ch: char| ch.is_ascii_alphabetic())
+            && name.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '_');
+        if !is_name {
+            let message = format!("{label}: a rule can't name the spec {name}");
+            return cx.fail(number.at, message, "use a letter, and then letters, digits and _");
+        }
+        Some((cx.intern(name), cx.check_range(number, -1e15, 1e15, format_args!("spec {name} of {label}"))?))
+    };
+    raw.specs.iter().filter_map(spec).collect()
+}
+
 fn response_windows(raw: &raw::Extras, label: &str, cx: &mut CompileContext<'_>) -> ResponseWindows {
     let label = format!("{label}, answer_within");
     let mut windows = ResponseWindows::default();
@@ -192,32 +140,6 @@ fn response_windows(raw: &raw::Extras, label: &str, cx: &mut CompileContext<'_>)
 
 fn names(texts: &[Text]) -> Vec<Name> {
     texts.iter().map(|text| text.value.as_str().into()).collect()
-}
-
-fn fit(
-    offer: &RawOffer,
-    raw: &raw::Extras,
-    fit_rules: &[FitRule],
-    label: &str,
-    cx: &mut CompileContext<'_>,
-) -> Option<VolumeFit> {
-    let volume = match (&raw.volume, &raw.price_plan) {
-        (Some(volume), _) => Some(cx.check_range(volume, 0.0, 1e15, format_args!("volume of {label}"))?),
-        (None, Some(_)) => None,
-        (None, None) => return None,
-    };
-    let applies = |rule: &&FitRule| {
-        rule.family.as_ref().is_none_or(|required| **required == *family(offer))
-            && rule
-                .group
-                .as_ref()
-                .is_none_or(|required| offer.group.as_ref().is_some_and(|group| **required == *group.value))
-    };
-    let rule = fit_rules.iter().find(applies)?;
-    let usage = rule.usage.clone();
-    let times_min = rule.times_min;
-    let times_max = rule.times_max;
-    Some(VolumeFit { volume, usage, times_min, times_max })
 }
 
 fn location(raw: &raw::Place, label: &str, cx: &mut CompileContext<'_>) -> Option<GeoCircle> {

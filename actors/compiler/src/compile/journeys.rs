@@ -9,6 +9,7 @@ use super::extras::use_case;
 use super::messages::{MessageContents, message_contents};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
+use super::sites::Site;
 use super::text_advice::{Channels, lint_journey_texts};
 use super::texts::{JourneyPlaceholders, OrderPlaceholders, PlaceholderScope, check_texts};
 use super::times::{DayBound, parse_time};
@@ -200,7 +201,8 @@ fn compile_journey(
         cx.refer("events", REPLY_EVENT);
     }
 
-    let expected_value = optional(&journey.worth, |text| cx.number_formula(text, &compiler.label));
+    let expected_value =
+        optional(&journey.worth, |text| cx.number_formula(text, Site::Customer, &compiler.label));
     let purpose = match &journey.purpose {
         Some(text) => cx.purpose(text, &compiler.label),
         None => cx.intern("marketing"),
@@ -310,7 +312,7 @@ impl JourneyCompiler<'_, '_> {
             Some(on) => &self.event(on, cx)?.data,
             None => &no_data,
         };
-        let when = optional(&entry.when, |text| rule(text, data, &self.label, cx))?;
+        let when = optional(&entry.when, |text| rule(text, data, entry.on.as_ref(), &self.label, cx))?;
         let daily_minute =
             optional(&entry.daily, |text| entry_checks::daily_minute(text, entry, &label, cx))?;
         if entry.on.is_none()
@@ -376,7 +378,7 @@ impl JourneyCompiler<'_, '_> {
         };
         Some(ExitCondition {
             on: exit.on.as_ref().map(|on| on.value.as_str().into()),
-            when: optional(&exit.when, |text| rule(text, data, &self.label, cx))?,
+            when: optional(&exit.when, |text| rule(text, data, exit.on.as_ref(), &self.label, cx))?,
             goal: exit.goal.as_ref().map(|goal| goal.value.as_str().into()),
         })
     }
@@ -489,7 +491,7 @@ impl JourneyCompiler<'_, '_> {
             (None, Some(until), None) => self.until(until, label, cx)?,
             (None, None, Some(event)) => {
                 let data = &self.event(event, cx)?.data;
-                let when = optional(&wait.when, |text| rule(text, data, &self.label, cx))?;
+                let when = optional(&wait.when, |text| rule(text, data, Some(event), &self.label, cx))?;
                 WaitCondition::Event { kind: event.value.as_str().into(), when }
             }
             _ => {
@@ -527,7 +529,7 @@ impl JourneyCompiler<'_, '_> {
                 cx,
             )?));
         }
-        Some(WaitCondition::Condition(cx.rule_for_all_purposes(until, label)?))
+        Some(WaitCondition::Condition(cx.rule_for_all_purposes(until, Site::Customer, label)?))
     }
 
     fn branch(
@@ -539,7 +541,7 @@ impl JourneyCompiler<'_, '_> {
         let mut branches = Vec::new();
         let data = self.events.iter().flat_map(|event| event.data.clone()).collect();
         for branch in &step.branch {
-            let when = optional(&branch.when, |text| rule(text, &data, label, cx))?;
+            let when = optional(&branch.when, |text| rule(text, &data, None, label, cx))?;
             branches.push((when, self.target(&branch.then, cx)?));
         }
         if branches.last().is_none_or(|(when, _)| when.is_some()) {
@@ -670,7 +672,8 @@ impl JourneyCompiler<'_, '_> {
                 }
             }
         }
-        let only_while = optional(&message.only_while, |text| cx.rule_for_all_purposes(text, label))?;
+        let only_while =
+            optional(&message.only_while, |text| cx.rule_for_all_purposes(text, Site::Customer, label))?;
         let (then, question) = if step.answers.is_empty() {
             (self.next_step(step, label, cx)?, None)
         } else {
@@ -824,15 +827,19 @@ impl JourneyCompiler<'_, '_> {
     }
 }
 
-/// Compiles a rule that may read an event's data, but no purpose-restricted tag.
+/// Compiles a rule that may read an event's data, but no purpose-restricted tag. `on` is the event that it is evaluated for.
 fn rule(
     text: &Text,
     data: &BTreeMap<Name, DataField>,
+    on: Option<&Text>,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Rule> {
     let rule = cx.rule_with_data(text, data, label)?;
     cx.check_rule_unrestricted(&rule, text.at, label);
+    if on.is_none() {
+        cx.refuse_event_time(&rule, text.at, label);
+    }
     Some(rule)
 }
 

@@ -1,6 +1,7 @@
 //! Compiles an offer's `lasts`.
 
 use super::context::CompileContext;
+use super::rule_names::ContactOrigin;
 use super::times::duration_ms;
 use crate::source::{Offer as RawOffer, Source, Text};
 use playbook::extras::FOREVER_MS;
@@ -29,7 +30,8 @@ pub fn exclude_owners(offer: &mut Offer, raw: &RawOffer, label: &str, cx: &mut C
         Some(rule) => Text { value: format!("({}) && {condition}", rule.value), at: rule.at },
         None => Text { value: condition, at: raw.id.at },
     };
-    offer.applicable = cx.rule(&rule, format_args!("{label}, applicable"));
+    offer.applicable =
+        cx.rule_for_origin(ContactOrigin::Internal, &rule, format_args!("{label}, applicable"));
 }
 
 /// Suggests the key once, for all offers that place an order and exclude their owners.

@@ -2,12 +2,15 @@
 
 use super::accepted_by;
 use super::context::{CompileContext, optional};
-use super::extras::{FitRule, extras};
+use super::extras::extras;
+use super::fit::FitRule;
 use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
+use super::rule_names::ContactOrigin;
 use super::shared_texts::SharedTexts;
+use super::sites::Site;
 use super::text_advice::{Channels, lint_offer_texts};
-use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
+use super::texts::{PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DayBound, parse_time};
 use super::{partners, periods, purchases, relations};
 use crate::edition::replace_name;
@@ -19,7 +22,6 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::contents::ANY_CHANNEL;
-use playbook::fields::PLAN_FIELDS;
 use playbook::offer::{Offer, OfferKind, PRIOR_DEFAULT, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
 use playbook::{Affinity, Contents, EventType, Formula, Partner, Tag, TagKind, TagNumber, TagValue, UseCase};
@@ -138,11 +140,12 @@ fn offer(
         let message = format!("{label}: no calendar entry is named {}", campaign.value);
         cx.warning("unknown_campaign", campaign.at, message, "add it to the calendar, or correct the name");
     }
-    check_templates(&raw.content, placeholder_scope(raw), &label, cx);
+    check_templates(&raw.content, PlaceholderScope::Offer(raw), &label, cx);
     raw.title.iter().filter(|_| !raw.is_table_row()).for_each(|title| check_title(title, &label, cx));
     let intern_or = |text: &Option<Text>, default: &str, cx: &mut CompileContext<'_>| -> Name {
         cx.intern(text.as_ref().map_or(default, |text| text.value.as_str()))
     };
+    let site = Site::Offer(raw, &[]);
     let mut offer = Offer {
         id: cx.intern(id),
         title: intern_or(&raw.title, id, cx),
@@ -160,16 +163,18 @@ fn offer(
         prior_default,
         prior,
         lever: lever(raw, &label, cx),
-        eligible: cx.optional_rule(raw.eligible.as_ref(), format_args!("{label}, eligible")),
-        applicable: cx.optional_rule(raw.applicable.as_ref(), format_args!("{label}, applicable")),
-        suitable: cx.optional_rule(raw.suitable.as_ref(), format_args!("{label}, suitable")),
+        eligible: cx.optional_rule(raw.eligible.as_ref(), site, format_args!("{label}, eligible")),
+        applicable: cx.optional_rule(raw.applicable.as_ref(), site, format_args!("{label}, applicable")),
+        suitable: cx.optional_rule(raw.suitable.as_ref(), site, format_args!("{label}, suitable")),
         channels: channels(raw, &label, cx),
         content: contents(&raw.content, cx),
         extras: extras(raw, dependencies, &label, cx),
     };
     if offer.accepted_by().is_some() && (offer.suitable.is_some() || raw.suitable.is_none()) {
         let rule = accepted_by::suitable(raw, offer.accepted_by());
-        offer.suitable = cx.optional_rule(rule.as_ref(), format_args!("{label}, accepted_by"));
+        offer.suitable = rule.and_then(|rule| {
+            cx.rule_for_origin(ContactOrigin::Internal, &rule, format_args!("{label}, accepted_by"))
+        });
     }
     if let (Some(extras), Some(text)) = (&mut offer.extras, value_by_price) {
         extras.value_by_price = cx.formula_if_valid(&text.value);
@@ -245,22 +250,15 @@ fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Nam
 
 /// Checks every value formula and returns the active KPI's.
 fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) -> Option<Formula> {
-    let has_plan = raw.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
     let mut active = None;
     for (key, text) in &raw.value {
         let price = raw.price.as_ref().filter(|_| raw.catalogue().is_some());
         let priced =
             price.and_then(|price| replace_name(&text.value, "c.price", &format!("{:?}", price.value)));
         let priced = priced.map(|value| Text { value, at: text.at });
+        let site = Site::Offer(raw, &[]);
         let formula =
-            cx.number_formula(priced.as_ref().unwrap_or(text), format_args!("{label}, value in {key}"));
-        let mut fields = formula.iter().flat_map(Formula::reads_context);
-        if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field))
-            && !is_former_plan(raw)
-        {
-            let message = format!("{label}: its value reads c.{field}, which it does not have");
-            cx.warning("no_price", text.at, message, "write the amount; as it is, the offer is never made");
-        }
+            cx.number_formula(priced.as_ref().unwrap_or(text), site, format_args!("{label}, value in {key}"));
         if key == kpi {
             active = formula;
         }
@@ -269,7 +267,7 @@ fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) ->
 }
 
 /// Such a plan stays in its catalogue for its holders, whether or not its price is known.
-fn is_former_plan(raw: &RawOffer) -> bool {
+pub fn is_former_plan(raw: &RawOffer) -> bool {
     let replaces = raw.extras.as_ref().and_then(|extras| extras.replaces.as_ref());
     raw.valid_to.is_some() && replaces.is_some_and(|replaces| replaces.value == "family")
 }
@@ -436,17 +434,4 @@ pub fn check_templates(
         let label = format_args!("{label}, content of {key}");
         check_texts(&content.value, content.at, label, scope, cx);
     }
-}
-
-/// The placeholders available to an offer's texts.
-pub fn placeholder_scope(offer: &RawOffer) -> PlaceholderScope<'static> {
-    let extras = offer.extras.as_deref();
-    PlaceholderScope::Offer(OfferPlaceholders {
-        has_plan: extras.is_some_and(|extras| extras.price_plan.is_some()),
-        has_target: extras
-            .and_then(|extras| extras.accepted_by.as_ref())
-            .is_some_and(|rule| rule.at_least.is_some()),
-        has_price: offer.price.is_some() || is_former_plan(offer),
-        is_in_catalogue: offer.catalogue().is_some(),
-    })
 }

@@ -2,6 +2,7 @@
 
 use super::accepted_by::event_type;
 use super::context::{CompileContext, optional};
+use super::sites::Site;
 use crate::source::{Channel, Outcome as Raw, Segment, Source, Text};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
@@ -137,7 +138,7 @@ fn segments(source: &Source, cx: &mut CompileContext<'_>) -> Vec<ReportedSegment
     }
     let segment = |raw: &Segment| {
         let label = cx.enter("segments", &raw.id.value);
-        let matches = cx.rule_for_all_purposes(&raw.matches, &label)?;
+        let matches = cx.rule_for_all_purposes(&raw.matches, Site::Customer, &label)?;
         Some(ReportedSegment { id: raw.id.value.as_str().into(), matches })
     };
     source.segments.iter().filter_map(segment).collect()

@@ -3,6 +3,7 @@
 use super::campaigns::check_exclusive;
 use super::contact_match::contact_match;
 use super::context::{CompileContext, optional};
+use super::sites::Site;
 use super::tenant_default;
 use super::times::{DayBound, parse_time};
 use crate::compile::rule_names::compared_texts;
@@ -181,7 +182,7 @@ pub fn context_weights(
     let mut weights = Vec::new();
     for raw in &source.context_weights {
         let scope = resolver.resolve([&raw.group, &raw.family, &raw.offer], label, cx);
-        let when = cx.rule_for_all_purposes(&raw.when, label);
+        let when = cx.rule_for_all_purposes(&raw.when, Site::Request, label);
         let weight = cx.check_range(&raw.weight, -100.0, 1_000_000.0, "a context weight");
         let first = raw.first.as_ref().filter(|first| first.value);
         if let Some(first) = first
@@ -374,7 +375,7 @@ pub fn calendar(source: &Source, zone: &TimeZone, cx: &mut CompileContext<'_>) -
         let label = cx.enter("calendar", &raw.id.value);
         let from = parse_time(&raw.from, DayBound::Start, zone, &label, cx);
         let to = parse_time(&raw.to, DayBound::End, zone, &label, cx);
-        let segment = cx.optional_rule(raw.segment.as_ref(), &label);
+        let segment = cx.optional_rule(raw.segment.as_ref(), Site::Contact, &label);
         let (Some(from), Some(to)) = (from, to) else { continue };
         if from >= to {
             cx.error(raw.to.at, format!("{label} ends before it begins"), "change the dates");
@@ -506,7 +507,7 @@ fn holdout_rule(text: &Text, id: &str, source: &Source, cx: &mut CompileContext<
 
 /// Compiles a rule that selects offers by these `fields`, regardless of the customer and the request.
 fn offer_rule(text: &Text, label: &str, fields: &[&str], cx: &mut CompileContext<'_>) -> Option<Rule> {
-    let rule = cx.rule(text, label)?;
+    let rule = cx.rule(text, Site::Contact, label)?;
     let request_field = rule.reads_context().iter().find(|path| !fields.contains(&&***path));
     if rule.reads_tags().next().is_some() || rule.reads_history() || request_field.is_some() {
         let fix = format!("read only c.{}", fields.join(", c."));

@@ -1,6 +1,7 @@
 //! Compiles `price_plans`. Formulas may read only the customer; steps and bounds are fixed-point numbers.
 
 use super::context::CompileContext;
+use super::sites::Site;
 use crate::source::{Located, Offer, PlanQuantity, PricePlan as Raw, Source};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -153,7 +154,7 @@ fn bounded_number(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<BoundedNumber> {
-    let formula = cx.number_formula(&raw.formula, label);
+    let formula = cx.number_formula(&raw.formula, Site::Plan, label);
     let rounding =
         raw.round.as_ref().map_or(Some(Rounding::HalfUp), |text| cx.keyword(text, label, &ROUNDINGS));
     let on_out_of_bounds = raw

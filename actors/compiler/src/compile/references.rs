@@ -71,7 +71,7 @@ impl CompileContext<'_> {
     }
 
     /// Records the tags and audiences that a rule or a formula reads.
-    pub fn refer_to_inputs(&mut self, compiled: &impl ReadsTags, text: &str) {
+    pub fn refer_to_inputs(&mut self, compiled: &impl ReadsInputs, text: &str) {
         let dictionary = self.dictionary();
         for id in compiled.tags().into_iter().filter_map(|tag| dictionary.id(tag)) {
             match id.strip_prefix(TAG_PREFIX) {
@@ -151,31 +151,64 @@ fn name_of<'a>(offer: &'a Offer, kind: &str) -> Option<&'a Text> {
 }
 
 /// The result of compiling an expression.
-pub trait ReadsTags {
+pub trait ReadsInputs {
     fn tags(&self) -> Vec<TagNumber>;
-}
 
-impl ReadsTags for Rule {
-    fn tags(&self) -> Vec<TagNumber> {
-        self.reads_tags().collect()
+    /// The paths below `c.`.
+    fn context_paths(&self) -> Vec<&Name> {
+        Vec::new()
+    }
+
+    fn any_node(&self, _test: &dyn Fn(&Expr) -> bool) -> bool {
+        false
     }
 }
 
-impl ReadsTags for Formula {
+impl ReadsInputs for Rule {
     fn tags(&self) -> Vec<TagNumber> {
         self.reads_tags().collect()
+    }
+
+    fn context_paths(&self) -> Vec<&Name> {
+        self.reads_context().iter().collect()
+    }
+
+    fn any_node(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
+        self.rest().is_some_and(|rest| rest.any_node(test))
+    }
+}
+
+impl ReadsInputs for Formula {
+    fn tags(&self) -> Vec<TagNumber> {
+        self.reads_tags().collect()
+    }
+
+    fn context_paths(&self) -> Vec<&Name> {
+        self.reads_context().iter().collect()
+    }
+
+    fn any_node(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
+        self.expr().any_node(test)
     }
 }
 
 /// It reads only the fields of a record.
-impl ReadsTags for playbook::sources::RecordFilter {
+impl ReadsInputs for playbook::sources::RecordFilter {
     fn tags(&self) -> Vec<TagNumber> {
         Vec::new()
     }
 }
 
-impl ReadsTags for Vec<Formula> {
+impl ReadsInputs for Vec<Formula> {
     fn tags(&self) -> Vec<TagNumber> {
         self.iter().flat_map(Formula::reads_tags).collect()
+    }
+
+    fn context_paths(&self) -> Vec<&Name> {
+        self.iter().flat_map(Formula::reads_context).collect()
+    }
+
+    fn any_node(&self, test: &dyn Fn(&Expr) -> bool) -> bool {
+        self.iter().any(|formula| formula.any_node(test))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::accepted_by::event_type;
 use super::context::{CompileContext, optional};
+use super::sites::Site;
 use super::times::daily_minute;
 use crate::source::{LifeCycle as RawLifeCycle, Move as RawMove, Source, Text};
 use playbook::base::case_folding::fold_name;
@@ -163,7 +164,7 @@ pub fn pauses(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Pause> {
     let mut pauses = Vec::new();
     for raw in &source.pauses {
         let label = cx.enter("pauses", &raw.id.value);
-        let when = cx.rule(&raw.when, &label);
+        let when = cx.rule(&raw.when, Site::Contact, &label);
         if let Some(service) = raw.purposes.iter().find(|purpose| !needs_consent(&fold_name(&purpose.value)))
         {
             let message = format!("pause {} holds back {}", raw.id.value, service.value);

@@ -172,8 +172,7 @@ fn sends_messages(name: &str, channel: &Channel) -> bool {
 fn requires_tag(offer: &Offer, tag: TagNumber) -> bool {
     let extras = offer.extras.as_deref();
     let plan = offer.price_plan();
-    let formulas =
-        offer.value.iter().chain(extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage));
+    let formulas = offer.value.iter().chain(offer.usage_formulas());
     let formulas =
         formulas.chain(plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]));
     let trigger = extras.and_then(|extras| extras.trigger.as_ref()).map(|trigger| &trigger.at);

@@ -2,15 +2,21 @@
 
 use super::context::CompileContext;
 use super::liquid;
+use super::offer_terms::has_term;
+use super::offers::is_former_plan;
 use super::rule_names::ContactOrigin;
+use super::sites::Site;
 use crate::edition::Edition;
+use crate::source::Offer;
 use crate::source::Text;
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
 use playbook::conditions::{Conditions, Syntax, Token, rules_in, select_branches, tokens};
 use playbook::contents::{ANY_CHANNEL, REFERENCE};
-use playbook::fields::{BRACE, LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET, TITLE};
+use playbook::fields::{
+    BRACE, LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, REWARD, SPEC_PREFIX, TARGET, TITLE,
+};
 use playbook::journeys::ORDER_CODE;
 use playbook::orders::FIELD_PREFIX;
 use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
@@ -24,22 +30,9 @@ use std::fmt::Display;
 #[derive(Clone, Copy)]
 pub enum PlaceholderScope<'a> {
     /// `t.tag` and the offer's own placeholders.
-    Offer(OfferPlaceholders),
+    Offer(&'a Offer),
     /// `t.tag` and the journey's own placeholders.
     Journey(JourneyPlaceholders<'a>),
-}
-
-/// The placeholders, other than tags, available to an offer's texts.
-#[derive(Clone, Copy)]
-pub struct OfferPlaceholders {
-    /// Whether `plan.field` is available.
-    pub has_plan: bool,
-    /// Whether `target` is available.
-    pub has_target: bool,
-    /// Whether `price` is available.
-    pub has_price: bool,
-    /// Whether `title` and `brace` are available.
-    pub is_in_catalogue: bool,
 }
 
 /// The placeholders, other than tags, available to the messages of a journey or an order.
@@ -182,21 +175,8 @@ fn check_text(
                 PlaceholderScope::Journey(available) => {
                     check_journey_placeholder(placeholder.name, available, at, label, cx)
                 }
-                PlaceholderScope::Offer(available) if available.has_target && placeholder.name == TARGET => {
-                    None
-                }
-                PlaceholderScope::Offer(available)
-                    if available.is_in_catalogue && [TITLE, BRACE].contains(&placeholder.name) =>
-                {
-                    None
-                }
-                PlaceholderScope::Offer(available) if placeholder.name == PRICE => (!available.has_price)
-                    .then(|| {
-                        let fix = "give it one, or remove the placeholder";
-                        ("the text names the price, but the offer has none".to_owned(), fix.to_owned())
-                    }),
-                PlaceholderScope::Offer(available) => {
-                    check_offer_placeholder(placeholder.name, available.has_plan, at, label, cx)
+                PlaceholderScope::Offer(offer) => {
+                    check_offer_placeholder(placeholder.name, offer, at, label, cx)
                 }
             },
         };
@@ -286,6 +266,12 @@ fn check_conditions(
                     );
                     cx.advise( "unguarded_inequality", at, message, format!("add `!has(t.{id}) ||` to include these customers, or `has(t.{id}) &&` to exclude them"));
                 }
+                let site = match scope {
+                    PlaceholderScope::Offer(offer) => Site::Offer(offer, &[]),
+                    PlaceholderScope::Journey(_) => Site::Message,
+                };
+                cx.check_site(&compiled, site, at, label);
+                cx.refuse_event_time(&compiled, at, label);
                 cx.refer_to_inputs(&compiled, compiled.text());
                 cx.conditions.insert(rule.into(), compiled);
             }
@@ -356,11 +342,24 @@ fn has_compatible_filters(placeholder: Placeholder<'_>, cx: &CompileContext<'_>)
 
 fn check_offer_placeholder(
     name: &str,
-    has_plan: bool,
+    offer: &Offer,
     at: FilePosition,
     label: impl Display,
     cx: &mut CompileContext<'_>,
 ) -> Option<TextError> {
+    if name == PRICE {
+        let fix = "give it one, or remove the placeholder";
+        return (offer.price.is_none() && !is_former_plan(offer))
+            .then(|| ("the text names the price, but the offer has none".to_owned(), fix.to_owned()));
+    }
+    let is_term = [TARGET, REWARD].contains(&name) || name.starts_with(SPEC_PREFIX);
+    // A row's empty cell is a missing value, for which the text may have a default.
+    let is_of_row = [TITLE, BRACE].contains(&name) || name.starts_with(SPEC_PREFIX);
+    if is_term && has_term(offer, name) || is_of_row && offer.catalogue().is_some() {
+        return None;
+    }
+
+    let has_plan = offer.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
     if let Some(field) = name.strip_prefix("plan.").filter(|field| has_plan && !field.contains('|')) {
         let fix = || format!("write plan. and one of {}", PLAN_PLACEHOLDERS.join(", "));
         return (!PLAN_PLACEHOLDERS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));

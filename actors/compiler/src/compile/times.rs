@@ -2,6 +2,7 @@
 
 use super::contact_match::contact_match;
 use super::context::{CompileContext, optional};
+use super::sites::Site;
 use crate::source::{Located, Source, Text};
 use crate::text::DiagnosticSink;
 use jiff::civil::Date;
@@ -119,7 +120,7 @@ const OBSERVATIONS_MAX: i64 = 200;
 pub fn best_hour(source: &Source, cx: &mut CompileContext<'_>) -> Option<BestHour> {
     let raw = source.best_hour.as_ref()?;
     let label = "best_hour";
-    let matches = cx.rule(&raw.matches, label);
+    let matches = cx.rule(&raw.matches, Site::Contact, label);
     let within_ms = optional(&raw.within, |text| cx.duration(text, label))?.unwrap_or(DAY_MS);
     if let Some(text) = raw.within.as_ref().filter(|_| within_ms > DAY_MS) {
         cx.error(text.at, format!("{label}: within is too long"), "give at most 24h");

@@ -67,6 +67,8 @@ maps! {
         repeat_after: Option<Text> as omitted = Text, title("duration"), since(ClusterVersion::V7);
         /// The [time that `price` pays for](#prices-by-the-month): `day`, `week`, `month`, `year`, or a duration such as `28d`.
         period: Option<Text> as omitted = Text, title("period"), since(ClusterVersion::V7);
+        /// Its [own figures](#specs), such as `{mb: 500, minutes: 100}`.
+        specs: BTreeMap<String, Located<f64>> as omitted = Map(&Number), title("map of numbers"), since(ClusterVersion::V7);
     }
 
     ACCEPTED_BY: AcceptedBy {
@@ -84,6 +86,8 @@ maps! {
         reversed_by: Option<Text> = Text, names("events");
         /// Placed once when reversals take an accepted sum below its target.
         on_reversal: Option<Text> = Text, title("order"), names("orders");
+        /// What reaching the target [earns](#rewards), frozen with it. It may read `c.target`.
+        reward: Option<Text> as omitted = Expression, title("formula"), since(ClusterVersion::V7);
     }
 
     PLACE: Place {
@@ -142,6 +146,8 @@ maps! {
         family: Option<Text> = Text;
         /// Only for offers of this group.
         group: Option<Text> = Text;
+        /// Compares this one of the offers' `specs` in place of their `volume`.
+        spec: Option<Text> as omitted = Text, since(ClusterVersion::V7);
     }
 
     /// A partner.

@@ -73,6 +73,11 @@ impl DiagnosticSink {
         }
     }
 
+    /// Whether the input is a stored playbook, which an earlier release may have accepted.
+    pub(crate) fn is_stored(&self) -> bool {
+        self.unknown_name_severity == Severity::Warning
+    }
+
     /// Adds an error for a new playbook, or a warning for a stored one.
     pub(crate) fn error_unless_stored(&mut self, code: &str, at: FilePosition, what: String, fix: String) {
         self.push(self.unknown_name_severity, code, at, what, fix);

@@ -9,13 +9,13 @@ use crate::decision::ranking::propensity::{
 };
 use crate::decision::stages::purchasable::RefusedPurchase;
 use crate::effects::{Basis, CapUse};
-use crate::inputs::AddressCheck;
+use crate::inputs::{AddressCheck, UnitsLeft};
 use crate::policy::candidate::Candidate;
 use crate::policy::checks::ContactPolicy;
 use crate::policy::holdout::withholding_run;
 use crate::policy::holds::offers_held;
 use crate::policy::totals::CONTACT_CAPACITY;
-use crate::profile::context::DecisionInputs;
+use crate::profile::context::{DecisionInputs, KnownTerms};
 use crate::state::policy::overrides::OverrideAction;
 use crate::state::profile::consent::ConsentRules;
 use crate::state::{Customer, Override, Revision};
@@ -60,6 +60,8 @@ pub struct DecisionContext<'a> {
     pub(super) held_offers: Vec<&'a Name>,
     /// The offers whose acceptance would be refused.
     pub(super) refused_purchases: Vec<RefusedPurchase>,
+    /// The logged quotas, if some offer may reserve from a budget.
+    pub(super) low_budgets: Vec<UnitsLeft>,
     /// The scopes of the context weights with `first` that apply.
     pub(super) first_scopes: Vec<&'a OfferScope>,
     /// Whether the customer has room for another contact.
@@ -93,7 +95,8 @@ impl<'a> DecisionContext<'a> {
         let rules = ConsentRules::for_revision(playbook, env.revision);
         let may_profile = customer.consents.permits_profiling(&request.channel, rules, now);
         let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
-        let inputs = DecisionInputs { customer, playbook, request, basis, now, offer: None };
+        let terms = KnownTerms::for_revision(env.revision);
+        let inputs = DecisionInputs { terms, ..DecisionInputs::new(customer, playbook, request, basis, now) };
 
         let mut policy = ContactPolicy::new(&Candidate::from_decision(inputs, env.revision), &env.units_left);
         // A run's control group gets nothing, so it is not deferred, which would charge the budget.
@@ -138,6 +141,11 @@ impl<'a> DecisionContext<'a> {
                 .map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook, env.revision)),
             holds,
             refused_purchases: RefusedPurchase::from_env(env),
+            low_budgets: if playbook.index.with_rewards.is_empty() {
+                Vec::new()
+            } else {
+                env.units_left.clone()
+            },
             first_scopes: first_weights.map(|weight| &weight.scope).collect(),
             has_contact_room: !env.units_left.iter().any(|total| *total.name == *CONTACT_CAPACITY),
             address: address_for_request(&inputs, env),

@@ -5,12 +5,13 @@
 
 use crate::decision::ranking::arbitration::has_all_inputs;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::profile::context::DecisionInputs;
+use crate::profile::context::{DecisionInputs, KnownTerms, request_field};
 use crate::state::PlanTerms;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
 use playbook::price_plans::{BoundedNumber, MINOR_UNITS_MAX, PricePlan, to_major_units};
+use playbook::rules::PastResponse;
 use playbook::rules::explain::REDACTED_VALUE;
 use playbook::{Formula, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
@@ -171,6 +172,10 @@ impl RuleInputs for UsageInputs<'_, '_> {
         self.inputs.owns(product)
     }
 
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.inputs.responded(past).filter(|_| self.inputs.terms > KnownTerms::Nothing)
+    }
+
     fn zone(&self) -> Option<jiff::tz::TimeZone> {
         self.inputs.zone()
     }
@@ -214,16 +219,23 @@ impl RuleInputs for PlanInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let plan_field = match path {
-            "volume" => self.volume,
-            "price" => self.price,
-            _ => None,
-        };
-        plan_field.map(Scalar::Number).or_else(|| self.inputs.context(path))
+        let DecisionInputs { request, offer, playbook, .. } = *self.inputs;
+        match path {
+            "volume" => self.volume.map(Scalar::Number).or_else(|| self.inputs.context(path)),
+            // An offer's own price is written into its value, except in the first edition.
+            "price" => {
+                self.price.map(Scalar::Number).or_else(|| request_field(request, offer, playbook, path))
+            }
+            _ => self.inputs.context(path),
+        }
     }
 
     fn owns(&self, product: &str) -> bool {
         self.inputs.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.inputs.responded(past).filter(|_| self.inputs.terms > KnownTerms::Nothing)
     }
 
     fn zone(&self) -> Option<jiff::tz::TimeZone> {

@@ -4,7 +4,7 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::reasons::causes::favouring_terms;
-use crate::decision::targets::target_of;
+use crate::decision::terms::{reward_of, target_of};
 use crate::decision::{PlanTerms, Ranker};
 use crate::effects::ReasonText;
 use crate::profile::context::DecisionInputs;
@@ -15,7 +15,7 @@ use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use playbook::affinity::Term;
 use playbook::arms::AssignedArm;
-use playbook::fields::{BRACE, PRICE, TARGET, TITLE};
+use playbook::fields::{BRACE, PRICE, REWARD, TARGET, TITLE};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, RuleInputs, Tag, TagNumber, TagValue, Value};
 use smallvec::SmallVec;
@@ -225,6 +225,7 @@ fn renderer<'a>(
             TITLE => Some(Operand::text(&**localiser.title(offer).0)),
             BRACE => Some(Operand::text("{")),
             TARGET => target_of(&inputs, offer).map(number),
+            REWARD => reward_of(&inputs, offer).map(number),
             "plan.volume" => Some(number(plan?.volume)),
             "plan.unit" => Some(Operand::text(&*plan?.unit)),
             "plan.price" => plan.map(|plan| {
@@ -239,7 +240,7 @@ fn renderer<'a>(
             }),
             "plan.currency" => Some(Operand::text(&*plan?.currency)),
             "plan.valid_to" => Some(Operand::time(localiser.instant(plan?.valid_to))),
-            _ => None,
+            _ => offer.fixed_term(name).map(number),
         }
     };
     Renderer {

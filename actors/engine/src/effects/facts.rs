@@ -6,6 +6,7 @@ use crate::effects::decision::Decision;
 use crate::inputs::response::is_verdict;
 use crate::inputs::{Event, Response};
 use crate::state::encoding::compact::round_to_short;
+use crate::state::offers::promises::{BudgetReservation, Promise, ReservationState};
 use crate::state::profile::lifecycle::StageChange;
 use crate::state::{
     Contact, Fact, FactFields, FactKind, JourneyInstance, LedgerEntry, Order, OrderState, Override, Revision,
@@ -289,6 +290,24 @@ pub(crate) enum Occurrence<'a> {
         product: &'a Name,
         reports: &'a [u32],
     },
+}
+
+/// A reservation's new state. Its changes all count on the day of its promise, so their sum is what is still reserved.
+pub(crate) fn from_reservation(promise: &Promise, reservation: &BudgetReservation, at: Timestamp) -> Fact {
+    let (state, change) = match reservation.state {
+        ReservationState::Held { .. } => ("reserved", reservation.cost),
+        ReservationState::Released => ("released", -reservation.cost),
+        ReservationState::Spent => ("spent", -reservation.cost),
+    };
+    let body = FactFields::new()
+        .with("state", state)
+        .with("order", &reservation.order)
+        .with("offer", &promise.offer)
+        .with("channel", &reservation.channel)
+        .with("reserved", change)
+        .with("booked_at", reservation.at);
+    let personal = FactFields::new().with_optional_field("decision_id", promise.decision_ids.first());
+    Fact { kind: FactKind::Reservation, at, body: with_origin(body, Some(&reservation.origin)), personal }
 }
 
 /// An order's state after a change.

@@ -21,8 +21,12 @@ pub struct UnitChanges {
     pub released: Vec<Unit>,
     /// Units retaken by abandoned contacts that were delivered after all. They are charged even if none are left.
     pub owed: Vec<Unit>,
-    /// Amounts that new orders take from their budgets. The turn may commit only if they are available.
+    /// Amounts that new orders and promises take from their budgets. The turn may commit only if they are available.
     pub spent: Vec<Spending>,
+    /// Amounts that were reserved for rewards that nobody has earned.
+    pub refunded: Vec<Spending>,
+    /// Amounts of rewards that were earned after their reservation's release. They are charged even if nothing is left.
+    pub overspent: Vec<Spending>,
 }
 
 impl UnitChanges {
@@ -32,6 +36,8 @@ impl UnitChanges {
         self.released.extend(other.released);
         self.owed.extend(other.owed);
         self.spent.extend(other.spent);
+        self.refunded.extend(other.refunded);
+        self.overspent.extend(other.overspent);
     }
 
     /// Cancels out a unit that the turn both releases and takes, so that it need not be leased.

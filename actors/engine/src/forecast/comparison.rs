@@ -87,5 +87,9 @@ fn value_in(playbook: &Playbook, item: &Item, customer: &Customer, decision: &De
     let basis = decision.basis;
     let now = decision.at;
     let offer = playbook.offer(&item.offer);
-    value_from_inputs(&DecisionInputs { customer, playbook, request, basis, now, offer }, offer?).ok()
+    value_from_inputs(
+        &DecisionInputs::new(customer, playbook, request, basis, now).with_offer(offer?),
+        offer?,
+    )
+    .ok()
 }

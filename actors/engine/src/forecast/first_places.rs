@@ -23,8 +23,7 @@ const SHIFTS_MAX: usize = 5;
 /// The offers that have not ended and whose rules hold, for a customer who consents to profiling.
 pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Bits {
     let request = DecisionRequest::new(ANY_CHANNEL, Direction::Inbound);
-    let inputs =
-        DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+    let inputs = DecisionInputs::new(customer, playbook, &request, Basis::Full, now);
 
     let mut eligible = Bits::empty(playbook.offers.len());
     for (offer, ix) in playbook.offers.iter().zip(0..) {
@@ -40,8 +39,7 @@ pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp)
 /// The result of each value formula that is not constant, by its number in the playbook's index.
 pub fn varying_values(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(u32, f64)> {
     let request = DecisionRequest::new(ANY_CHANNEL, Direction::Inbound);
-    let inputs =
-        DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+    let inputs = DecisionInputs::new(customer, playbook, &request, Basis::Full, now);
 
     let index = &playbook.index.values;
     let mut values = vec![None; index.formulas as usize];

@@ -81,7 +81,7 @@ impl Impact {
         self.customers += 1;
         let is_eligible = |playbook: &Playbook, id: &Name| {
             let request = &self.request;
-            let inputs = DecisionInputs { customer, playbook, request, basis: Basis::Full, now, offer: None };
+            let inputs = DecisionInputs::new(customer, playbook, request, Basis::Full, now);
             let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
             offer.is_some_and(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
         };

@@ -118,6 +118,7 @@ fn describe(cx: &DecisionContext<'_>, ix: usize, reason: ExclusionReason, env: &
                 exhausted.any(|quota| quota.name.rsplit_once('@').is_some_and(|(cap, _)| cap == id));
             (Some(id.to_owned()), if is_quota { ExclusionSource::Quota } else { ExclusionSource::History })
         }
+        ExclusionReason::OrderBudget => (None, ExclusionSource::Quota),
         ExclusionReason::Held | ExclusionReason::Stopped => (None, ExclusionSource::Hold),
         ExclusionReason::Refused
         | ExclusionReason::Suppressed(_)

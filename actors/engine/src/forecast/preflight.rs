@@ -508,9 +508,8 @@ fn check_extras(offer: &Offer, inputs: &DecisionInputs<'_>) -> Result<(), Exclus
 fn sizing_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
     let extras = offer.extras.as_deref();
     let plan = extras.and_then(|extras| extras.price_plan.as_deref());
-    let usage = extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage);
     let plan_formulas = plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]);
-    plan_formulas.chain(usage).flat_map(Formula::reads_tags)
+    plan_formulas.chain(offer.usage_formulas()).flat_map(Formula::reads_tags)
 }
 
 fn layer_name(layer: Layer) -> &'static str {

@@ -37,8 +37,7 @@ pub fn may_be_capped(
     let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
     let run = Some(Box::new(RunParams { run: run.into(), ..RunParams::default() }));
     let request = &DecisionRequest { run, ..outbound_request(Name::clone(channel)) };
-    let inputs =
-        DecisionInputs { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
+    let inputs = DecisionInputs::new(customer, playbook, request, Basis::ContextOnly, now).with_offer(offer);
     Candidate::from_decision(inputs, Revision::R3).counts_in(cap)
 }
 

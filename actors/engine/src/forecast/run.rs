@@ -121,14 +121,7 @@ impl ExpectedResult {
         };
 
         let playbook = &*active.playbook;
-        let inputs = DecisionInputs {
-            customer,
-            playbook,
-            request,
-            basis: decision.basis,
-            now: decision.at,
-            offer: None,
-        };
+        let inputs = DecisionInputs::new(customer, playbook, request, decision.basis, decision.at);
         let localiser = Localiser::new(&inputs, Revision(logged.revision));
         let offer = playbook.offer(&item.offer);
         let text =

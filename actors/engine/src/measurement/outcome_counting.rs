@@ -146,7 +146,7 @@ impl Customer {
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
         let basis = self.basis_at(channel, playbook, now);
         let request = DecisionRequest::new(&**channel, Direction::Inbound);
-        let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
+        let inputs = DecisionInputs::new(self, playbook, &request, basis, now);
         let mut log_odds = 0.0;
         affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
         if let Some(history) = &active.priors.ranking().history {

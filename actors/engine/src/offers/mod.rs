@@ -6,6 +6,7 @@
 pub(crate) mod acceptance;
 mod second_sale;
 mod conflicts;
+pub(crate) mod promises;
 pub(crate) mod refused_purchases;
 pub(crate) mod presentation;
 pub(crate) mod presented_price;
@@ -16,6 +17,7 @@ mod stops;
 pub mod plans;
 
 use crate::state::area::area;
+use crate::state::offers::promises::Promises;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets::Targets;
 use crate::state::{Plans, Records, Section};
@@ -26,6 +28,7 @@ area! {
         recommendations_mut: recommendations as Section<TopRecommendations>,
         plans_mut: plans as Section<Records<Plans>>,
         targets_mut: targets as Section<Targets>,
+        promises_mut: promises as Section<Promises>,
     }
     calls {}
 }

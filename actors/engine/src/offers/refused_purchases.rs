@@ -1,7 +1,7 @@
 //! Finds the offers whose acceptance would be refused now, as an input of the customer's next decision.
 //!
 //! The search starts from the customer's state, so its cost depends on the catalogue only while a plan is being ordered. Dates, eligibility and stock are stages of the
-//! decision itself. An order's budget is left out, because only the acceptance determines the order's cost.
+//! decision itself. So is the budget of a promised reward; for any other order, only the acceptance determines the cost.
 
 use crate::decision::stages::purchasable::{PurchaseScope, refusal_marker};
 use crate::inputs::{Turn, UnitsLeft, find_template};
@@ -12,7 +12,7 @@ use playbook::Name;
 use playbook::base::word::InternedStr;
 use playbook::journeys::Action;
 use playbook::offer::Offer;
-use playbook::orders::OrderTemplate;
+use playbook::orders::{OrderLimit, OrderTemplate};
 use std::collections::BTreeSet;
 
 impl Customer {
@@ -30,7 +30,8 @@ impl Customer {
             return markers;
         }
 
-        if self.orders().is_full() || !self.billing.ledger.limit_uses.is_empty() {
+        if self.orders().is_full() || !self.billing.ledger.limit_uses.is_empty() || !self.promises.is_empty()
+        {
             for (order, template) in &playbook.orders {
                 if let Some(bound) = self.reached_bound(order, template, turn) {
                     markers.push(refusal_marker(PurchaseScope::Order, order, bound.as_str()));
@@ -131,9 +132,17 @@ impl Customer {
         None
     }
 
-    /// The bound, other than its budget, that another such order would exceed.
+    /// The bound, other than its budget, that another such order would exceed. Promised rewards have their places.
     fn reached_bound(&self, order: &Name, template: &OrderTemplate, turn: Turn<'_>) -> Option<OrderBound> {
-        if template.limit.is_some_and(|limit| !self.is_within_limit(order, limit, turn.now, turn)) {
+        let unpromised = |limit: OrderLimit| OrderLimit {
+            count: limit.count.saturating_sub(self.count_open_promises(order, turn)),
+            ..limit
+        };
+        if template
+            .limit
+            .map(unpromised)
+            .is_some_and(|limit| !self.is_within_limit(order, limit, turn.now, turn))
+        {
             return Some(OrderBound::Limit);
         }
         self.orders().is_full().then_some(OrderBound::OpenOrders)

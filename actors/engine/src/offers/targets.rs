@@ -1,16 +1,18 @@
 //! Offers accepted through events (`accepted_by`): a decision sets the target, a receipt starts its window, events add to it, and reaching
 //! it is an acceptance like any other ([`crate::conversation::respond`]).
 
-use crate::decision::targets::{AMOUNT_MAX, target_of};
-use crate::effects::Decision;
+use crate::decision::terms::{AMOUNT_MAX, target_of};
+use crate::effects::{Decision, Effects};
 use crate::inputs::{Event, Response, ResponseTarget, Turn};
 use crate::offers::OffersMut;
 use crate::offers::presented_price::price_to_store;
 use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
 use crate::state::Target;
+use crate::state::offers::promises::Promise;
 use crate::state::offers::targets::{Amount, TargetState};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
 use playbook::offer::Offer;
@@ -22,20 +24,30 @@ pub const NEEDS_EVENT: InternedStr = "needs_event";
 const TEXT_BYTES_MAX: usize = 256;
 
 impl OffersMut<'_> {
-    /// Creates the targets for the offer that a decision sends, or the offers that it shows.
-    pub(crate) fn set_targets(&mut self, decision: &Decision, request: &DecisionRequest, turn: Turn<'_>) {
+    /// Creates the targets and promises for the offer that a decision sends, or the offers that it shows.
+    pub(crate) fn set_targets(
+        &mut self,
+        decision: &Decision,
+        request: &DecisionRequest,
+        origin: &Origin,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
         let playbook = &*turn.active.playbook;
         let now = turn.now;
         let is_sent = decision.direction == Direction::Outbound;
         for item in decision.items.iter().filter(|item| !is_sent || item.rank == 1) {
             let Some(offer) = playbook.offer(&item.offer) else { continue };
             let Some(rule) = offer.accepted_by() else { continue };
+            let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
+            let Some(at_least) = target_of(&inputs, offer) else { continue };
+            let promise = Promise::from_offer(offer, &inputs, origin);
+            self.promise(&offer.id, promise, &decision.decision_id, now, effects);
+
             // Another impression does not extend the window.
             if !is_sent && self.targets.running(&offer.id, now).is_some() {
                 continue;
             }
-            let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-            let Some(at_least) = target_of(&inputs, offer) else { continue };
             let is_shown = !is_sent
                 && item.rank == 1
                 && request.delivery != Delivery::Prefetch
@@ -171,13 +183,28 @@ impl OffersMut<'_> {
         })?;
 
         let target = self.targets.0[ix].clone();
-        if target.reached_at().is_some() {
+        if let Some(reached_at) = target.reached_at() {
             self.targets_mut().0[ix].state = TargetState::Accepted;
-            self.targets_mut().close(&target.offer);
+            self.close_superseded(&target, reached_at);
         } else {
             self.targets_mut().0[ix].state = TargetState::Reversed;
         }
         Some(target)
+    }
+
+    /// Drops the other open targets of an accepted offer. One with a promise of its own stands unless the same event counts for it: the
+    /// offer may have been sent again before the file with that event arrived.
+    fn close_superseded(&mut self, accepted: &Target, reached_at: Timestamp) {
+        let stands = |other: &Target| {
+            let promise = self.promises.find(&other.offer, &other.decision_id);
+            promise.is_some_and(|promise| !promise.is_of(&accepted.offer, &accepted.decision_id))
+                && !(other.decided_at.plus_ms(-1000)..other.until).contains(&reached_at)
+        };
+        let is_kept = |other: &&Target| {
+            other.offer != accepted.offer || other.state != TargetState::Open || stands(other)
+        };
+        let kept = self.targets.0.iter().filter(is_kept).cloned().collect();
+        self.targets_mut().0 = kept;
     }
 
     pub(crate) fn remove_target(&mut self, target: &Target) {

@@ -8,15 +8,11 @@ use crate::offers::acceptance::LATE_TRIGGER_MS;
 use crate::orders::OrdersMut;
 use crate::policy::windows::calendar_window;
 use crate::state::orders::sales::{OrderAccount, Spending};
-use crate::state::{Customer, JourneyRef, OrderBound, Unit};
-use playbook::base::arithmetic::Arithmetic;
+use crate::state::{Customer, JourneyRef, OrderBound};
 use playbook::base::timestamp::Timestamp;
 use playbook::contact_rules::CapWindow;
-use playbook::orders::{COST_MAX, OrderBudget, OrderTemplate};
+use playbook::orders::{COST_MAX, OrderTemplate};
 use playbook::{Name, Playbook};
-
-/// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
-const BUDGET_SCALE: f64 = 10_000.0;
 
 impl OrdersMut<'_> {
     /// Drops the sales that no order or journey needs, and the counts of windows that admit no more orders.
@@ -63,14 +59,26 @@ impl Customer {
         cause: &OrderCause<'_>,
         turn: Turn<'_>,
     ) -> OrderAccount {
-        let cost = cost.filter(|cost| (0.0..=COST_MAX).contains(cost));
-        let spending = template.budget.zip(cost).map(|(budget, cost)| to_spending(order, budget, cost, turn));
-        let exceeded = if template
-            .limit
-            .is_some_and(|limit| !self.is_within_limit(order, limit, cause.trigger.at, turn))
+        // A promise was checked against the limit and the budget when it was made.
+        let promise = cause
+            .target
+            .filter(|_| cause.fulfils_sale)
+            .and_then(|target| self.promises.find(&target.offer, &target.decision_id));
+        let reservation = promise
+            .and_then(|promise| promise.reservation.as_ref())
+            .filter(|reserved| reserved.order == *order);
+        let budget = template.budget.filter(|_| reservation.is_none());
+
+        let cost =
+            reservation.map(|reserved| reserved.cost).or(cost.filter(|cost| (0.0..=COST_MAX).contains(cost)));
+        let zone = &turn.active.playbook.tenant.zone;
+        let spending =
+            budget.zip(cost).map(|(budget, cost)| Spending::from_budget(order, budget, cost, turn.now, zone));
+        let exceeded = if promise.is_none()
+            && template.limit.is_some_and(|limit| !self.is_within_limit(order, limit, cause.trigger.at, turn))
         {
             Some(OrderBound::Limit)
-        } else if template.budget.is_some()
+        } else if budget.is_some()
             && spending.as_ref().is_none_or(|spending| !self.is_within_budget(spending, turn))
         {
             Some(OrderBound::Budget)
@@ -91,25 +99,11 @@ impl Customer {
 
     /// Whether the budget covers this amount besides the turn's other orders.
     fn is_within_budget(&self, spending: &Spending, turn: Turn<'_>) -> bool {
-        let name = spending.unit.name();
-        let low_quota = turn.units_left.iter().find(|quota| quota.name == name);
-        let available = low_quota.map_or(spending.limit, |quota| u64::from(quota.units));
         let accounts = self.orders().all().iter().filter_map(|order| order.account.as_deref());
         let unbooked = accounts
             .filter(|account| account.booking.is_none())
             .filter_map(|account| account.spending.as_ref());
         let spent: u64 = unbooked.filter(|other| other.unit == spending.unit).map(|other| other.amount).sum();
-        spent + spending.amount <= available
-    }
-}
-
-/// Rounds the cost up and the budget down, so that rounding never exceeds the budget.
-fn to_spending(order: &Name, budget: OrderBudget, cost: f64, turn: Turn<'_>) -> Spending {
-    let window = budget.period.map(|unit| calendar_window(unit, turn.now, &turn.active.playbook.tenant.zone));
-    let (from, to) = window.unzip();
-    Spending {
-        unit: Unit { cap: format!("order:{order}").into(), from, to },
-        limit: Arithmetic::Decimal.product(budget.amount, BUDGET_SCALE).floor() as u64,
-        amount: Arithmetic::Decimal.product(cost, BUDGET_SCALE).ceil() as u64,
+        spent + spending.amount <= spending.available(turn.units_left)
     }
 }

@@ -329,7 +329,12 @@ impl Customer {
         let template = find_template(order, offer_id, turn)?;
         let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
         let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
-        let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
+        let target = cause.target.or_else(|| self.targets.find(offer_id?, &cause.terms?.decision_id));
+        let promise = target.and_then(|target| self.promises.find(&target.offer, &target.decision_id));
+        let mut inputs = OrderInputs { customer_inputs, cause: &cause, offer, target, reward: None };
+        // The target may be older than the offer's `reward`.
+        let unpromised = || offer?.accepted_by()?.reward.as_ref()?.value(&inputs);
+        inputs.reward = promise.and_then(|promise| promise.reward).or_else(unpromised);
         let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
         let mut account = self.open_account(order, template, cost, &cause, turn);
         let exceeded = account.exceeded;
@@ -431,6 +436,8 @@ struct OrderInputs<'a> {
     customer_inputs: JourneyInputs<'a>,
     cause: &'a OrderCause<'a>,
     offer: Option<&'a Offer>,
+    target: Option<&'a Target>,
+    reward: Option<f64>,
 }
 
 impl RuleInputs for OrderInputs<'_> {
@@ -445,22 +452,24 @@ impl RuleInputs for OrderInputs<'_> {
             "line" => cause.terms?.line.as_deref().map(Scalar::Text),
             "price" => cause.terms?.price.map(Scalar::Number),
             "offer" => Some(Scalar::Name(&cause.terms?.offer)),
-            "volume" => Some(Scalar::Number(cause.terms?.plan.as_ref()?.volume)),
+            "volume" if let Some(plan) = &cause.terms?.plan => Some(Scalar::Number(plan.volume)),
             "unit" => Some(Scalar::Text(&cause.terms?.plan.as_ref()?.unit)),
             "valid_to" => Some(Scalar::Time(cause.terms?.plan.as_ref()?.valid_to)),
-            "sum" => cause.target.map(|target| Scalar::Number(target.sum())),
-            "target" => cause.target.map(|target| Scalar::Number(target.at_least)),
-            "journey" => cause.journey.as_ref().map(|journey_ref| Scalar::Text(&journey_ref.journey)),
+            "sum" => self.target.map(|target| Scalar::Number(target.sum())),
+            "target" => self.target.map(|target| Scalar::Number(target.at_least)),
+            "reward" => self.reward.map(Scalar::Number),
+            "journey" => {
+                let offering = || cause.instances.first().map(|instance| &instance.journey);
+                cause
+                    .journey
+                    .as_ref()
+                    .map(|placing| &placing.journey)
+                    .or_else(offering)
+                    .map(|id| Scalar::Text(id))
+            }
             _ => {
                 let offer = self.offer?;
-                match path {
-                    "family" => Some(Scalar::Name(&offer.family)),
-                    "group" => Some(Scalar::Name(&offer.group)),
-                    "owner" => Some(Scalar::Name(&offer.owner)),
-                    "purpose" => Some(Scalar::Name(&offer.purpose)),
-                    "kind" => Some(Scalar::Name(offer.kind.as_str())),
-                    _ => None,
-                }
+                offer.field(path).map(Scalar::Name).or_else(|| offer.fixed_term(path).map(Scalar::Number))
             }
         }
     }
@@ -468,6 +477,10 @@ impl RuleInputs for OrderInputs<'_> {
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
         let (_, value) = self.cause.event.iter().find(|(field, _)| **field == *path)?;
         Scalar::from_value(value)
+    }
+
+    fn event_time(&self) -> Option<Timestamp> {
+        Some(self.cause.trigger.at)
     }
 
     fn owns(&self, product: &str) -> bool {

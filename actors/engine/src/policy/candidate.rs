@@ -43,7 +43,7 @@ pub struct Candidate<'a> {
 
 impl<'a> Candidate<'a> {
     pub fn from_decision(inputs: DecisionInputs<'a>, revision: Revision) -> Self {
-        let DecisionInputs { customer, playbook, request, basis, now, offer } = inputs;
+        let DecisionInputs { customer, playbook, request, basis, now, offer, .. } = inputs;
         Candidate {
             customer,
             playbook,

@@ -8,13 +8,43 @@ use crate::effects::CapUse;
 use crate::inputs::UnitsLeft;
 use crate::policy::caps::SendingSpan;
 use crate::policy::windows::calendar_window;
+use crate::state::orders::sales::Spending;
 use crate::state::{Customer, Unit};
 use jiff::tz::TimeZone;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow};
+use playbook::orders::OrderBudget;
 use playbook::{Name, TagValue, Timestamp};
 
 /// Passed with the quotas when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";
+
+/// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
+const BUDGET_SCALE: f64 = 10_000.0;
+
+impl Spending {
+    /// An order's cost in the budget's period of `now`. Rounds the cost up and the budget down, so that rounding never exceeds the budget.
+    pub(crate) fn from_budget(
+        order: &Name,
+        budget: OrderBudget,
+        cost: f64,
+        now: Timestamp,
+        tenant_zone: &TimeZone,
+    ) -> Spending {
+        let (from, to) = budget.period.map(|unit| calendar_window(unit, now, tenant_zone)).unzip();
+        Spending {
+            unit: Unit { cap: format!("order:{order}").into(), from, to },
+            limit: Arithmetic::Decimal.product(budget.amount, BUDGET_SCALE).floor() as u64,
+            amount: Arithmetic::Decimal.product(cost, BUDGET_SCALE).ceil() as u64,
+        }
+    }
+
+    /// The units of its budget that a turn may use.
+    pub(crate) fn available(&self, units_left: &[UnitsLeft]) -> u64 {
+        let name = self.unit.name();
+        units_left.iter().find(|quota| quota.name == name).map_or(self.limit, |quota| u64::from(quota.units))
+    }
+}
 
 /// Whether a cap is counted across customers.
 pub fn is_quota(cap: &Cap) -> bool {

@@ -1,9 +1,10 @@
 //! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
+use crate::decision::terms::offer_term;
 use crate::effects::Basis;
 use crate::inputs::Turn;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE, is_journey_subject};
-use crate::state::{Contact, ContactEntry, Customer};
+use crate::state::{Contact, ContactEntry, Customer, Revision};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
@@ -24,6 +25,24 @@ pub struct DecisionInputs<'a> {
     pub now: Timestamp,
     /// The offer being evaluated, if the rule belongs to one.
     pub offer: Option<&'a Offer>,
+    pub terms: KnownTerms,
+}
+
+/// Which of an offer's [terms](playbook::fields::is_offer_term) an expression reads. Any other is a field of the request's context.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum KnownTerms {
+    /// Before `Revision::R7`.
+    Nothing,
+    /// The formula of the target reads neither the target nor the reward.
+    BeforeTarget,
+    BeforeReward,
+    All,
+}
+
+impl KnownTerms {
+    pub fn for_revision(revision: Revision) -> Self {
+        if revision >= Revision::R7 { KnownTerms::All } else { KnownTerms::Nothing }
+    }
 }
 
 impl Customer {
@@ -33,11 +52,23 @@ impl Customer {
         turn: Turn<'a>,
     ) -> DecisionInputs<'a> {
         let playbook = &turn.active.playbook;
-        DecisionInputs { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
+        let terms = KnownTerms::for_revision(Revision::for_version(turn.version));
+        DecisionInputs { terms, ..DecisionInputs::new(self, playbook, request, Basis::Full, turn.now) }
     }
 }
 
 impl<'a> DecisionInputs<'a> {
+    /// Inputs without an offer, under the current revision.
+    pub fn new(
+        customer: &'a Customer,
+        playbook: &'a Playbook,
+        request: &'a DecisionRequest,
+        basis: Basis,
+        now: Timestamp,
+    ) -> Self {
+        DecisionInputs { customer, playbook, request, basis, now, offer: None, terms: KnownTerms::All }
+    }
+
     /// The inputs of an offer's rules and texts, for which a notice needs no consent to profiling. Scoring and learning always do.
     #[must_use]
     pub fn for_rules_and_texts(self) -> Self {
@@ -92,7 +123,8 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        request_field(self.request, self.offer, self.playbook, path)
+        let term = self.offer.and_then(|offer| offer_term(self, offer, path));
+        term.map(Scalar::Number).or_else(|| request_field(self.request, self.offer, self.playbook, path))
     }
 
     fn owns(&self, product: &str) -> bool {

@@ -41,7 +41,7 @@ impl CampaignSegment<'_> {
             self.is_notice || customer.consents.permits_profiling(self.channel, playbook, now);
         let basis = if may_read_tags { Basis::Full } else { Basis::ContextOnly };
         let request = DecisionRequest::new(Name::clone(self.channel), Direction::Outbound);
-        let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
+        let inputs = DecisionInputs::new(customer, playbook, &request, basis, now);
 
         match rule.holds(&inputs) {
             Some(true) => Membership::Member,

@@ -120,7 +120,8 @@ impl SendingMut<'_> {
             self.as_offers().set_recommendation(recommendation);
         }
         self.as_offers().present_plans(&decided.decision);
-        self.as_offers().set_targets(&decided.decision, &request, turn);
+        let mut promised = Effects::default();
+        self.as_offers().set_targets(&decided.decision, &request, &origin, turn, &mut promised);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
             self.recent_mut().record_request(hash, &env.decision_id, turn.now);
         }
@@ -192,6 +193,7 @@ impl SendingMut<'_> {
             units: UnitChanges { taken: decided.taken_units, required, ..UnitChanges::default() },
             ..Effects::changed()
         };
+        effects.absorb(promised);
 
         if pending.request.delivery.uses_outbox() {
             self.enqueue_decision(pending, &decision, decided.delay, turn, &mut effects);

@@ -51,6 +51,8 @@ playbook::string_enum! {
         ErasureRequest = "erasure_request",
         /// The customer moved between stages of the life cycle. Since `ClusterVersion::V7`.
         Stage = "stage",
+        /// The cost of a promised reward was reserved from its budget, spent or released. Since `ClusterVersion::V7`.
+        Reservation = "reservation",
     }
 }
 

@@ -47,6 +47,7 @@ pub mod offers {
     pub mod recommendations;
     pub mod plans;
     pub mod targets;
+    pub mod promises;
 }
 
 /// The sections that [`crate::measurement`] changes.
@@ -126,6 +127,7 @@ use crate::state::encoding::log_chain;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
+use crate::state::offers::promises::Promises;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
@@ -220,6 +222,8 @@ pub struct Customer {
     pub order_lines: Section<Records<OrderLines>>,
     /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
     pub round_moves: Section<RoundMoves>,
+    /// The rewards of the targets. Since `ClusterVersion::V7`.
+    pub promises: Section<Promises>,
     /// This turn's moves between stages, until they are reported. Not stored.
     pub(crate) stage_updates: Vec<StageUpdate>,
     /// Changes in this turn that may trigger journeys. Not stored.

@@ -1,6 +1,7 @@
 //! Computes a customer's next timer from the sections that schedule work.
 
 use crate::state::journey::{JourneyInstance, Journeys};
+use crate::state::offers::promises::Promises;
 use crate::state::orders::order::BillingWithOrders;
 use crate::state::profile::holdings::Holdings;
 use crate::state::section::Section;
@@ -28,7 +29,7 @@ pub struct Timer {
 pub enum TimerClass {
     /// Service messages and journeys, orders and billing.
     Service,
-    /// Marketing, campaign runs and the starts of holdings.
+    /// Marketing, campaign runs, the starts of holdings and the ends of reservations.
     Bulk,
 }
 
@@ -39,15 +40,16 @@ pub(crate) struct ScheduledWork {
     billing: Section<BillingWithOrders>,
     contacts: Section<ContactHistory>,
     holdings: Section<Holdings>,
+    promises: Section<Promises>,
 }
 
 impl ScheduledWork {
     pub fn next_at(&self) -> Option<Timestamp> {
-        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings)
+        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings, &self.promises)
     }
 
     pub fn timer(&self, playbook: &Playbook) -> Option<Timer> {
-        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, playbook)
+        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, &self.promises, playbook)
     }
 
     pub fn places(&self) -> Places {
@@ -59,7 +61,8 @@ impl ScheduledWork {
         !(Section::is_unchanged_since(&customer.outbox, &self.outbox)
             && Section::is_unchanged_since(&customer.journeys, &self.journeys)
             && Section::is_unchanged_since(&customer.billing, &self.billing)
-            && Section::is_unchanged_since(&customer.holdings, &self.holdings))
+            && Section::is_unchanged_since(&customer.holdings, &self.holdings)
+            && Section::is_unchanged_since(&customer.promises, &self.promises))
     }
 
     /// Whether the customer has gained an unsent message since the start of the turn.
@@ -78,11 +81,19 @@ pub(crate) fn earliest(
     journeys: &Journeys,
     billing: &BillingWithOrders,
     holdings: &Holdings,
+    promises: &Promises,
 ) -> Option<Timestamp> {
-    [outbox.next_at(), journeys.next_at(), billing.next_at(), billing.orders.next_at(), holdings.next_start()]
-        .into_iter()
-        .flatten()
-        .min()
+    [
+        outbox.next_at(),
+        journeys.next_at(),
+        billing.next_at(),
+        billing.orders.next_at(),
+        holdings.next_start(),
+        promises.next_at(),
+    ]
+    .into_iter()
+    .flatten()
+    .min()
 }
 
 fn places(outbox: &Outbox, billing: &BillingWithOrders, contacts: &Section<ContactHistory>) -> Places {
@@ -95,9 +106,10 @@ fn timer(
     journeys: &Journeys,
     billing: &BillingWithOrders,
     holdings: &Holdings,
+    promises: &Promises,
     playbook: &Playbook,
 ) -> Option<Timer> {
-    let at = earliest(outbox, journeys, billing, holdings)?;
+    let at = earliest(outbox, journeys, billing, holdings, promises)?;
     let is_service_message = |message: &&WaitingMessage| match &message.request {
         // Without a purpose, the request may have selected a service offer.
         Some(request) => is_service_request(request) || request.purpose.is_none(),
@@ -133,7 +145,7 @@ fn sends_service(journey: &str, playbook: &Playbook) -> bool {
 
 impl Customer {
     pub(crate) fn timer(&self, playbook: &Playbook) -> Option<Timer> {
-        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, playbook)
+        timer(&self.outbox, &self.journeys, &self.billing, &self.holdings, &self.promises, playbook)
     }
 
     pub(crate) fn scheduled_work(&self) -> ScheduledWork {
@@ -143,6 +155,7 @@ impl Customer {
             billing: self.billing.clone(),
             contacts: self.contacts.clone(),
             holdings: self.holdings.clone(),
+            promises: self.promises.clone(),
         }
     }
 
@@ -153,6 +166,6 @@ impl Customer {
 
     /// The customer's next timer, if any.
     pub fn next_due(&self) -> Option<Timestamp> {
-        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings)
+        earliest(&self.outbox, &self.journeys, &self.billing, &self.holdings, &self.promises)
     }
 }

@@ -113,6 +113,8 @@ sections! {
     52 => order_lines,
     // Since `ClusterVersion::V7`.
     54 => round_moves,
+    // Since `ClusterVersion::V7`.
+    56 => promises,
 }
 
 /// The only MessagePack section that grows with a customer's age: the orders.

@@ -101,10 +101,17 @@ impl Customer {
         self.clone().on_decide(&request, turn, &mut discarded)?;
         let logged = discarded.decisions.pop().expect("a request without an id is decided or refused");
 
-        // Global caps are checked as in a decision, so that exhausted offers are hidden. The units are released at once.
-        let UnitChanges { taken, required, .. } = discarded.units;
+        // Global caps and budgets are checked as in a decision, so that exhausted offers are hidden. The units are released at once.
+        let UnitChanges { taken, required, spent, .. } = discarded.units;
         let released = taken.iter().map(|taken| taken.unit.clone()).collect();
-        effects.units = UnitChanges { taken, required, released, ..UnitChanges::default() };
+        effects.units = UnitChanges {
+            taken,
+            required,
+            released,
+            refunded: spent.clone(),
+            spent,
+            ..UnitChanges::default()
+        };
         Ok(Reply::DryRun(Box::new(logged)))
     }
 }

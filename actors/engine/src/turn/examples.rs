@@ -56,8 +56,7 @@ impl LoggedDecision {
         let now = decision.at;
         let request = &self.request;
         let basis = decision.basis;
-        let inputs =
-            DecisionInputs { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
+        let inputs = DecisionInputs::new(&customer, playbook, request, basis, now).with_offer(offer);
         let mut affinity_logit = 0.0;
         affinities(&playbook.index.affinity, offer_ix, &inputs, |_, contribution| {
             affinity_logit += contribution;

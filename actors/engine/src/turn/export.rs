@@ -8,6 +8,7 @@ use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ReportMemberships;
+use crate::state::offers::promises::Promises;
 use crate::state::offers::targets::Targets;
 use crate::state::orders::billing::Billing;
 use crate::state::orders::order::Orders;
@@ -136,6 +137,9 @@ pub struct ExportState {
     /// The recent moves of daily rounds. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub round_moves: Vec<ExportedMove>,
+    /// The rewards of the targets. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Promises::is_empty")]
+    pub promises: Promises,
 }
 
 /// A tag that the active playbook does not declare.
@@ -201,6 +205,7 @@ impl Customer {
             hours,
             addresses,
             targets,
+            promises,
             retirements,
             purchases: _,
             past_responses,
@@ -259,6 +264,7 @@ impl Customer {
             hours: (**hours).clone(),
             addresses: (**addresses).clone(),
             targets: (**targets).clone(),
+            promises: (**promises).clone(),
             trace: feedback.trace.clone(),
             retirements: (**retirements).clone(),
             past_responses: (**past_responses).clone(),

@@ -88,11 +88,14 @@ impl Customer {
             }
         }
 
-        // 5. The stage, plans and orders are final now, so each order is booked once, in its last state.
+        // 5. The stage, plans and orders are final now, so each order is booked once, in its last state, and takes over its reservation.
         self.as_journeys().report_stage_updates(turn, effects);
         effects.facts.extend(effects.plans.iter().map(facts::from_plan));
         if !effects.orders.is_empty() {
             self.as_orders().book_orders(turn, effects);
+        }
+        if effects.changed && !self.promises.is_empty() && !matches!(command, Command::Identity(_)) {
+            self.as_offers().settle_promises(turn.now, effects);
         }
 
         // 6. Control groups are assigned on the day's first change and on imports, so that most events need not decode the results.

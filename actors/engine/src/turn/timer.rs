@@ -56,6 +56,8 @@ impl TimerChanges {
 impl Customer {
     /// Runs all due work. Idempotent.
     pub(super) fn on_timer(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        // The end of the turn releases the reservation.
+        effects.changed |= self.promises.next_at().is_some_and(|at| at <= turn.now);
         self.start_upcoming_rows(turn, effects);
         self.process_due_orders(turn, effects);
         self.as_journeys().advance_due_journeys(turn, effects);

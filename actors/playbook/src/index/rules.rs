@@ -11,7 +11,7 @@ use super::slots::TagSlots;
 use crate::affinity::tag_as_f64;
 use crate::base::sort::SharedSort;
 use crate::base::value::Name;
-use crate::fields::OFFER_FIELDS;
+use crate::fields::{OFFER_FIELDS, is_offer_term};
 use crate::layers::Layer;
 use crate::offer::Offer;
 use crate::rules::expr::{Comparison, Expr, Literal};
@@ -90,7 +90,7 @@ impl RuleIndex {
         for (ix, offer) in offers.iter().enumerate() {
             let rules = || Layer::ALL.into_iter().filter_map(|layer| Some((layer, layer.rule(offer)?)));
             let has_extras = offer.extras.as_ref().is_some_and(|extras| extras.need_screening());
-            if has_extras || rules().any(|(_, rule)| reads_offer_fields(rule.reads_context())) {
+            if has_extras || rules().any(|(_, rule)| depends_on_offer(rule.reads_context())) {
                 unindexed.insert(ix as u32);
                 continue;
             }
@@ -121,6 +121,11 @@ impl RuleIndex {
 /// Whether any of these `c.*` fields depends on the offer.
 pub fn reads_offer_fields(paths: &[Name]) -> bool {
     paths.iter().any(|path| OFFER_FIELDS.contains(&&**path))
+}
+
+/// The same for an offer's own rules and formulas, which also read its terms.
+pub(super) fn depends_on_offer(paths: &[Name]) -> bool {
+    reads_offer_fields(paths) || paths.iter().any(|path| is_offer_term(path))
 }
 
 /// The index under construction.

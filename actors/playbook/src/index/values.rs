@@ -3,8 +3,7 @@
 use super::affinity::AffinityIndex;
 use super::bits::Bits;
 use super::rows::Rows;
-use super::rules::reads_offer_fields;
-use crate::fields::reads_plan_fields;
+use super::rules::depends_on_offer;
 use crate::offer::Offer;
 use std::collections::HashMap;
 
@@ -95,8 +94,7 @@ impl ValueIndex {
                     ceilings.push(Factor::classify(value).ceiling() + lever);
                 }
                 (None, Some(formula)) => {
-                    let is_offer_specific =
-                        reads_offer_fields(formula.reads_context()) || reads_plan_fields(formula, offer);
+                    let is_offer_specific = depends_on_offer(formula.reads_context());
                     let shared = (!is_offer_specific).then_some(formula.text());
                     let number = match shared.and_then(|text| numbers.get(text)) {
                         Some(number) => *number,

@@ -81,7 +81,8 @@ impl Shard {
 
     /// Settles the units that a committed turn releases or owes. A dry run releases those that it took.
     pub(super) async fn settle_units(&self, changes: &UnitChanges, deadline: Instant) {
-        self.shared.leases.add(&changes.owed, -1);
+        self.shared.leases.charge_debts(changes);
+        self.shared.leases.refund(&changes.refunded);
         if !changes.released.is_empty() {
             Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;
         }
@@ -91,7 +92,7 @@ impl Shard {
     /// quota is undersold at worst.
     pub(super) fn settle_failed_units(&self, changes: &UnitChanges, error: &TurnError) {
         if matches!(error, TurnError::MaybeApplied(_)) {
-            self.shared.leases.add(&changes.owed, -1);
+            self.shared.leases.charge_debts(changes);
         } else {
             self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
             self.shared.leases.refund(&changes.spent);

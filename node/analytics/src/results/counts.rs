@@ -22,6 +22,8 @@ use std::collections::BTreeMap;
 pub const ENTERED: &str = "entered";
 /// Maximum distinct offers per day. The smallest are dropped, and reported in the row `none`.
 pub(super) const BREAKDOWN_KEYS_MAX: usize = 5_000;
+/// Reserved amounts are counted in whole fractions of the currency, so that their releases leave exactly nothing.
+pub(super) const RESERVED_SCALE: f64 = 10_000.0;
 const OFFER_PREFIX: &str = "offer:";
 /// Maximum distinct agent reasons per offer and day. Further ones count as `other`.
 const REASONS_MAX: usize = 32;
@@ -113,6 +115,9 @@ pub struct CountedBody {
     /// The stage that it enters. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     to: Option<Name>,
+    /// The change in the amount that is reserved for rewards. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    reserved: f64,
 }
 
 /// Since `ClusterVersion::V6`.
@@ -253,6 +258,7 @@ impl CountedBody {
                 counts.failed_orders = self.failed as i64;
                 counts.cost = self.cost.unwrap_or(0.0);
             }
+            "reservation" => counts.reserved = (self.reserved * RESERVED_SCALE).round() as i64,
             _ => {}
         }
         counts
@@ -649,6 +655,9 @@ pub struct ActivityCounts {
     /// Messages that a gateway refused, or reported as failed. Since `ClusterVersion::V5`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_messages: u64,
+    /// What is still reserved for the rewards that were promised, times [`RESERVED_SCALE`]. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub reserved: i64,
 }
 
 impl ActivityCounts {
@@ -669,6 +678,7 @@ impl ActivityCounts {
         self.parts += other.parts;
         self.orders += other.orders;
         self.failed_orders += other.failed_orders;
+        self.reserved = self.reserved.wrapping_add(other.reserved);
         self.sent_with_origin += other.sent_with_origin;
         self.funnel_adjustment = self.funnel_adjustment.plus(other.funnel_adjustment);
     }
@@ -696,6 +706,7 @@ impl ActivityCounts {
             parts: self.parts.saturating_sub(part.parts),
             orders: self.orders.saturating_sub(part.orders),
             failed_orders: self.failed_orders - part.failed_orders,
+            reserved: self.reserved.wrapping_sub(part.reserved),
             sent_with_origin: self.sent_with_origin.saturating_sub(part.sent_with_origin),
             funnel_adjustment: self.funnel_adjustment.plus(part.funnel_adjustment.negated()),
         }
@@ -755,7 +766,7 @@ impl Activity {
                 }
                 body.offer.as_ref()
             }
-            "order" | "consent" if counts != ActivityCounts::default() => body.offer.as_ref(),
+            "order" | "consent" | "reservation" if counts != ActivityCounts::default() => body.offer.as_ref(),
             "journey" => return self.add_entry(body),
             "stage" => return self.add_stage_move(body),
             _ => return has_unsent,

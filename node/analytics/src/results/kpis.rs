@@ -150,6 +150,7 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         parts: counts.parts,
         orders: counts.orders,
         failed_orders: counts.failed_orders.max(0) as u64,
+        reserved: counts.reserved.max(0) as f64 / super::counts::RESERVED_SCALE,
         message_cost: counts.message_cost,
         legacy: counts.sent_with_origin < sent,
         is_partial: false,

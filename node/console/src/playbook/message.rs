@@ -15,7 +15,7 @@ use node_api::message_test::{
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
-use playbook::fields::TARGET;
+use playbook::fields::{REWARD, TARGET};
 use playbook::locale::shown_decimals;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
@@ -102,8 +102,9 @@ fn previews(
     testable_offer: Option<&str>,
 ) -> Html {
     let body = |message: &PreviewedMessage| {
-        // Without a target the offer is not made at all, so its text needs no fallback.
-        let missing = Vec::from_iter(message.missing.iter().filter(|name| *name != TARGET));
+        // Without a target or a reward the offer is not made at all, so its text needs no fallback.
+        let missing =
+            Vec::from_iter(message.missing.iter().filter(|name| *name != TARGET && *name != REWARD));
         html! {
             @if let Some(not_sent) = &message.not_sent {
                 (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (capitalize(&not_sent.detail)) }))

@@ -14,11 +14,10 @@ use node_api::playbook_edit::ItemEdit;
 use node_playbooks::files::edits::end_offers;
 use node_tables::ids::unique_slug;
 use node_web::access::rights::Right;
-use playbook::fields::OFFER_FIELDS;
+use playbook::fields::{OFFER_FIELDS, OfferFields};
 use playbook::life_cycle::Pause;
 use playbook::offer::Offer;
 use playbook::rules::parse::RULE_BYTES_MAX;
-use playbook::rules::{RuleInputs, Scalar};
 use playbook::{Playbook, Timestamp};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -228,25 +227,5 @@ pub(super) fn search_text(offer: &Offer) -> String {
 }
 
 fn field<'a>(offer: &'a Offer, name: &str) -> Option<&'a str> {
-    Some(match name {
-        "offer" => &offer.id,
-        "owner" => &offer.owner,
-        "family" => &offer.family,
-        "group" => &offer.group,
-        "catalogue" => offer.catalogue().map_or("", |id| id),
-        _ => return None,
-    })
-}
-
-/// What a rule knows without a customer.
-struct OfferFields<'a>(&'a Offer, Timestamp);
-
-impl RuleInputs for OfferFields<'_> {
-    fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        field(self.0, path).filter(|_| OFFER_FIELDS.contains(&path)).map(Scalar::Text)
-    }
-
-    fn now(&self) -> Timestamp {
-        self.1
-    }
+    if name == "catalogue" { Some(offer.catalogue().map_or("", |id| id)) } else { offer.field(name) }
 }

@@ -65,6 +65,7 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
         ("accepted_by.when", "Counts only if", "Such as `data.amount >= 5`."),
         ("accepted_by.sum", "Each event adds", "Such as `data.amount`. Empty: 1."),
         ("accepted_by.at_least", "Target", "Empty: one event is enough."),
+        ("accepted_by.reward", "Reward", "Such as `round(c.target * 0.1)`. Texts state it with {{ reward }}."),
         ("accepted_by.within", "Time to reach the target", "Such as 3 days."),
         ("accepted_by.reversed_by", "Event that reverses it", "Such as a refund."),
         ("accepted_by.on_reversal", "Order after a reversal", "Takes the reward back."),
@@ -126,7 +127,7 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
             Kind::Choice(dates.map(|tag| (format!("t.{}", tag.id), capitalize(&tag.text))).collect())
         }
         (["prior", _], _) => Kind::Percent,
-        (["value", _] | [_, "sum" | "at_least"], _) => Kind::Formula,
+        (["value", _] | [_, "sum" | "at_least" | "reward"], _) => Kind::Formula,
         (["answer_within", ..] | [_, "lives" | "within"], _) => Kind::Duration,
         (["requires" | "follows" | "excludes" | "components"], _) | (_, Json::Array(_)) => Kind::List,
         (["journey_only" | "campaign_only"], _) | (_, Json::Bool(_)) => Kind::Flag,

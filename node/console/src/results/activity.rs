@@ -68,6 +68,8 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext)
         .column("Acceptance rate", rate_cell)
         .optional_count("Orders", |row| row.orders)
         .optional_count("Failed orders", |row| row.failed_orders)
+        .column("Reserved", |row| Cell::money(&context.formatter, Some(row.reserved)))
+        .shown_if_any(|row| row.reserved > 0.0)
 }
 
 pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Html {

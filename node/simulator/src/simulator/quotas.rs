@@ -49,7 +49,9 @@ impl Quotas {
         }
         let owed = changes.owed.iter().map(|unit| (unit.name(), 1));
         let released = changes.released.iter().map(|unit| (unit.name(), -1));
-        for (name, count) in needs.into_iter().chain(owed).chain(released) {
+        let overspent = changes.overspent.iter().map(|budget| (budget.unit.name(), budget.amount as i64));
+        let refunded = changes.refunded.iter().map(|budget| (budget.unit.name(), -(budget.amount as i64)));
+        for (name, count) in needs.into_iter().chain(owed).chain(released).chain(overspent).chain(refunded) {
             self.0.entry(name).and_modify(|remaining| *remaining -= count);
         }
         Ok(true)

@@ -98,7 +98,11 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         let orders = (item.orders > 0).then(|| {
             format!("{} ordered ({} failed)", format_count(item.orders), format_count(item.failed_orders))
         });
-        table.row(cells.chain([Vec::from_iter(outcomes.chain(orders)).join(", ")]));
+        let reserved =
+            (item.reserved > 0.0).then(|| format!("{} reserved for rewards", amount(item.reserved)));
+        table.row(
+            cells.chain([Vec::from_iter(reserved.into_iter().chain(outcomes).chain(orders)).join(", ")]),
+        );
     }
     let mut withheld = Vec::from_iter(&kpis.withheld);
     withheld.sort_by_key(|(_, count)| std::cmp::Reverse(**count));

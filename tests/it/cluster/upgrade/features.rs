@@ -86,6 +86,21 @@ lifecycle: {tag: drill_stage, stages: [active, dormant], daily: '05:00'}";
         request: |client| publish_item(client, "outcomes", "lapsed", &json!({"on_stage": "dormant"})),
     },
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "specs",
+        request: |client| {
+            publish_item(client, "offers", "combo", &json!({"title": "Combo", "specs": {"mb": 500}}))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "reward",
+        request: |client| {
+            let rule = json!({"event": "total.paid", "within": "3d", "reward": "2"});
+            publish_item(client, "offers", "stretch", &json!({"title": "Stretch", "accepted_by": rule}))
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

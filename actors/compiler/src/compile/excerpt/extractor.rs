@@ -81,8 +81,19 @@ impl Extractor {
     }
 
     fn extract_terms(&self, offer: &Offer) -> Option<Excerpt> {
-        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, lasts, catalogue, .. } =
-            *offer.extras.clone()?;
+        let Extras {
+            order,
+            cost,
+            partner_pays,
+            accepted_by,
+            on_done,
+            on_failed,
+            lasts,
+            catalogue,
+            volume,
+            specs,
+            ..
+        } = *offer.extras.clone()?;
         let has_texts = on_done.is_some() || on_failed.is_some();
         if order.is_none()
             && cost.is_none()
@@ -107,6 +118,8 @@ impl Extractor {
             on_failed,
             lasts,
             catalogue,
+            volume,
+            specs,
             ..Extras::default()
         }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };

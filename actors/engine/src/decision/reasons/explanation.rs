@@ -9,12 +9,14 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
+use crate::decision::stages::fit;
 use crate::decision::stages::replacement;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
 use crate::effects::{Basis, CapUse, Decision};
 use crate::rendering::localiser::Localiser;
 use crate::rendering::template::RenderError;
 use crate::state::Customer;
+use crate::state::OrderBound;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
@@ -375,9 +377,12 @@ fn describe_exclusion(
             })
         }
         ExclusionReason::NotPurchasable => {
-            let refused = cx.refused_purchases.iter().find(|refused| refused.covers(offer));
+            let refused = cx.find_refused_purchase(offer);
             let actual = refused.map(|refused| format!("it would be refused with {}", refused.code));
             (Some("an acceptance that succeeds".to_owned()), actual)
+        }
+        ExclusionReason::OrderBudget => {
+            mismatch("a budget for its reward".to_owned(), OrderBound::Budget.detail().to_owned())
         }
         ExclusionReason::Held => {
             let description = cx.sending_pause_for(offer).map_or_else(String::new, |hold| hold.description());
@@ -472,12 +477,17 @@ fn describe_extras_exclusion(
             mismatch("open now".into(), format!("closed{opens}"))
         }
         ExclusionReason::UsageUnknown | ExclusionReason::Oversized | ExclusionReason::Undersized => {
-            let Some(fit) = &extras.volume_fit else { return (None, None) };
             let inputs = cx.inputs.with_offer(offer);
+            let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &inputs).ok());
+            let plan_volume = plan.map(|quote| quote.volume);
+            let Some(fit) =
+                extras.volume_fits.iter().find(|fit| fit::check(fit, plan_volume, &inputs).is_err())
+            else {
+                return (None, None);
+            };
             let usage = fit.usage.value(&price_plan::UsageInputs { inputs: &inputs, volume: None });
             let formula = fit.usage.public_text();
-            let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &inputs).ok());
-            let volume = plan.map(|quote| quote.volume).or(fit.volume).unwrap_or(0.0);
+            let volume = fit.volume.or(plan_volume).unwrap_or(0.0);
             mismatch(
                 format!("{volume} from {} to {} times {formula}", fit.times_min, fit.times_max),
                 match usage {

@@ -18,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason for each code that a decision reports.
-const REASONS: [ExclusionReason; 53] = [
+const REASONS: [ExclusionReason; 54] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -58,6 +58,7 @@ const REASONS: [ExclusionReason; 53] = [
     ExclusionReason::Suppressed(Timestamp::MIN),
     ExclusionReason::Blocked(Timestamp::MIN),
     ExclusionReason::NotPurchasable,
+    ExclusionReason::OrderBudget,
     ExclusionReason::Held,
     ExclusionReason::Stopped,
     ExclusionReason::Cap(0),

@@ -92,6 +92,8 @@ pub enum ExclusionReason {
     Blocked(Timestamp),
     /// The offer's acceptance would be refused.
     NotPurchasable,
+    /// The budget of the offer's order can't pay its reward.
+    OrderBudget,
     /// A hold has paused sending.
     Held,
     /// The offer is stopped in every channel.
@@ -193,6 +195,7 @@ impl ExclusionReason {
             ExclusionReason::Suppressed(_) => (DecisionStage::Refusal, "suppressed"),
             ExclusionReason::Blocked(_) => (DecisionStage::Refusal, "blocked"),
             ExclusionReason::NotPurchasable => (DecisionStage::Refusal, "not_purchasable"),
+            ExclusionReason::OrderBudget => (DecisionStage::Caps, "order_budget"),
             ExclusionReason::Held => (DecisionStage::Refusal, holds::CODE),
             ExclusionReason::Stopped => (DecisionStage::Refusal, holds::OFFER_STOPPED),
             ExclusionReason::Cap(_) => (DecisionStage::Caps, "cap"),

@@ -41,11 +41,10 @@ fn targeting_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
         TriggerTime::Tag(number) => Some(number),
         TriggerTime::Context(_) => None,
     });
-    let usage = extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage);
     let rules = [&offer.suitable, &offer.applicable].into_iter().flatten();
     trigger
         .into_iter()
-        .chain(usage.into_iter().flat_map(|formula| formula.reads_tags()))
+        .chain(offer.usage_formulas().flat_map(|formula| formula.reads_tags()))
         .chain(rules.flat_map(Rule::reads_tags))
 }
 

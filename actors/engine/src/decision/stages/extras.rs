@@ -18,7 +18,7 @@ pub fn check(layer: Layer, extras: &Extras, inputs: &DecisionInputs<'_>) -> Resu
         Layer::Suitable => {
             let plan = extras.price_plan.as_ref().map(|plan| price_plan::quote(plan, inputs)).transpose()?;
             let volume = plan.map(|quote| quote.volume);
-            extras.volume_fit.as_ref().map_or(Ok(()), |constraint| fit::check(constraint, volume, inputs))
+            extras.volume_fits.iter().try_for_each(|constraint| fit::check(constraint, volume, inputs))
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::profile::context::DecisionInputs;
 use playbook::extras::VolumeFit;
 
-/// Checks `plan_volume` if a price plan supplies one, and otherwise the offer's own volume.
+/// Checks the offer's own volume or spec, and otherwise the `plan_volume` of its price plan.
 ///
 /// # Errors
 /// [`ExclusionReason::UsageUnknown`], [`ExclusionReason::Oversized`] or [`ExclusionReason::Undersized`].
@@ -17,7 +17,7 @@ pub fn check(
     let Some(usage) = fit.usage.value(&UsageInputs { inputs, volume: None }) else {
         return Err(ExclusionReason::UsageUnknown);
     };
-    let Some(volume) = plan_volume.or(fit.volume) else { return Ok(()) };
+    let Some(volume) = fit.volume.or(plan_volume) else { return Ok(()) };
     if volume > usage * fit.times_max {
         return Err(ExclusionReason::Oversized);
     }

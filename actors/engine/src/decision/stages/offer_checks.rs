@@ -148,8 +148,11 @@ impl<'a> DecisionContext<'a> {
         if let Some(block) = self.policy.block(candidate) {
             return Some(ExclusionReason::Blocked(block.expires_at));
         }
-        if self.refused_purchases.iter().any(|refused| refused.covers(offer)) {
+        if self.find_refused_purchase(offer).is_some() {
             return Some(ExclusionReason::NotPurchasable);
+        }
+        if self.lacks_reward_budget(offer) {
+            return Some(ExclusionReason::OrderBudget);
         }
         self.held_offers.contains(&&offer.id).then_some(ExclusionReason::Held)
     }

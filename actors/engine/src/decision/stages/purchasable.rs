@@ -1,8 +1,10 @@
-//! Withholds the offers whose acceptance would be refused.
+//! Withholds the offers whose acceptance would be refused, or whose reward could not be paid.
 //!
 //! The turn finds them ([`crate::offers::refused_purchases`]). Like the state of experiments, they are passed and logged with the quotas.
 
 use crate::decision::DecisionEnv;
+use crate::decision::context::DecisionContext;
+use crate::decision::terms::{BudgetNeed, budget_need};
 use crate::inputs::UnitsLeft;
 use crate::state::Revision;
 use playbook::index::order_key;
@@ -51,14 +53,12 @@ impl RefusedPurchase {
         env.units_left.iter().filter_map(parse).collect()
     }
 
-    /// An offer that events accept is never refused.
-    pub(crate) fn covers(&self, offer: &Offer) -> bool {
-        let is_match = match self.scope {
+    fn covers(&self, offer: &Offer) -> bool {
+        match self.scope {
             PurchaseScope::Offer => offer.id == self.id,
             PurchaseScope::Order => offer.order() == Some(&self.id),
             PurchaseScope::Plans => offer.price_plan().is_some(),
-        };
-        is_match && offer.accepted_by().is_none()
+        }
     }
 
     /// Calls `visit` with the index of every offer that it may cover.
@@ -73,5 +73,31 @@ impl RefusedPurchase {
             }
             PurchaseScope::Plans => index.with_plans.iter().for_each(visit),
         }
+    }
+}
+
+impl DecisionContext<'_> {
+    /// Why the offer's acceptance would be refused. A purchase through events never is, but the order of its reward may fail, which matters
+    /// before a new target is set.
+    pub(crate) fn find_refused_purchase(&self, offer: &Offer) -> Option<&RefusedPurchase> {
+        let applies = |refused: &RefusedPurchase| {
+            offer.accepted_by().is_none()
+                || self.revision >= Revision::R7
+                    && refused.scope == PurchaseScope::Order
+                    && self.inputs.customer.targets.running(&offer.id, self.inputs.now).is_none()
+        };
+        self.refused_purchases.iter().find(|refused| refused.covers(offer) && applies(refused))
+    }
+
+    /// Whether the offer would promise a reward that its budget can't pay.
+    pub(crate) fn lacks_reward_budget(&self, offer: &Offer) -> bool {
+        self.revision >= Revision::R7
+            && match budget_need(&self.inputs, offer) {
+                BudgetNeed::Nothing => false,
+                BudgetNeed::UnknownCost => true,
+                BudgetNeed::Amount { spending, .. } => {
+                    spending.amount > spending.available(&self.low_budgets)
+                }
+            }
     }
 }

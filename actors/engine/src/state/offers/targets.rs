@@ -130,6 +130,11 @@ impl Targets {
         self.0.iter().find(|target| *target.offer == *offer && is_running(target))
     }
 
+    /// The target that a decision set.
+    pub(crate) fn find(&self, offer: &str, decision_id: &str) -> Option<&Target> {
+        self.0.iter().find(|target| *target.offer == *offer && target.decision_id == decision_id)
+    }
+
     /// Adds a target. If the list is full, evicts the oldest of those least likely to be reached.
     pub(crate) fn add(&mut self, target: Target, now: Timestamp) {
         if self.0.len() >= TARGETS_MAX {
@@ -154,11 +159,7 @@ impl Targets {
     /// Takes over the targets of a merged customer.
     pub(crate) fn absorb(&mut self, other: &Targets, now: Timestamp) {
         for target in &other.0 {
-            if !self
-                .0
-                .iter()
-                .any(|existing| existing.decision_id == target.decision_id && existing.offer == target.offer)
-            {
+            if self.find(&target.offer, &target.decision_id).is_none() {
                 self.add(target.clone(), now);
             }
         }

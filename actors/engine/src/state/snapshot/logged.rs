@@ -16,7 +16,7 @@ pub const DERIVATIONS: u8 = NUMBERS[1];
 const UNDIVIDED: u8 = 0;
 
 /// Sections that a decision reads, directly or to refresh its inputs.
-const DECISION_SECTIONS: [&str; 15] = [
+const DECISION_SECTIONS: [&str; 16] = [
     "tags",
     "derivations",
     "consents",
@@ -32,6 +32,7 @@ const DECISION_SECTIONS: [&str; 15] = [
     "purchases",
     "future_contacts",
     "holdings",
+    "promises",
 ];
 
 /// The sections of an encoded customer that a decision reads. `summary`, if given, replaces the contact history.

@@ -42,6 +42,9 @@ impl Customer {
         if !other.targets.is_empty() {
             self.targets.absorb(&other.targets, now);
         }
+        if !other.promises.is_empty() {
+            self.promises.absorb(&other.promises);
+        }
         if other.hours.count() > 0 {
             self.hours.absorb(&other.hours);
         }
@@ -151,6 +154,10 @@ impl Customer {
         if !self.targets.is_empty() {
             // The survivor may already have been rewarded for these targets.
             self.targets.0.clear();
+        }
+        if !self.promises.is_empty() {
+            // The survivor holds their reservations.
+            self.promises.0.clear();
         }
         for instance in std::mem::take(&mut self.journeys.running) {
             self.journeys.end_unfinished(instance, UNMERGED);

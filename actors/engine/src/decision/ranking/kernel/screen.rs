@@ -286,6 +286,7 @@ fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
     for refused in &cx.refused_purchases {
         refused.for_each_offer(inputs.playbook, |offer| scratch.marked.insert(offer));
     }
+    index.with_rewards.iter().for_each(|offer| scratch.marked.insert(offer));
     let suppressions = inputs.customer.refusals.in_effect(&inputs.request.channel, inputs.now);
     for suppression in suppressions {
         let id = &*suppression.id;
