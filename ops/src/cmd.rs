@@ -36,6 +36,7 @@ pub mod voucher;
 pub mod partner;
 mod flags;
 mod remote;
+pub mod sample_files;
 
 use crate::error::Failure;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};

@@ -11,3 +11,5 @@ pub(crate) mod record;
 pub(crate) mod hold;
 mod event_history;
 pub mod read;
+
+pub use apply::read_profile_line;

@@ -2,7 +2,7 @@
 //!
 //! Nothing is stored or sent. Gateways accept every message, no holds apply, stocks and budgets are unused, and blocklists are empty.
 
-use crate::simulator::Simulator;
+use crate::simulator::{Assumed, Simulator};
 use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
@@ -30,9 +30,7 @@ use node_web::masks::TagMask;
 use node_web::masks::drafts::HiddenTagUsage;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use playbook::addresses::{AddressKind, AddressSource};
 use playbook::arms::is_in_holdout;
-use playbook::base::consent::{ConsentRecord, ConsentState, Dating};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
@@ -40,7 +38,6 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::journeys::{Action, MessageStep, OfferStep, Wait, WaitCondition};
 use playbook::replies::question::Question;
-use playbook::vocabulary::PURPOSES;
 use playbook::{Journey, Name, Playbook, TagKind, Timestamp, Value};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -52,9 +49,6 @@ const STEPS_MAX: usize = 100;
 const TURNS_MAX: usize = 3_000;
 /// The field of `data` with the reply to questions. It needs no declaration.
 const REPLY_FIELD: &str = "text";
-/// Addresses that are reserved for fiction.
-const TEST_PHONE: &str = "+12025550100";
-const TEST_EMAIL: &str = "test@example.com";
 
 /// `POST /v1/journey-previews`
 ///
@@ -168,22 +162,7 @@ impl DryRun {
 
     fn enter(&mut self) -> Result<(), Problem> {
         if self.params.customer.is_none() {
-            let declared = self.simulator.active.playbook.vocabulary.messaging_purposes.iter().cloned();
-            let grant = |purpose| ConsentRecord {
-                purpose,
-                channel: "any".into(),
-                state: ConsentState::Granted,
-                basis: None,
-                source: None,
-                text_version: None,
-                at: self.simulator.now,
-                expires_at: None,
-                zone_shift_ms: 0,
-                dating: Dating::Stated,
-            };
-            let grants = PURPOSES.map(Name::from).into_iter().chain(declared).map(grant).collect();
-            self.apply(&Command::PutConsents(grants))?;
-            self.add_addresses();
+            self.simulator.make_reachable(&self.id, 0, Assumed { consents: true, address_tags: true });
         }
         let (unset, set): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.params.set).into_iter().partition(|(_, value)| *value == Value::Null);
@@ -204,33 +183,6 @@ impl DryRun {
             };
         }
         Ok(())
-    }
-
-    /// Gives the test customer an address in every channel. One that the playbook rejects is left out, and shows as `no_address`.
-    fn add_addresses(&mut self) {
-        let playbook = Arc::clone(&self.simulator.active.playbook);
-
-        for channel in playbook.channels.values() {
-            match channel.to {
-                Some(AddressSource::Alias(kind)) => {
-                    let alias =
-                        CustomerId::new(if kind == AddressKind::Email { TEST_EMAIL } else { TEST_PHONE });
-                    let _ = self.simulator.add_alias(&self.id, &alias.expect("a valid id"));
-                }
-                Some(AddressSource::Tag(number)) => {
-                    let address = if playbook.is_email_source(AddressSource::Tag(number)) {
-                        TEST_EMAIL
-                    } else {
-                        TEST_PHONE
-                    };
-                    let set = vec![(playbook.tags[&number].id.to_string(), Value::Text(address.to_owned()))];
-                    let as_of = Some(self.simulator.now.plus_ms(-MINUTE_MS));
-                    let patch = TagPatch { source: "preview".into(), as_of, set, unset: Vec::new() };
-                    let _ = self.apply(&Command::PatchTags(patch));
-                }
-                None => {}
-            }
-        }
     }
 
     /// Simulates the reaction of the customer or another system at the current step. `is_new` means that the step has just been reached.

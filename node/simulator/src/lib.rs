@@ -1,6 +1,7 @@
-//! Runs the engine under a simulated clock, without a store or a network: for journey dry runs and `rapport playbook test`.
+//! Runs the engine under a simulated clock, without a store or a network: for journey dry runs, scenarios, and an operator's files.
 
 mod journey_preview;
+pub mod playback;
 pub mod scenario;
 mod simulator;
 pub mod timeline;

@@ -5,14 +5,18 @@
 mod aliases;
 mod gateways;
 mod quotas;
+mod reachable;
 mod recording;
+mod rounds;
 
 pub use gateways::GatewayBehaviour;
+pub use reachable::Assumed;
 
 use crate::timeline::{Record, RecordKind, Timeline};
+use engine::inputs::event::Lateness;
 use engine::inputs::{Turn, UnitsLeft};
-use engine::profile::stage_rounds::StageRound;
 use engine::state::Customer;
+use engine::state::fact::Fact;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
 use engine::turn::outcome::Outcome;
@@ -20,23 +24,23 @@ use engine::turn::{Command, Reply};
 use gateways::Gateways;
 use learning::active::PlaybookState;
 use node_api::campaign::CampaignBody;
-use node_campaigns::daily::next_start;
 use node_campaigns::simulation::{Population, SimulatedRun};
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::day::Day;
 use playbook::base::hold::Holds;
 use playbook::base::identity::AliasRoute;
 use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use quotas::Quotas;
+use rounds::Rounds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Ends a simulation that loops. A message that is held for a year takes about this many turns.
 pub const TURNS_MAX: usize = 100_000;
 
-/// The simulation has reached [`TURNS_MAX`].
+/// The simulation has reached its limit of turns.
+#[derive(Debug)]
 pub struct TooManyTurns;
 
 pub struct Simulator {
@@ -47,14 +51,17 @@ pub struct Simulator {
     pub turn_times: Vec<Timestamp>,
     /// The times of those passes alone.
     pub scan_times: Vec<Timestamp>,
+    /// If set, the turns' facts are collected here, and neither the timeline nor the times are recorded.
+    pub facts: Option<Vec<(CustomerId, Fact)>>,
+    /// While it is set, nobody enters a journey.
+    pub is_loading_history: bool,
     pub gateways: Gateways,
+    pub rounds: Rounds,
     /// Customers and aliases, encoded as in a store.
     entries: BTreeMap<CustomerId, Snapshot>,
     timers: BTreeSet<(Timestamp, CustomerId)>,
     quotas: Quotas,
     runs: Vec<SimulatedRun>,
-    /// The next round of `entry.daily`, by minute of the day.
-    daily_rounds: BTreeMap<u16, Timestamp>,
     /// The waiting messages of each customer that the timeline already shows.
     waiting: BTreeSet<(CustomerId, Timestamp, String, &'static str)>,
 }
@@ -75,12 +82,14 @@ impl Simulator {
             timeline: Timeline::default(),
             turn_times: Vec::new(),
             scan_times: Vec::new(),
+            facts: None,
+            is_loading_history: false,
             gateways: Gateways::default(),
+            rounds: Rounds::default(),
             entries: BTreeMap::new(),
             timers: BTreeSet::new(),
             quotas: Quotas::default(),
             runs: Vec::new(),
-            daily_rounds: BTreeMap::new(),
             waiting: BTreeSet::new(),
         }
     }
@@ -118,20 +127,20 @@ impl Simulator {
             return true;
         }
         let timer = self.timers.first().map(|(at, customer)| (*at, Work::Timer(customer.clone())));
-        let daily = self.daily_rounds.iter().map(|(minute, at)| (*at, Work::DailyEntries(*minute)));
+        let daily = self.rounds.due.iter().map(|(minute, at)| (*at, Work::DailyEntries(*minute)));
         let runs = self.runs.iter().enumerate();
         let runs = runs
             .filter_map(|(index, run)| Some((run.due_at(&self.active, self.now)?, Work::Campaign(index))));
         let next = timer.into_iter().chain(daily).chain(runs).min();
         let Some((due_at, work)) = next.filter(|(at, _)| *at <= until) else { return false };
         self.now = self.now.max(due_at);
-        if !matches!(work, Work::Timer(_)) {
+        if !matches!(work, Work::Timer(_)) && self.facts.is_none() {
             self.turn_times.push(self.now);
             self.scan_times.push(self.now);
         }
         match work {
             Work::Timer(customer) => drop(self.run_turn(&customer, &Command::Timer(due_at), None)),
-            Work::DailyEntries(minute) => self.run_daily_entries(minute),
+            Work::DailyEntries(minute) => self.run_round(minute),
             Work::Campaign(index) => {
                 let mut run = self.runs.remove(index);
                 let active = self.active.clone();
@@ -140,11 +149,6 @@ impl Simulator {
             }
         }
         true
-    }
-
-    /// Plans the next round of `entry.daily` and the life cycle for this time of day.
-    pub fn schedule_daily_entries(&mut self, minute: u16) {
-        self.daily_rounds.insert(minute, next_start(minute, self.now, &self.active.playbook.tenant.zone));
     }
 
     pub fn start_campaign(&mut self, campaign: &CampaignBody) -> Result<(), Problem> {
@@ -156,7 +160,9 @@ impl Simulator {
 
     /// Applies a command and saves the result. Its messages wait for [`Simulator::deliver_next`].
     pub fn run_turn(&mut self, id: &CustomerId, command: &Command, via: Option<&AliasRoute>) -> Reply {
-        self.turn_times.push(self.now);
+        if self.facts.is_none() {
+            self.turn_times.push(self.now);
+        }
         let mut units_left = self.quotas.sold_out();
         let (outcome, update) = loop {
             let (outcome, update) = self.evaluate(id, command, via, &units_left);
@@ -175,7 +181,10 @@ impl Simulator {
             self.timers.remove(&(timer.at, id.clone()));
         }
         self.timers.extend(outcome.timers.to_insert.map(|timer| (timer.at, id.clone())));
-        self.record_outcome(id, &outcome);
+        match &mut self.facts {
+            Some(facts) => facts.extend(outcome.effects.facts.into_iter().map(|fact| (id.clone(), fact))),
+            None => self.record_outcome(id, &outcome),
+        }
         self.gateways.queue.extend(outcome.effects.dispatches);
         outcome.reply
     }
@@ -189,26 +198,11 @@ impl Simulator {
         self.timeline.push(Record { at: self.now, customer: customer.cloned(), kind });
     }
 
-    fn run_daily_entries(&mut self, minute: u16) {
-        // A simulation has all its data, and begins in a system that has had rounds before.
-        let playbook = &self.active.playbook;
-        let today = Day::from_timestamp(self.now, &playbook.tenant.zone);
-        let [previous, as_of] = [today.plus(-1), today].map(|day| day.start(&playbook.tenant.zone));
-        let has_stages = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.daily_minute == Some(minute));
-        let round = has_stages.then_some(StageRound { since: self.now, as_of, previous: Some(previous) });
-
-        for mut customer in self.customers() {
-            customer.refresh(&self.active.playbook, self.now);
-            let turn = Turn::new(&self.active, self.now, ClusterVersion::active());
-            let work = customer.plan_daily_work(minute, self.now, round.as_ref(), turn);
-            if let Some(round) = round.filter(|_| work.has_stage_turn) {
-                self.run_turn(customer.customer_id(), &Command::MoveStage(round), None);
-            }
-            for entry in work.entries {
-                self.run_turn(customer.customer_id(), &Command::EnterJourney(Box::new(entry)), None);
-            }
-        }
-        self.schedule_daily_entries(minute);
+    fn stored_customers(&self) -> impl Iterator<Item = Customer> {
+        self.entries.iter().filter_map(|(id, snapshot)| match StoredEntry::open(id, snapshot) {
+            StoredEntry::Customer(customer) => Some(*customer),
+            StoredEntry::Alias(_) => None,
+        })
     }
 
     fn evaluate(
@@ -222,6 +216,7 @@ impl Simulator {
         let turn = Turn {
             before: before.bytes(),
             units_left,
+            lateness: if self.is_loading_history { Lateness::History } else { Lateness::Timely },
             ..Turn::new(&self.active, self.now, ClusterVersion::active())
         };
         StoredEntry::open(id, &before).apply(id, command, via, turn)
@@ -230,11 +225,7 @@ impl Simulator {
 
 impl Population for Simulator {
     fn customers(&self) -> Vec<Customer> {
-        let open = |(id, snapshot): (&CustomerId, &Snapshot)| match StoredEntry::open(id, snapshot) {
-            StoredEntry::Customer(customer) => Some(*customer),
-            StoredEntry::Alias(_) => None,
-        };
-        self.entries.iter().filter_map(open).collect()
+        self.stored_customers().collect()
     }
 
     fn apply(&mut self, customer: &CustomerId, command: &Command) -> Reply {

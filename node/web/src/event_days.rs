@@ -27,9 +27,9 @@ use storage::StoreError;
 const KEY: &str = "event days";
 const SAVE_INTERVAL: Duration = Duration::from_secs(15);
 /// The days with events that are kept for each type. A type that has stopped keeps its last ones.
-const DAYS_MAX: usize = 42;
+pub const DAYS_MAX: usize = 42;
 /// Every zone's midnight is a multiple of this.
-const SLOT_MS: i64 = 15 * MINUTE_MS;
+pub const SLOT_MS: i64 = 15 * MINUTE_MS;
 /// An event that is older when it arrives may be from a file.
 const LIVE_AGE_MS_MAX: i64 = HOUR_MS;
 /// So that threads rarely share a lock.

@@ -28,6 +28,15 @@ pub struct StageRound {
     pub previous: Option<Timestamp>,
 }
 
+impl StageRound {
+    /// The round that starts at `since`, given where the data ends and the `as_of` of the last complete one.
+    pub fn new(since: Timestamp, data_end: Timestamp, last: Option<Timestamp>) -> Self {
+        let previous = last.filter(|at| *at <= since && data_end.since_ms(*at) <= LATE_MAX_MS);
+        // Going back in time would undo the moves of the previous round.
+        StageRound { since, as_of: previous.map_or(data_end, |previous| previous.max(data_end)), previous }
+    }
+}
+
 /// What a round does to a customer's stage. Since `ClusterVersion::V7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoundEffect {

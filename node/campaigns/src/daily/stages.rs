@@ -10,7 +10,6 @@ use node_web::event_days::{self, has_open_file};
 use node_web::scan::ScanCounters;
 use node_web::stage_rounds::{DailyEvents, StageRounds, daily_events, document, month_of};
 use playbook::base::day::Day;
-use playbook::base::limits::LATE_MAX_MS;
 use playbook::lawful::is_service;
 use playbook::{Journey, Playbook};
 
@@ -47,10 +46,7 @@ pub(super) async fn plan(core: &Core, round: DailyRound, playbook: &Playbook) ->
     }
 
     let end = types.iter().map(|events| events.end).min().unwrap_or(today).start(zone);
-    let previous = rounds.as_of.filter(|at| *at <= round.since && end.since_ms(*at) <= LATE_MAX_MS);
-    // Going back in time would undo the moves of the previous round.
-    let as_of = previous.map_or(end, |previous| previous.max(end));
-    Ok(DailyRound { stages: Some(StageRound { since: round.since, as_of, previous }), ..round })
+    Ok(DailyRound { stages: Some(StageRound::new(round.since, end, rounds.as_of)), ..round })
 }
 
 /// Records a complete round.

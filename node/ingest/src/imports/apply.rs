@@ -15,6 +15,7 @@ pub(crate) mod subjects;
 use crate::lines::{Line, LineFormat};
 use aliases::ALIAS_LINES;
 use consents::ConsentLines;
+use engine::profile::undated;
 use engine::turn::Command;
 use node_api::import::{ContactLine, RejectedLine};
 use node_api::import_history::ImportCounts;
@@ -22,17 +23,19 @@ use node_api::limits::{FieldError, elide_middle};
 use node_api::strict;
 use node_runtime::call_error::Applied;
 use node_tables::cell_values::is_corrupt_customer_id;
+use node_tables::fields::RowKind;
 use node_tables::row::{Reject, lost_digits_message};
 use node_web::error::Problem;
 use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
 use playbook::sources::UnknownSubjects;
+use playbook::{Playbook, Timestamp};
 use purchases::PURCHASE_LINES;
 use relay::{ImportFormat, PartialResult};
 use responses::RESPONSE_LINES;
 use serde::de::DeserializeOwned;
 use source_lines::Admission;
-use tag_lines::TagLines;
+use tag_lines::{TagLines, tag_command};
 use tally::ImportTally;
 
 /// Applies the rows of an import and counts their outcomes.
@@ -96,6 +99,22 @@ pub(crate) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
         ImportFormat::Events => events::apply_relayed(core, None, lines).await,
         ImportFormat::History(history) => events::apply_relayed(core, Some(history), lines).await,
     }
+}
+
+/// Parses a line of consents, or else of tags, as its import would at `now`. It needs no node.
+pub fn read_profile_line(
+    line: Line,
+    kind: RowKind,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Result<(CustomerId, Command), RejectedLine> {
+    let index = line.index;
+    if kind == RowKind::Consents {
+        let lines = ConsentLines::new(now, Some(undated::marker(0)), None, None);
+        return lines.expect("there is no mapping to reject").parse(line);
+    }
+    let command = read_object(line).and_then(|line| tag_command(line, |tag| Some(playbook.tag(tag)?.kind)));
+    command.map_err(|invalid| invalid.into_rejected(index))
 }
 
 /// Each customer's lines, with their indexes in the body.

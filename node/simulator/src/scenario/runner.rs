@@ -15,6 +15,7 @@ use node_api::response::ResponseReport;
 use node_api::text_reply::ReplyReport;
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::day::Day;
 use playbook::base::decision_request::Delivery;
 use playbook::{Name, Playbook, Timestamp, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,11 +30,11 @@ impl Scenario {
     /// Like [`Self::run`]. Calls `intervene` before the inputs of each time, for example to activate another playbook.
     pub fn run_with(&self, playbook: &Arc<Playbook>, intervene: &mut dyn FnMut(&mut Simulator)) -> Report {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), self.start), self.start);
-        // A round that only counts the stages changes nothing.
-        let has_rounds = playbook.stage_rounds().is_some();
-        for minute in if has_rounds { playbook.daily_minutes() } else { playbook.journeys.daily_minutes() } {
-            simulator.schedule_daily_entries(minute);
-        }
+        simulator.schedule_rounds(self.start);
+        // A scenario begins in a system that has had rounds before.
+        let zone = &playbook.tenant.zone;
+        let first_round = simulator.next_stage_round().map(|(_, at)| Day::from_timestamp(at, zone));
+        simulator.rounds.as_of = first_round.map(|day| day.plus(-1).start(zone));
         let mut failures = Vec::new();
         if self.play(&mut simulator, intervene, &mut failures).is_ok() {
             failures.extend(self.check_records(&simulator.timeline));

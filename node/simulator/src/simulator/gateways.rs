@@ -84,6 +84,7 @@ impl Simulator {
             }
         }
         if let Some(order) = &message.order
+            && self.facts.is_none()
             && self.gateways.received_orders.insert(Name::clone(&order.key))
         {
             self.record(Some(&message.customer), RecordKind::Order(order.clone()));
@@ -105,7 +106,7 @@ impl Simulator {
                 })
             }
             _ => {
-                if message.order.is_none() && message.instruction.is_none() {
+                if message.order.is_none() && message.instruction.is_none() && self.facts.is_none() {
                     self.record_message(message);
                 }
                 report(DispatchResult::Sent)

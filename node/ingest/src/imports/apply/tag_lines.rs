@@ -153,7 +153,7 @@ fn row_command(text: &[u8], columns: &Arc<TagColumns>) -> Result<(CustomerId, Co
     Ok((customer, Command::ImportRow(row)))
 }
 
-fn tag_command(
+pub(super) fn tag_command(
     mut line: TagLine,
     kind_of: impl Fn(&str) -> Option<TagKind>,
 ) -> Result<(CustomerId, Command), BadLine> {
