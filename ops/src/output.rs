@@ -48,7 +48,7 @@ pub fn print_json(value: &Value) {
 
 /// A text table whose columns are sized to their content.
 pub struct Table {
-    header: Vec<&'static str>,
+    header: Vec<String>,
     rows: Vec<Vec<String>>,
     indent: usize,
 }
@@ -56,7 +56,12 @@ pub struct Table {
 impl Table {
     /// An empty table. A header that ends in `>` is right-aligned, for numbers.
     pub fn new(header: &[&'static str]) -> Self {
-        Table { header: header.to_vec(), rows: Vec::new(), indent: 0 }
+        Table::with_header(header.iter().map(|name| (*name).to_owned()).collect())
+    }
+
+    /// Like [`Table::new`], for names that are computed.
+    pub fn with_header(header: Vec<String>) -> Self {
+        Table { header, rows: Vec::new(), indent: 0 }
     }
 
     /// Indents the table by `columns` spaces.

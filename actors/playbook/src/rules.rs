@@ -24,6 +24,7 @@ use crate::base::version::ClusterVersion;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
 use crate::fields::{STORED_CONTACT_FIELDS, is_origin_path};
 use crate::{DataField, Tag};
+pub use explain::Condition;
 pub use expr::{Comparison, Literal, PastResponse};
 use jiff::tz::TimeZone;
 pub use lower::{Predicate, Test};

@@ -57,6 +57,12 @@ pub fn links() -> Html {
     }
 }
 
+/// The styles of reports, for a page that can load nothing.
+pub fn inline_styles() -> Html {
+    let styles = FILES.iter().filter(|(name, _)| ["console.css", "reports.css"].contains(name));
+    html! { @for (_, text) in styles { style { (Html::from_already_escaped_const(text)) } } }
+}
+
 /// `GET /console/assets/{name}`
 pub async fn show(name: web::Path<String>) -> HttpResponse {
     let Some((name, text)) =

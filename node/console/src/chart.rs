@@ -18,7 +18,7 @@ pub struct Point {
 /// What a column is shown with.
 #[derive(Clone, Default)]
 pub struct Annotation {
-    /// The value of the previous period.
+    /// The value that it is compared with, such as that of the previous period.
     pub previous: Option<f64>,
     /// The number of a note below the chart.
     pub mark: Option<usize>,
@@ -27,7 +27,7 @@ pub struct Annotation {
 
 /// A column chart. Callers should also show the values in a table, for screen readers.
 pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Html {
-    annotated_columns(title, points, &[], format)
+    annotated_columns(title, points, &[], "", format)
 }
 
 /// A column chart with an annotation for each point.
@@ -35,6 +35,7 @@ pub fn annotated_columns(
     title: &str,
     points: &[Point],
     annotations: &[Annotation],
+    previous_label: &str,
     format: &dyn Fn(f64) -> String,
 ) -> Html {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
@@ -63,7 +64,7 @@ pub fn annotated_columns(
                         }
                     }
                     @if let Some(previous) = annotation.previous {
-                        line.previous x1=(left) x2=(right) y1=(y(previous)) y2=(y(previous)) { title { "Previous period: " (format(previous)) } }
+                        line.previous x1=(left) x2=(right) y1=(y(previous)) y2=(y(previous)) { title { (previous_label) ": " (format(previous)) } }
                     }
                     @if let Some(number) = annotation.mark {
                         line.mark x1=(centre) x2=(centre) y1="0" y2="100%" {}

@@ -81,7 +81,7 @@ pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Html) 
     let is_signing_in = context.request.path().starts_with("/console/sign-in");
     let banner = banner::section(context);
     if is_embedded || is_signing_in || matches!(context.caller, Caller::Unauthenticated) {
-        return document(title, false, &banner, body);
+        return document(title, &assets::links(), false, &banner, body);
     }
     let frame = html! {
         a.skip href="#text" { "Skip to content" }
@@ -106,6 +106,7 @@ pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Html) 
     };
     document(
         title,
+        &assets::links(),
         true,
         &frame,
         &html! { (working_draft::banner(context)) (tour::page_guide(context)) (body) },
@@ -117,7 +118,7 @@ pub fn brand() -> Html {
     html! { a.brand href=(CONSOLE_PREFIX) { img src=(assets::url("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
 }
 
-fn document(title: &str, has_menu: bool, frame: &Html, body: &Html) -> Html {
+pub fn document(title: &str, assets: &Html, has_menu: bool, frame: &Html, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -126,7 +127,7 @@ fn document(title: &str, has_menu: bool, frame: &Html, body: &Html) -> Html {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { (title) " · Rapport" }
-                (assets::links())
+                (assets)
             }
             body.framed[has_menu] { (frame) main #text tabindex="-1" { (body) } }
         }

@@ -34,6 +34,7 @@ mod used_by;
 mod search;
 mod tour;
 mod playbook;
+pub mod standalone;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::StatusCode;

@@ -6,21 +6,26 @@ mod event_times;
 mod rejections;
 mod sample;
 
-pub use crate::simulator::TooManyTurns;
+pub use crate::simulator::{QuotaUse, TooManyTurns};
 pub use event_times::EventSpan;
 pub use rejections::Rejections;
 pub use sample::{Sample, SampledCustomer, Sampler};
 
-use crate::simulator::{Assumed, Simulator};
+use crate::simulator::{Assumed, GatewayBehaviour, Quotas, Simulator};
+use engine::forecast::entry_conditions::EntryConditions;
+use engine::inputs::Turn;
 use engine::inputs::event::{Event, EventHistory, EventOutcome};
 use engine::state::Customer;
-use engine::state::fact::Fact;
+use engine::state::fact::{Fact, FactKind};
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::day::Day;
 use playbook::base::limits::EVENTS_PER_TURN_MAX;
 use playbook::base::timestamp::DAY_MS;
-use playbook::{Playbook, Timestamp};
+use playbook::base::version::ClusterVersion;
+use playbook::{Journey, Name, Playbook, Timestamp};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Ends a playback that loops. A held message takes under 300 turns a day.
@@ -33,7 +38,7 @@ pub type OnFact<'a> = dyn FnMut(&CustomerId, &Fact) + 'a;
 pub struct Playback<'a> {
     /// The rows that the engine has refused.
     pub rejected: Rejections,
-    pub(crate) simulator: Simulator,
+    simulator: Simulator,
     sample: &'a Sample,
     customers: &'a [SampledCustomer],
     /// For each of the customers, how many rows have arrived.
@@ -52,7 +57,12 @@ impl<'a> Playback<'a> {
     ) -> Self {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), start), start);
         simulator.facts = Some(Vec::new());
-        simulator.schedule_rounds(start);
+        simulator.is_loading_history = true;
+        simulator.quotas = Quotas::new(sample.share * customers.len() as f64 / sample.customers.len() as f64);
+        let fulfilment =
+            playbook.orders.values().map(|order| (Name::clone(&order.to), GatewayBehaviour::Done));
+        simulator.gateways.behaviours.extend(fulfilment);
+        simulator.schedule_rounds(playbook.daily_minutes(), start);
         Playback {
             rejected: Rejections::default(),
             simulator,
@@ -70,17 +80,35 @@ impl<'a> Playback<'a> {
     /// Those who have had a row, with their tags refreshed to the present time.
     pub fn customers(&self) -> impl Iterator<Item = Customer> {
         let arrived = self.customers.iter().zip(&self.arrived_counts).filter(|(_, count)| **count > 0);
-        arrived.map(|(sampled, _)| {
-            let mut customer = self.simulator.customer(&sampled.id);
-            customer.refresh(&self.simulator.active.playbook, self.now());
-            customer
-        })
+        arrived.map(|(sampled, _)| self.customer(&sampled.id))
+    }
+
+    pub fn customer(&self, id: &CustomerId) -> Customer {
+        let mut customer = self.simulator.customer(id);
+        customer.refresh(&self.simulator.active.playbook, self.now());
+        customer
+    }
+
+    /// The budgets and total caps that a turn has drawn on.
+    pub fn quotas(&self) -> impl Iterator<Item = &QuotaUse> {
+        self.simulator.quotas.totals()
+    }
+
+    /// The customers in each stage at the end of each day.
+    pub fn stage_counts(&self) -> &BTreeMap<Day, BTreeMap<Name, u64>> {
+        &self.simulator.rounds.stage_counts
+    }
+
+    /// How the journey's entry rule has fared in live play; `None` once somebody has entered.
+    pub fn entry_conditions(&self, journey: &str) -> Option<&EntryConditions> {
+        self.simulator.watched_entries.get(journey)
     }
 
     /// Imports all rows before `until` at that time, as history. There is no round in between, and nobody enters a journey.
     pub fn load_history(&mut self, until: Timestamp, on_fact: &mut OnFact<'_>) {
         self.import_history(until, on_fact);
-        self.simulator.schedule_rounds(self.now().plus_ms(-1));
+        self.simulator
+            .schedule_rounds(self.simulator.active.playbook.daily_minutes(), self.now().plus_ms(-1));
     }
 
     /// Like [`Playback::load_history`], with each of the life cycle's rounds after the rows that precede it.
@@ -101,7 +129,12 @@ impl<'a> Playback<'a> {
         delay_ms: i64,
         on_fact: &mut OnFact<'_>,
     ) -> Result<(), TooManyTurns> {
-        self.simulator.is_loading_history = false;
+        if std::mem::take(&mut self.simulator.is_loading_history) {
+            let playbook = &self.simulator.active.playbook;
+            let watch =
+                |journey: &Arc<Journey>| (Name::clone(&journey.id), EntryConditions::new(journey, playbook));
+            self.simulator.watched_entries = playbook.journeys.iter().map(watch).collect();
+        }
         let days = usize::try_from(until.since_ms(self.now()) / DAY_MS).unwrap_or(0) + 1;
         let mut steps_left = TURNS_PER_CUSTOMER_DAY_MAX * days * self.customers.len().max(1);
 
@@ -116,6 +149,7 @@ impl<'a> Playback<'a> {
             self.advance_to(at, delay_ms, &mut steps_left, on_fact)?;
             let command = self.next_row(ix);
             self.apply(ix, &command);
+            self.watch_entries(ix, &command);
         }
         self.advance_to(until.plus_ms(-1), delay_ms, &mut steps_left, on_fact)?;
         self.simulator.now = self.now().max(until);
@@ -209,6 +243,30 @@ impl<'a> Playback<'a> {
         }
     }
 
+    /// Evaluates the entry rules that this row may have triggered.
+    fn watch_entries(&mut self, ix: usize, command: &Command) {
+        let event = if let Command::Events(events) = command { events.first() } else { None };
+        let mut watched = std::mem::take(&mut self.simulator.watched_entries);
+        let active = &self.simulator.active;
+        let mut customer = None;
+        for (id, conditions) in &mut watched {
+            let Some(journey) = active.playbook.journeys.get(id) else { continue };
+            let trigger = match (&journey.entry.on, event) {
+                (Some(kind), Some(event)) if **kind == *event.kind => Some(event),
+                (None, _) if journey.entry.when.is_some() && journey.entry.daily_minute.is_none() => None,
+                _ => continue,
+            };
+            let customer = customer.get_or_insert_with(|| self.customer(&self.customers[ix].id));
+            conditions.add(
+                customer,
+                journey,
+                trigger,
+                Turn::new(active, self.now(), ClusterVersion::active()),
+            );
+        }
+        self.simulator.watched_entries = watched;
+    }
+
     /// Tells the next round where the data ends, which a node finds from the events of the whole base.
     fn find_data_end(&mut self) {
         let Some((_, round_at)) = self.simulator.next_stage_round() else { return };
@@ -219,6 +277,10 @@ impl<'a> Playback<'a> {
 
     fn report_facts(&mut self, on_fact: &mut OnFact<'_>) {
         for (customer, fact) in self.simulator.facts.iter_mut().flat_map(|facts| facts.drain(..)) {
+            let is_entry = fact.kind == FactKind::Journey && fact.body.text("step").is_some();
+            if let Some(journey) = fact.body.text("journey").filter(|_| is_entry) {
+                self.simulator.watched_entries.remove(journey);
+            }
             on_fact(&customer, &fact);
         }
     }

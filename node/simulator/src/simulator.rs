@@ -10,9 +10,11 @@ mod recording;
 mod rounds;
 
 pub use gateways::GatewayBehaviour;
+pub use quotas::{QuotaUse, Quotas};
 pub use reachable::Assumed;
 
 use crate::timeline::{Record, RecordKind, Timeline};
+use engine::forecast::entry_conditions::EntryConditions;
 use engine::inputs::event::Lateness;
 use engine::inputs::{Turn, UnitsLeft};
 use engine::state::Customer;
@@ -31,7 +33,6 @@ use playbook::base::hold::Holds;
 use playbook::base::identity::AliasRoute;
 use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
-use quotas::Quotas;
 use rounds::Rounds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -57,10 +58,12 @@ pub struct Simulator {
     pub is_loading_history: bool,
     pub gateways: Gateways,
     pub rounds: Rounds,
+    pub quotas: Quotas,
+    /// The journeys whose entry rules are evaluated part by part.
+    pub watched_entries: BTreeMap<Name, EntryConditions>,
     /// Customers and aliases, encoded as in a store.
     entries: BTreeMap<CustomerId, Snapshot>,
     timers: BTreeSet<(Timestamp, CustomerId)>,
-    quotas: Quotas,
     runs: Vec<SimulatedRun>,
     /// The waiting messages of each customer that the timeline already shows.
     waiting: BTreeSet<(CustomerId, Timestamp, String, &'static str)>,
@@ -88,7 +91,8 @@ impl Simulator {
             rounds: Rounds::default(),
             entries: BTreeMap::new(),
             timers: BTreeSet::new(),
-            quotas: Quotas::default(),
+            quotas: Quotas::new(1.0),
+            watched_entries: BTreeMap::new(),
             runs: Vec::new(),
             waiting: BTreeSet::new(),
         }
@@ -166,7 +170,7 @@ impl Simulator {
         let mut units_left = self.quotas.sold_out();
         let (outcome, update) = loop {
             let (outcome, update) = self.evaluate(id, command, via, &units_left);
-            match self.quotas.settle(&outcome.effects.units, &mut units_left) {
+            match self.quotas.settle(&outcome.effects.units, &mut units_left, self.now) {
                 Ok(true) => break (outcome, update),
                 Ok(false) => {}
                 Err(error) => return Reply::Refused(error),

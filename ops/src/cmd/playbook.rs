@@ -4,6 +4,7 @@ pub mod files;
 mod diff;
 mod preflight;
 mod pull;
+mod rehearse;
 mod test;
 mod uses;
 
@@ -41,6 +42,9 @@ pub enum PlaybookCommand {
     },
     /// Run the directory's scenarios without a node; fails if a message or order is missing or unexpected
     Test(test::TestArgs),
+    /// Play a sample of past events through the playbook, without a node: entries, texts, rewards and costs
+    #[command(after_help = rehearse::REHEARSE_HELP)]
+    Rehearse(Box<rehearse::RehearseArgs>),
     /// Show what this directory would change in the node's active playbook
     Diff {
         /// Directory of YAML or JSON files
@@ -126,6 +130,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
         PlaybookCommand::Validate { dir, json } => validate(&dir, OutputFormat::from_json_flag(json)),
         PlaybookCommand::Test(args) => test::run(&args),
+        PlaybookCommand::Rehearse(args) => rehearse::run(&args),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {

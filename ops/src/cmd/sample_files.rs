@@ -5,7 +5,7 @@ use crate::cmd::import::TableArgs;
 use crate::cmd::import::opened_file::OpenedFile;
 use crate::cmd::playbook::files;
 use crate::error::{Failure, file_failure};
-use crate::output::{Show, format_count, print_status, progress_bar};
+use crate::output::{Show, print_status, progress_bar};
 use clap::Args;
 use compiler::compile::compile;
 use indicatif::ProgressDrawTarget;
@@ -60,7 +60,7 @@ pub fn compile_directory(dir: &Path) -> Result<Playbook, Failure> {
 }
 
 impl EventFiles {
-    /// Keeps the rows of at most `customers_max` customers, and prints why rows were rejected.
+    /// Keeps the rows of at most `customers_max` customers. The caller should show [`Sample::rejected`].
     pub fn read(
         &self,
         playbook: &Playbook,
@@ -91,13 +91,6 @@ impl EventFiles {
         }
         bar.finish_and_clear();
 
-        for (code, count, example) in rejected.iter() {
-            print_status(&format_args!(
-                "{} rows rejected as {code}, such as {}",
-                format_count(count),
-                example.show()
-            ));
-        }
         let mut sample =
             sampler.finish().ok_or_else(|| Failure::Usage("the files have no events".to_owned()))?;
         sample.rejected = rejected;

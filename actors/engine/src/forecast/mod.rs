@@ -18,3 +18,4 @@ pub mod backtest;
 pub mod placing;
 pub mod sample;
 pub mod daily_work;
+pub mod entry_conditions;

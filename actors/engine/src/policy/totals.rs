@@ -20,7 +20,7 @@ use playbook::{Name, TagValue, Timestamp};
 pub const CONTACT_CAPACITY: &str = "contacts";
 
 /// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
-const BUDGET_SCALE: f64 = 10_000.0;
+pub const BUDGET_SCALE: f64 = 10_000.0;
 
 impl Spending {
     /// An order's cost in the budget's period of `now`. Rounds the cost up and the budget down, so that rounding never exceeds the budget.

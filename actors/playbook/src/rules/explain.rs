@@ -5,7 +5,7 @@
 use super::expr::{Expr, Literal};
 use super::functions::Function;
 use super::lower::{LoweredRule, Predicate, Test};
-use super::{RuleInputs, Scalar, Verdict};
+use super::{Rule, RuleInputs, Scalar, Verdict};
 use crate::audiences::TAG_PREFIX;
 use crate::dictionary::{Dictionary, TagNumber, TagValue};
 
@@ -21,15 +21,46 @@ pub(super) const REDACTED_CONDITION: &str = "a condition on a private tag";
 /// Replaces an actual value that would reveal a private tag.
 pub const REDACTED_VALUE: &str = "a private tag is otherwise";
 
+/// One of the conditions that a rule joins with `&&`.
+#[derive(Debug)]
+pub struct Condition {
+    pub text: String,
+    expr: Expr,
+    private: Vec<TagNumber>,
+}
+
+impl Rule {
+    pub fn conditions(&self, dictionary: &Dictionary) -> Vec<Condition> {
+        let private = self.0.properties.private();
+        let formatter = ExprFormatter::new(dictionary, private);
+        let condition =
+            |expr| Condition { text: formatter.format_redacted(&expr), expr, private: private.to_vec() };
+        conjuncts(&self.0.code).into_iter().map(condition).collect()
+    }
+}
+
+impl Condition {
+    pub fn holds(&self, inputs: &impl RuleInputs) -> Option<bool> {
+        self.expr.holds(inputs)
+    }
+
+    /// Why it does not hold.
+    pub fn explain(&self, inputs: &impl RuleInputs, dictionary: &Dictionary) -> Verdict {
+        explain_expr(&self.expr, inputs, &ExprFormatter::new(dictionary, &self.private))
+    }
+}
+
 /// The verdict on a rule that does not hold.
 pub(super) fn explain(
     code: &LoweredRule,
     inputs: &impl RuleInputs,
     formatter: &ExprFormatter<'_>,
 ) -> Verdict {
-    let parts: Vec<Expr> = code.predicates.iter().map(as_expr).chain(code.rest.as_deref().cloned()).collect();
-    let root = Expr::All(parts.into());
-    let culprit = culprit(&root, inputs);
+    explain_expr(&Expr::All(conjuncts(code).into()), inputs, formatter)
+}
+
+fn explain_expr(root: &Expr, inputs: &impl RuleInputs, formatter: &ExprFormatter<'_>) -> Verdict {
+    let culprit = culprit(root, inputs);
     if culprit.holds(inputs).is_none()
         && let Some(name) = missing(culprit, inputs, formatter)
     {
@@ -41,6 +72,14 @@ pub(super) fn explain(
         Some(_) => operands,
     };
     Verdict::Fail { needed: formatter.format_redacted(culprit), actual }
+}
+
+fn conjuncts(code: &LoweredRule) -> Vec<Expr> {
+    let rest = match code.rest.as_deref() {
+        Some(Expr::All(parts)) => parts.to_vec(),
+        rest => Vec::from_iter(rest.cloned()),
+    };
+    code.predicates.iter().map(as_expr).chain(rest).collect()
 }
 
 fn as_expr(predicate: &Predicate) -> Expr {

@@ -108,7 +108,7 @@ fn chart((label, count): Metric, days: &KpisAnswer, previous: Option<&KpisAnswer
         (point, Annotation { previous, mark: mark(days, &date), is_unknown: value.is_none() })
     };
     let (points, annotations): (Vec<_>, Vec<_>) = dates(days).into_iter().enumerate().map(column).unzip();
-    html! { h3 { (label) } (chart::annotated_columns(&format!("{label} by day"), &points, &annotations, &format_number)) }
+    html! { h3 { (label) } (chart::annotated_columns(&format!("{label} by day"), &points, &annotations, "Previous period", &format_number)) }
 }
 
 /// The days with changes are numbered from 1. A pause that began earlier is marked on the first day.

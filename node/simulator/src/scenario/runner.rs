@@ -30,7 +30,10 @@ impl Scenario {
     /// Like [`Self::run`]. Calls `intervene` before the inputs of each time, for example to activate another playbook.
     pub fn run_with(&self, playbook: &Arc<Playbook>, intervene: &mut dyn FnMut(&mut Simulator)) -> Report {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), self.start), self.start);
-        simulator.schedule_rounds(self.start);
+        // A round that only counts the stages changes nothing.
+        let has_rounds = playbook.stage_rounds().is_some();
+        let minutes = if has_rounds { playbook.daily_minutes() } else { playbook.journeys.daily_minutes() };
+        simulator.schedule_rounds(minutes, self.start);
         // A scenario begins in a system that has had rounds before.
         let zone = &playbook.tenant.zone;
         let first_round = simulator.next_stage_round().map(|(_, at)| Day::from_timestamp(at, zone));

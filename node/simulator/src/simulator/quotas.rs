@@ -2,18 +2,49 @@
 
 use engine::effects::units::UnitChanges;
 use engine::inputs::UnitsLeft;
-use playbook::Name;
+use engine::state::policy::contact_history::Unit;
 use playbook::base::command_error::CommandError;
-use std::collections::BTreeMap;
+use playbook::{Name, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The remaining units of each quota that a turn has asked for.
-#[derive(Default)]
-pub struct Quotas(BTreeMap<Name, i64>);
+pub struct Quotas {
+    /// The part of the base that is simulated. It gets that part of each quota that all customers share.
+    share: f64,
+    /// Each quota that a turn has asked for.
+    uses: BTreeMap<Name, QuotaUse>,
+    /// Those of all customers that have nothing left. A household's are too many to pass to every turn.
+    sold_out: BTreeSet<Name>,
+}
+
+pub struct QuotaUse {
+    pub unit: Unit,
+    /// For the whole base.
+    pub limit: i64,
+    pub used: i64,
+    /// When it first ran out, or lacked what a turn needed.
+    pub short_at: Option<Timestamp>,
+    /// The simulated customers' part of the limit.
+    available: i64,
+}
+
+impl QuotaUse {
+    fn remaining(&self) -> i64 {
+        self.available - self.used
+    }
+}
 
 impl Quotas {
+    pub fn new(share: f64) -> Self {
+        Quotas { share, uses: BTreeMap::new(), sold_out: BTreeSet::new() }
+    }
+
+    /// Those of all customers, by name and then by period.
+    pub fn totals(&self) -> impl Iterator<Item = &QuotaUse> {
+        self.uses.values().filter(|quota| !quota.unit.is_shared())
+    }
+
     pub fn sold_out(&self) -> Vec<UnitsLeft> {
-        let exhausted = self.0.iter().filter(|(_, remaining)| **remaining <= 0);
-        exhausted.map(|(name, _)| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
+        self.sold_out.iter().map(|name| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
     }
 
     /// Books a turn's units. If some are lacking, lowers `units_left` instead and returns false: the command must be applied again.
@@ -21,6 +52,7 @@ impl Quotas {
         &mut self,
         changes: &UnitChanges,
         units_left: &mut Vec<UnitsLeft>,
+        now: Timestamp,
     ) -> Result<bool, CommandError> {
         let mut needs = BTreeMap::<Name, i64>::new();
         let taken = changes.taken.iter().map(|quota| (&quota.unit, i64::from(quota.limit), 1));
@@ -28,13 +60,18 @@ impl Quotas {
         let spent =
             changes.spent.iter().map(|budget| (&budget.unit, budget.limit as i64, budget.amount as i64));
         for (unit, limit, count) in taken.chain(required).chain(spent) {
-            self.0.entry(unit.name()).or_insert(limit);
+            let available = if unit.is_shared() { limit } else { (limit as f64 * self.share).round() as i64 };
+            let new = || QuotaUse { unit: unit.clone(), limit, used: 0, short_at: None, available };
+            self.uses.entry(unit.name()).or_insert_with(new);
             *needs.entry(unit.name()).or_default() += count;
         }
-        if let Some((name, _)) = needs.iter().find(|(name, needed)| self.0[*name] < (**needed).max(1)) {
+        if let Some((name, _)) =
+            needs.iter().find(|(name, needed)| self.uses[*name].remaining() < (**needed).max(1))
+        {
+            self.uses.entry(Name::clone(name)).and_modify(|quota| _ = quota.short_at.get_or_insert(now));
             match units_left.iter_mut().find(|quota| quota.name == *name) {
                 None => {
-                    let units = u32::try_from(self.0[name].max(0)).unwrap_or(u32::MAX);
+                    let units = u32::try_from(self.uses[name].remaining().max(0)).unwrap_or(u32::MAX);
                     units_left.push(UnitsLeft { name: Name::clone(name), units });
                 }
                 Some(quota) if quota.units > 0 => quota.units = 0,
@@ -52,8 +89,19 @@ impl Quotas {
         let overspent = changes.overspent.iter().map(|budget| (budget.unit.name(), budget.amount as i64));
         let refunded = changes.refunded.iter().map(|budget| (budget.unit.name(), -(budget.amount as i64)));
         for (name, count) in needs.into_iter().chain(owed).chain(released).chain(overspent).chain(refunded) {
-            self.0.entry(name).and_modify(|remaining| *remaining -= count);
+            self.book(name, count, now);
         }
         Ok(true)
+    }
+
+    fn book(&mut self, name: Name, count: i64, now: Timestamp) {
+        let Some(quota) = self.uses.get_mut(&name) else { return };
+        quota.used += count;
+        if quota.remaining() > 0 || quota.unit.is_shared() {
+            self.sold_out.remove(&name);
+        } else {
+            quota.short_at.get_or_insert(now);
+            self.sold_out.insert(name);
+        }
     }
 }

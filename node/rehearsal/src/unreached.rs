@@ -1,0 +1,124 @@
+//! Finds the journeys that have reached nobody, and the first thing that has stopped each.
+
+use crate::report::{ConditionShare, Measure, Unreached};
+use crate::tables::reason_label;
+use crate::tally::{Tally, journey_programme};
+use engine::forecast::entry_conditions::{ConditionCount, EntryConditions};
+use node_api::code_labels;
+use node_simulator::playback::{Playback, Sample};
+use playbook::journeys::Action;
+use playbook::rules::Verdict;
+use playbook::{Journey, Name, Playbook};
+
+pub fn find(playbook: &Playbook, sample: &Sample, playback: &Playback<'_>, tally: &Tally) -> Vec<Unreached> {
+    let unreached = |journey: &Journey| {
+        let programme = journey_programme(&journey.id);
+        let entry = playback.entry_conditions(&journey.id);
+        let reason = match entry {
+            Some(entry) => main_reason(journey, Measure::MissedEntries, playback, tally).map_or_else(
+                || why_nobody_entered(journey, entry, sample),
+                |reason| format!("every entry was missed, most as {reason}"),
+            ),
+            None if [Measure::Texts, Measure::Rewards]
+                .iter()
+                .any(|measure| tally.sum(&programme, *measure) > 0.0) =>
+            {
+                return None;
+            }
+            None => why_nothing_was_sent(journey, playback, tally)?,
+        };
+
+        let evaluated = entry.into_iter().filter(|entry| entry.evaluations > 0);
+        let conditions = evaluated.flat_map(|entry| {
+            entry.conditions.iter().map(|count| ConditionShare {
+                condition: count.condition.text.clone(),
+                met: count.met as f64 / entry.evaluations as f64,
+            })
+        });
+        Some(Unreached { journey: journey.id.clone(), reason, conditions: conditions.collect() })
+    };
+    playbook
+        .journeys
+        .iter()
+        .filter(|journey| !journey.is_archived)
+        .filter_map(|journey| unreached(journey))
+        .collect()
+}
+
+fn why_nobody_entered(journey: &Journey, entry: &EntryConditions, sample: &Sample) -> String {
+    if let Some((code, _)) = entry.refusals.iter().max_by_key(|(_, count)| **count) {
+        return format!("every entry was refused, most as {code} ({})", code_labels::missed_entry(code));
+    }
+    match (&journey.entry.on, &journey.entry.when) {
+        (Some(kind), _) if !sample.event_types.contains_key(&**kind) => {
+            format!("it starts on the event {kind}, which the files do not have")
+        }
+        (Some(kind), _) if entry.evaluations == 0 => {
+            format!("it starts on the event {kind}, which nobody in the sample had in these days")
+        }
+        (None, None) if journey.entry.daily_minute.is_none() => "only a campaign starts it".to_owned(),
+        _ => match entry.conditions.iter().min_by_key(|count| count.met) {
+            Some(rarest) if entry.evaluations > 0 && rarest.met == 0 => never_met(rarest),
+            Some(rarest) if entry.held == 0 && entry.evaluations > 0 => {
+                format!("its conditions never held together; the rarest is `{}`", rarest.condition.text)
+            }
+            _ => "it starts when a tag of its rule changes, and no change made the rule true in these days"
+                .to_owned(),
+        },
+    }
+}
+
+fn never_met(count: &ConditionCount) -> String {
+    let example = match &count.example {
+        Some(Verdict::Fail { actual, .. }) if !actual.is_empty() => format!("; for example, {actual}"),
+        Some(Verdict::Missing { name }) => format!("; {name} is missing"),
+        _ => String::new(),
+    };
+    format!("`{}` never held{example}", count.condition.text)
+}
+
+/// `None` for a journey that has nothing to send.
+fn why_nothing_was_sent(journey: &Journey, playback: &Playback<'_>, tally: &Tally) -> Option<String> {
+    let is_outbound =
+        |action: &Action| matches!(action, Action::Offer(_) | Action::Message(_) | Action::Order(_));
+    journey.steps.iter().find(|step| is_outbound(&step.action))?;
+
+    for measure in [Measure::WithheldTexts, Measure::AbandonedTexts, Measure::RefusedRewards] {
+        if let Some(reason) = main_reason(journey, measure, playback, tally) {
+            return Some(format!("it has only {}, most as {reason}", measure.label().to_lowercase()));
+        }
+    }
+    let is_visited = |step: &Name| tally.visited_steps.contains(&(journey.id.clone(), step.clone()));
+    let last = journey.steps.iter().rfind(|step| is_visited(&step.id))?;
+    Some(match &last.action {
+        Action::Offer(step) if step.send.is_none() => {
+            format!("its step {} waits for a decision request, and a rehearsal has none", last.id)
+        }
+        _ => format!("nobody got beyond its step {}", last.id),
+    })
+}
+
+/// The most frequent reason code, with the engine's explanation if a customer still has one.
+fn main_reason(
+    journey: &Journey,
+    measure: Measure,
+    playback: &Playback<'_>,
+    tally: &Tally,
+) -> Option<String> {
+    let programme = journey_programme(&journey.id);
+    let counts = tally
+        .parts(Some(&programme), measure)
+        .map(|(code, amounts)| (amounts.values().sum::<f64>(), code, amounts));
+    let (_, code, amounts) =
+        counts.filter(|(count, ..)| *count > 0.0).max_by(|left, right| left.0.total_cmp(&right.0))?;
+
+    let detail = amounts.keys().find_map(|id| {
+        let customer = playback.customer(id);
+        let mut unsent = customer.outbox.unsent().iter().filter(|unsent| unsent.code == *code);
+        let example = unsent.rfind(|unsent| {
+            unsent.origin.iter().filter_map(|origin| origin.step()).any(|(id, _)| *id == journey.id)
+        })?;
+        Some(example.detail.clone()).filter(|detail| !detail.is_empty())
+    });
+    Some(format!("{code} ({})", detail.unwrap_or_else(|| reason_label(measure, code))))
+}
