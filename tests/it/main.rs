@@ -52,6 +52,7 @@ mod playbooks;
 mod preflight;
 mod recipes;
 mod scenarios;
+mod rehearsals;
 mod cli;
 mod demo;
 mod init;

@@ -1,6 +1,6 @@
 //! `rapport playbook test`, and the scenarios in tests/scenarios.
 
-mod real_node;
+pub mod real_node;
 
 use crate::harness::{CommandOutput, rapport};
 use std::fs;

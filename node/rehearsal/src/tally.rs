@@ -5,7 +5,8 @@ use engine::state::fact::{Fact, FactKind};
 use node_analytics::results::counts::{CountedBody, ENTERED};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
-use playbook::{Name, Playbook};
+use playbook::journeys::JourneyStep;
+use playbook::{Journey, Name, Playbook};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
@@ -15,15 +16,18 @@ pub struct Tally {
     /// The sample's totals since they were last taken.
     pub recent: BTreeMap<Measure, f64>,
     /// The journeys' steps at which somebody has arrived.
-    pub visited_steps: BTreeSet<(Name, Name)>,
+    visited_steps: BTreeSet<(Name, Name)>,
     /// The orders that take a reward back.
     reversals: BTreeSet<Name>,
+    /// The channels that take orders.
+    order_channels: BTreeSet<Name>,
 }
 
 impl Tally {
     pub fn new(playbook: &Playbook) -> Self {
         let reversals = playbook.offers.iter().filter_map(|offer| offer.accepted_by()?.on_reversal.clone());
-        Tally { reversals: reversals.collect(), ..Tally::default() }
+        let order_channels = playbook.orders.values().map(|order| order.to.clone()).collect();
+        Tally { reversals: reversals.collect(), order_channels, ..Tally::default() }
     }
 
     pub fn add(&mut self, customer: &CustomerId, fact: &Fact) {
@@ -40,6 +44,10 @@ impl Tally {
             *amounts.entry(customer.clone()).or_default() += amount;
             *self.recent.entry(measure).or_default() += amount;
         }
+    }
+
+    pub fn has_visited(&self, journey: &Journey, step: &JourneyStep) -> bool {
+        self.visited_steps.contains(&(journey.id.clone(), step.id.clone()))
     }
 
     pub fn programmes(&self) -> impl Iterator<Item = &Name> {
@@ -115,9 +123,9 @@ impl Tally {
 
         // The counts of retractions wrap below zero.
         let signed = |count: u64| count.cast_signed() as f64;
-        for (measure, codes) in
-            [(Measure::WithheldTexts, &totals.withheld), (Measure::AbandonedTexts, &totals.not_sent)]
-        {
+        let is_order = fact.body.text("channel").is_some_and(|channel| self.order_channels.contains(channel));
+        let withheld = if is_order { Measure::RefusedRewards } else { Measure::WithheldTexts };
+        for (measure, codes) in [(withheld, &totals.withheld), (Measure::AbandonedTexts, &totals.not_sent)] {
             amounts.extend(codes.iter().map(|(code, count)| (measure, code.as_str().into(), signed(*count))));
         }
 

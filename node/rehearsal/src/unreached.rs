@@ -8,14 +8,14 @@ use node_api::code_labels;
 use node_simulator::playback::{Playback, Sample};
 use playbook::journeys::Action;
 use playbook::rules::Verdict;
-use playbook::{Journey, Name, Playbook};
+use playbook::{Journey, Playbook};
 
 pub fn find(playbook: &Playbook, sample: &Sample, playback: &Playback<'_>, tally: &Tally) -> Vec<Unreached> {
     let unreached = |journey: &Journey| {
         let programme = journey_programme(&journey.id);
         let entry = playback.entry_conditions(&journey.id);
         let reason = match entry {
-            Some(entry) => main_reason(journey, Measure::MissedEntries, playback, tally).map_or_else(
+            Some(entry) => main_reason(journey, Measure::MissedEntries, playbook, tally).map_or_else(
                 || why_nobody_entered(journey, entry, sample),
                 |reason| format!("every entry was missed, most as {reason}"),
             ),
@@ -25,7 +25,7 @@ pub fn find(playbook: &Playbook, sample: &Sample, playback: &Playback<'_>, tally
             {
                 return None;
             }
-            None => why_nothing_was_sent(journey, playback, tally)?,
+            None => why_nothing_was_sent(journey, playbook, tally)?,
         };
 
         let evaluated = entry.into_iter().filter(|entry| entry.evaluations > 0);
@@ -78,18 +78,17 @@ fn never_met(count: &ConditionCount) -> String {
 }
 
 /// `None` for a journey that has nothing to send.
-fn why_nothing_was_sent(journey: &Journey, playback: &Playback<'_>, tally: &Tally) -> Option<String> {
+fn why_nothing_was_sent(journey: &Journey, playbook: &Playbook, tally: &Tally) -> Option<String> {
     let is_outbound =
         |action: &Action| matches!(action, Action::Offer(_) | Action::Message(_) | Action::Order(_));
     journey.steps.iter().find(|step| is_outbound(&step.action))?;
 
     for measure in [Measure::WithheldTexts, Measure::AbandonedTexts, Measure::RefusedRewards] {
-        if let Some(reason) = main_reason(journey, measure, playback, tally) {
+        if let Some(reason) = main_reason(journey, measure, playbook, tally) {
             return Some(format!("it has only {}, most as {reason}", measure.label().to_lowercase()));
         }
     }
-    let is_visited = |step: &Name| tally.visited_steps.contains(&(journey.id.clone(), step.clone()));
-    let last = journey.steps.iter().rfind(|step| is_visited(&step.id))?;
+    let last = journey.steps.iter().rfind(|step| tally.has_visited(journey, step))?;
     Some(match &last.action {
         Action::Offer(step) if step.send.is_none() => {
             format!("its step {} waits for a decision request, and a rehearsal has none", last.id)
@@ -98,27 +97,28 @@ fn why_nothing_was_sent(journey: &Journey, playback: &Playback<'_>, tally: &Tall
     })
 }
 
-/// The most frequent reason code, with the engine's explanation if a customer still has one.
-fn main_reason(
-    journey: &Journey,
-    measure: Measure,
-    playback: &Playback<'_>,
-    tally: &Tally,
-) -> Option<String> {
+/// The most frequent reason code with its label, and the offers' rules that it stands for.
+fn main_reason(journey: &Journey, measure: Measure, playbook: &Playbook, tally: &Tally) -> Option<String> {
     let programme = journey_programme(&journey.id);
-    let counts = tally
-        .parts(Some(&programme), measure)
-        .map(|(code, amounts)| (amounts.values().sum::<f64>(), code, amounts));
-    let (_, code, amounts) =
-        counts.filter(|(count, ..)| *count > 0.0).max_by(|left, right| left.0.total_cmp(&right.0))?;
+    let counts =
+        tally.parts(Some(&programme), measure).map(|(code, amounts)| (code, amounts.values().sum::<f64>()));
+    let (code, _) =
+        counts.filter(|(_, count)| *count > 0.0).max_by(|left, right| left.1.total_cmp(&right.1))?;
 
-    let detail = amounts.keys().find_map(|id| {
-        let customer = playback.customer(id);
-        let mut unsent = customer.outbox.unsent().iter().filter(|unsent| unsent.code == *code);
-        let example = unsent.rfind(|unsent| {
-            unsent.origin.iter().filter_map(|origin| origin.step()).any(|(id, _)| *id == journey.id)
-        })?;
-        Some(example.detail.clone()).filter(|detail| !detail.is_empty())
-    });
-    Some(format!("{code} ({})", detail.unwrap_or_else(|| reason_label(measure, code))))
+    let mut reason = format!("{code} ({})", reason_label(measure, code));
+    for step in journey.steps.iter().filter(|step| tally.has_visited(journey, step)) {
+        let Action::Offer(step) = &step.action else { continue };
+        let Some(offer) = playbook.offer(&step.offer) else { continue };
+        let rules = [
+            ("not_eligible", &offer.eligible),
+            ("not_applicable", &offer.applicable),
+            ("not_suitable", &offer.suitable),
+        ];
+        let failed =
+            rules.into_iter().filter(|(rule_code, _)| [*rule_code, "missing_tag"].contains(&&**code));
+        for rule in failed.filter_map(|(_, rule)| rule.as_ref()) {
+            reason += &format!("; offer {} needs `{}`", offer.id, rule.text());
+        }
+    }
+    Some(reason)
 }

@@ -219,7 +219,7 @@ fn create_site(
     site
 }
 
-fn finish_scans(cluster: &TestCluster, client: &Client) {
+pub fn finish_scans(cluster: &TestCluster, client: &Client) {
     until("all scans to finish", || {
         cluster.catch_up().unwrap();
         let is_idle = |path: &str, list: &str| {
