@@ -1,7 +1,7 @@
 //! Every name that validates has its value, in every key that takes an expression.
 //!
 //! One playbook has all these keys, and one script runs them all. A key gets the condition `NAME == NAME`, which is true if the name has a
-//! value, and unknown otherwise. The script must then give what it gives with `true`, and with the negation what it gives with `false`.
+//! value, and unknown otherwise. The script must then give what it gives with a true condition, and with the negation what it gives with a false one.
 
 use crate::fixture::{Subject, map, request, response};
 use compiler::compile::compile;
@@ -173,8 +173,9 @@ fn names() -> Vec<String> {
 /// The faults of one place.
 fn check(key: &str) -> Vec<String> {
     let result = |condition: &str| compile_with(key, condition).map(|playbook| run(&playbook));
-    let expected =
-        ["true", "false"].map(|constant| result(constant).unwrap_or_else(|errors| panic!("{key}: {errors}")));
+    // They read the clock, as some names do: a holdout that reads it is treated more cautiously.
+    let expected = ["now() == now()", "now() != now()"]
+        .map(|constant| result(constant).unwrap_or_else(|errors| panic!("{key}: {errors}")));
     if expected[0] == expected[1] {
         return vec![format!("{key}: the script does not show its result")];
     }

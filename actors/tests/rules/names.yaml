@@ -82,7 +82,7 @@ calendar: [{id: closed, from: 2026-11-01, to: 2026-12-01, exclusive: true, segme
 off_limits: {match: "<<off_limits.match|false>>", for: 1d}
 pauses: [{id: calm, when: "has(t.ready) && c.kind != 'message' && <<pauses.when|false>>"}]
 context_weights: [{when: "<<context_weights.when|true>>", weight: 50}]
-holdouts: [{id: control, share: 0.5, salt: names, match: "c.offer == 'plain' && <<holdouts.match|false>>"}]
+holdouts: [{id: control, share: 0.5, salt: names, match: "<<holdouts.match|false>>"}]
 experiments: [{id: test, segment: "has(t.ready) && <<experiments.segment|true>>", salt: names, arms: [{id: a, share: 0.5}, {id: b, share: 0.5}]}]
 segments: [{id: part, match: "<<segments.match|true>>"}]
 outcomes:

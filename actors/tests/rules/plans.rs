@@ -205,14 +205,13 @@ fn offer_value_may_depend_on_its_plan() {
     let mut heavy = with_months(Arc::clone(&subject.active.playbook), &[20.0, 20.0, 20.0]);
     let decision = heavy.decide("app", Direction::Inbound);
     assert!((plan_item(&decision).expect("shown").value - (53.0 * 10.0 + 20.0)).abs() < 1e-9);
-    // An offer without a plan has none to read.
+    // An offer without a plan has its own volume.
     let without = playbook_with("value: {clv: 90}", "value: {clv: \"c.volume\"}");
-    let mut subject = with_months(without, &[4.0, 4.0, 4.0]);
-    let decision = subject.decide("app", Direction::Inbound);
+    let decision = with_months(without, &[4.0, 4.0, 4.0]).decide("app", Direction::Inbound);
     assert!(
-        decision.withheld.iter().any(|withheld| &*withheld.code == "no_value"),
+        decision.items.iter().any(|item| item.plan.is_none() && item.value == 4.0),
         "{:?}",
-        decision.withheld
+        decision.items
     );
 }
 
