@@ -184,7 +184,11 @@ fn check(key: &str) -> Vec<String> {
         result(condition).as_ref() == Ok(&expected[0])
             && result(&format!("!({condition})")).as_ref() == Ok(&expected[1])
     };
-    let conditions = names().into_iter().map(|name| format!("{name} == {name}"));
+    // Offers share orders, so an order omits what its offer or journey lacks. `orders::` tests these fields where they exist.
+    let is_optional =
+        |name: &str| key.starts_with("orders.") && ["c.unit", "c.valid_to", "c.journey"].contains(&name);
+    let conditions =
+        names().into_iter().filter(|name| !is_optional(name)).map(|name| format!("{name} == {name}"));
     let valid = Vec::from_iter(conditions.filter(|condition| compile_with(key, condition).is_ok()));
     if has_value(&valid.join(" && ")) {
         return Vec::new();

@@ -72,7 +72,7 @@ orders:
     cost: "<<orders.cost|true>> ? 1 : 2"
     budget: {amount: 100}
     on_done: {channel: sms, content: {text: "{% if <<orders.on_done|true>> %}yes{% else %}no{% endif %}"}}
-  - {id: gift, to: ocs, done_when: taken, data: {field: "<<orders.data#step|true>> ? 1 : 2"}}
+  - {id: gift, to: ocs, done_when: taken}
 # A journey's message has no request, and so no context.
 caps: [{id: none, match: "c.kind != 'message' && <<caps.match|false>>", limit: 0, window: {rolling: 1d}}]
 suppress: [{on: rejected, scope: family, then: 7d, match: "<<suppress.match|false>>"}]

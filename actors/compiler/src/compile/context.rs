@@ -393,14 +393,13 @@ impl<'a> CompileContext<'a> {
     pub fn order_formula(
         &mut self,
         compile: impl FnOnce(&str, &Scope<'_>) -> Result<Formula, Vec<RuleError>>,
-        order: &str,
         text: &Text,
         data: &BTreeMap<Name, DataField>,
         label: &str,
     ) -> Option<Formula> {
         let compiled = compile(&text.value, &self.scope.with_data(data));
         let formula = self.ok_or_report(compiled, text, label)?;
-        self.check_site(&formula, Site::Order(order), text.at, label);
+        self.check_site(&formula, Site::Order, text.at, label);
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
         self.check_names_in(formula.expr(), ContactOrigin::Internal, text.at, &label);
         Some(formula)

@@ -83,19 +83,14 @@ pub(super) fn template(
         cx.error(order.id.at, message, format!("use at most {FIELDS_MAX}"));
     }
     let field = |(field, text): (&String, &Text)| {
-        let formula = cx.order_formula(
-            Formula::any_type,
-            &order.id.value,
-            text,
-            event_fields,
-            &format!("{label}, {field}"),
-        )?;
+        let formula =
+            cx.order_formula(Formula::any_type, text, event_fields, &format!("{label}, {field}"))?;
         Some((field.as_str().into(), formula))
     };
     let data = order.data.iter().filter_map(field).collect();
     Some(OrderTemplate {
         done_when: done_when(order, label, cx),
-        cost: order.cost.as_ref().and_then(|text| cost(&order.id.value, text, event_fields, label, cx)),
+        cost: order.cost.as_ref().and_then(|text| cost(text, event_fields, label, cx)),
         limit: limit(order, label, cx),
         budget: budget(order, label, cx),
         recheck: has_recheck(order),
@@ -111,14 +106,13 @@ fn has_recheck(order: &Raw) -> bool {
 }
 
 fn cost(
-    order: &str,
     text: &Text,
     event_fields: &BTreeMap<Name, DataField>,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Formula> {
     let label = format!("{label}, cost");
-    let formula = cx.order_formula(Formula::number, order, text, event_fields, &label)?;
+    let formula = cx.order_formula(Formula::number, text, event_fields, &label)?;
     if formula.reads_private() {
         return cx.fail(
             text.at,

@@ -1,10 +1,10 @@
-//! Names the offers with `accepted_by` whose customers could meet their target and get nothing.
+//! Names the offers whose order would lack what it is to give, or whose customers could meet their target and get nothing.
 
 use super::context::CompileContext;
 use super::orders::OrderCatalogue;
 use crate::source::Source;
 use playbook::contact_rules::{Cap, CountedContacts};
-use playbook::fields::OfferFields;
+use playbook::fields::{OfferFields, REWARD, SPEC_PREFIX};
 use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::{JourneyCatalogue, Name, Timestamp};
@@ -20,8 +20,23 @@ pub fn check(
     cx: &mut CompileContext<'_>,
 ) {
     for (raw, offer) in source.offers.iter().zip(offers) {
-        let Some(rule) = offer.accepted_by() else { continue };
         let at = raw.id.at;
+        if let Some((id, order)) = offer.order().and_then(|id| orders.get_key_value(id)) {
+            for formula in order.data.iter().map(|(_, formula)| formula).chain(&order.cost) {
+                let terms = formula.reads_context().iter();
+                for term in terms.filter(|path| ***path == *REWARD || path.starts_with(SPEC_PREFIX)) {
+                    cx.check_term(
+                        formula,
+                        raw,
+                        term,
+                        at,
+                        &format_args!("offer {}: its order {id}", offer.id),
+                    );
+                }
+            }
+        }
+
+        let Some(rule) = offer.accepted_by() else { continue };
         let loss = |cause: String| {
             format!("offer {}: a customer who meets its target gets nothing once {cause}", offer.id)
         };

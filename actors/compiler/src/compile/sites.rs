@@ -7,11 +7,11 @@ use super::context::CompileContext;
 use super::offer_terms::has_term;
 use super::offers::is_former_plan;
 use super::references::ReadsInputs;
-use crate::source::journeys::Journey;
-use crate::source::{Offer, Source, Text};
+use crate::source::Offer;
 use crate::text::FilePosition;
 use playbook::base::version::ClusterVersion;
-use playbook::fields::{OFFER_FIELDS, PRICE, TARGET, VOLUME, is_offer_term};
+use playbook::fields::{OFFER_FIELDS, PRICE, VOLUME, is_offer_term};
+use playbook::orders::ORDER_FIELDS;
 use playbook::rules::expr::Expr;
 use std::fmt::Display;
 
@@ -31,8 +31,8 @@ pub enum Site<'a> {
     Offer(&'a Offer, &'static [&'static str]),
     /// A message of a journey or an order.
     Message,
-    /// The order with this id.
-    Order(&'a str),
+    /// An order omits a field that its offer lacks, since offers share orders.
+    Order,
     /// A price plan, whose formulas [`super::price_plans`] checks.
     Plan,
 }
@@ -52,7 +52,7 @@ impl CompileContext<'_> {
                 && !later.contains(&&**path)
             {
                 self.check_term(compiled, offer, path, at, &label);
-            } else if let Some(fix) = find_fix(site, path, self.source) {
+            } else if let Some(fix) = find_fix(site, path) {
                 self.error_unless_stored(
                     "no_value_here",
                     at,
@@ -76,7 +76,8 @@ impl CompileContext<'_> {
         }
     }
 
-    fn check_term(
+    /// Reports a term that the offer lacks.
+    pub fn check_term(
         &mut self,
         compiled: &impl ReadsInputs,
         offer: &Offer,
@@ -107,7 +108,7 @@ impl CompileContext<'_> {
 }
 
 /// What to do about a field that has no value at the site; `None` if it has one.
-fn find_fix(site: Site<'_>, path: &str, source: &Source) -> Option<String> {
+fn find_fix(site: Site<'_>, path: &str) -> Option<String> {
     let (has_value, fix) = match site {
         Site::Customer => (false, "read tags: c.* exists only in decisions and orders".to_owned()),
         Site::Request | Site::Contact | Site::Offer(..) if is_offer_term(path) => (
@@ -124,44 +125,11 @@ fn find_fix(site: Site<'_>, path: &str, source: &Source) -> Option<String> {
         Site::Message => {
             (MESSAGE_FIELDS.contains(&path), format!("a message has c.{}", MESSAGE_FIELDS.join(", c.")))
         }
-        Site::Order(order) => (
-            order_has(order, path, source),
-            "an order reads the offers that lead to it and their terms, c.channel, c.line and c.journey"
-                .to_owned(),
+        Site::Order => (
+            is_offer_term(path)
+                || [&OFFER_FIELDS[..], &ORDER_FIELDS, &["channel", "line"]].concat().contains(&path),
+            "an order reads its offer and that offer's terms, c.channel, c.line and c.journey".to_owned(),
         ),
     };
     (!has_value).then_some(fix)
-}
-
-/// Whether some offer or journey that leads to the order gives it the field. Nothing is known of an order that nothing places yet.
-fn order_has(order: &str, path: &str, source: &Source) -> bool {
-    let is_order = |id: &Option<Text>| id.as_ref().is_some_and(|id| id.value == order);
-    let placing = Vec::from_iter(
-        source.journeys.iter().filter(|journey| journey.path.iter().any(|step| is_order(&step.order))),
-    );
-    let makes = |journey: &Journey, offer: &Offer| {
-        journey.path.iter().flat_map(|step| &step.offer).any(|id| id.value == offer.id.value)
-    };
-    let leads = |offer: &&Offer| {
-        let extras = offer.extras.as_deref();
-        extras.is_some_and(|extras| {
-            is_order(&extras.order)
-                || extras.accepted_by.as_ref().is_some_and(|rule| is_order(&rule.on_reversal))
-        }) || placing.iter().any(|journey| makes(journey, offer))
-    };
-    let examples = source.catalogues.iter().filter_map(|catalogue| catalogue.example.as_ref());
-    let mut offers = source.offers.iter().map(|offer| &**offer).chain(examples).filter(leads).peekable();
-
-    let gives = |offer: &Offer| match path {
-        "channel" | "line" => true,
-        "journey" => source.journeys.iter().any(|journey| makes(journey, offer)),
-        "unit" | "valid_to" => offer.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some()),
-        "sum" | TARGET => offer.extras.as_ref().is_some_and(|extras| extras.accepted_by.is_some()),
-        _ => OFFER_FIELDS.contains(&path) || has_term(offer, path),
-    };
-    if placing.is_empty() {
-        offers.peek().is_none() || offers.any(gives)
-    } else {
-        path == "journey" || offers.any(gives)
-    }
 }

@@ -268,6 +268,11 @@ fn validation_names_the_rewards_that_can_not_be_reserved() {
         (PLAYBOOK.replace("    order: bonus\n", "") + journey, true, "make it the offer's own `order`"),
         (PLAYBOOK.to_owned() + stock, false, "gets nothing once the stock phones is used up"),
         (PLAYBOOK.replace("round(c.target * 0.1)", "t.risk"), false, "reward reads a private tag"),
+        (
+            PLAYBOOK.replace(", reward: \"round(c.target * 0.1)\"", ""),
+            false,
+            "its order bonus reads c.reward",
+        ),
         (PLAYBOOK.replace("t.usual * 1.2", "c.reward"), false, "c.reward has no value here"),
     ] {
         let (is_valid, text) = diagnostics(playbook);

@@ -25,7 +25,6 @@ caps: [{id: stock, match: "c.offer == 'pass-7'", subject: offer_total, limit: 9,
 price_plans: [{id: own, unit: GB, volume: {formula: "4", step: 1, min: 1, max: 9}, price: {formula: "7", step: 1, min: 1}, lasts: 30d}]
 orders: [{id: pass, to: crm, data: {price: c.price, volume: c.volume}, cost: "2", budget: {amount: 99}}]
 offers:
-  - {id: former, valid: {to: 2020-01-01}, price_plan: own, value: {clv: 1}, order: pass}
   - {id: pass-7, title: A pass, purpose: service, price: 3, value: {clv: 2}, order: pass}
 "#;
 const SUPPRESS: &str =
