@@ -2,7 +2,7 @@
 //!
 //! Imported models are scored in every turn (ADR 31): `computed.rs`.
 
-pub(crate) mod context;
+pub mod context;
 pub mod segment;
 pub mod event;
 pub mod products;

@@ -16,6 +16,8 @@ pub struct Field<'a> {
     unit: Option<&'a str>,
     is_required: bool,
     suggests_offers: bool,
+    /// Values with their labels.
+    suggestions: &'a [(String, String)],
 }
 
 impl<'a> Field<'a> {
@@ -23,7 +25,17 @@ impl<'a> Field<'a> {
         let hint = None;
         let placeholder = None;
         let unit = None;
-        Field { form, name, label, hint, placeholder, unit, is_required: false, suggests_offers: false }
+        Field {
+            form,
+            name,
+            label,
+            hint,
+            placeholder,
+            unit,
+            is_required: false,
+            suggests_offers: false,
+            suggestions: &[],
+        }
     }
 
     pub fn hint(self, hint: &'a str) -> Self {
@@ -51,6 +63,11 @@ impl<'a> Field<'a> {
     pub fn offer_id(self) -> Html {
         let placeholder = self.placeholder.or(Some("Type to search"));
         Field { placeholder, suggests_offers: true, ..self }.text()
+    }
+
+    /// A text input with a list of common values.
+    pub fn suggested(self, suggestions: &'a [(String, String)]) -> Html {
+        Field { suggestions, ..self }.text()
     }
 
     /// A text input, because browsers drop or misread decimal commas in `type="number"`.
@@ -101,10 +118,14 @@ impl<'a> Field<'a> {
 
     fn single_line(self, kind: &str, mode: Option<&str>) -> Html {
         let value = (!["password", "file"].contains(&kind)).then(|| self.form.text(self.name));
+        let list = (!self.suggestions.is_empty()).then(|| format!("{}-list", self.id()));
         self.labelled(&html! {
             input id=(self.id()) type=(kind) name=(self.name) value=[value] inputmode=[mode] dir="auto" data-offers[self.suggests_offers]
-                placeholder=[self.placeholder] required[self.is_required]
+                placeholder=[self.placeholder] required[self.is_required] list=[&list]
                 aria-invalid=[self.invalid()] aria-describedby=[self.notes_id()];
+            @if let Some(list) = &list {
+                datalist id=(list) { @for (value, label) in self.suggestions { option value=(value) { (label) } } }
+            }
             @if let Some(unit) = self.unit { span.unit { (unit) } }
         })
     }

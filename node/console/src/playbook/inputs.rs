@@ -32,6 +32,8 @@ pub(super) enum Kind {
     Percent,
     /// A number, or an expression.
     Formula,
+    /// The same, with a list of common expressions and their labels.
+    Suggested(Vec<(String, String)>),
     /// Comma-separated values.
     List,
     Flag,
@@ -52,7 +54,9 @@ impl Input {
             (_, Json::Null, _) => String::new(),
             (Kind::Duration, ..) => duration::humanize(value),
             (Kind::Percent, _, Some(share)) => numbers::to_input_value((share * 1e10).round() / 1e8),
-            (Kind::Number | Kind::Formula, _, Some(number)) => numbers::to_input_value(number),
+            (Kind::Number | Kind::Formula | Kind::Suggested(_), _, Some(number)) => {
+                numbers::to_input_value(number)
+            }
             (_, Json::Array(elements), _) => Vec::from_iter(elements.iter().map(plain_text)).join(", "),
             _ => plain_text(value).trim().to_owned(),
         };
@@ -110,6 +114,7 @@ impl Input {
         }
         match &self.kind {
             Kind::Text | Kind::Formula | Kind::List | Kind::Duration => field.text(),
+            Kind::Suggested(options) => field.suggested(options),
             Kind::OfferId => field.offer_id(),
             Kind::Lines => field.textarea(3),
             Kind::Date => field.input("date"),
@@ -146,7 +151,7 @@ impl Input {
         let value = match self.kind {
             _ if text.is_empty() => Json::Null,
             Kind::Number => parse_scaled(1.0),
-            Kind::Formula if is_numeric => parse_scaled(1.0),
+            Kind::Formula | Kind::Suggested(_) if is_numeric => parse_scaled(1.0),
             Kind::Percent => parse_scaled(100.0),
             Kind::Flag => (text == "true").into(),
             Kind::Select(_) => text.parse::<bool>().map_or_else(|_| text.into(), Json::Bool),

@@ -3,7 +3,8 @@
 //! One table ([`forms`]) provides the labels of both the [`editor`] and the review. Keys that a form does not have are left unchanged.
 
 mod forms;
-mod indicators;
+mod distribution;
+pub(super) mod indicators;
 mod channel;
 pub(super) mod view;
 pub(super) mod editor;
@@ -50,6 +51,8 @@ enum Control {
     Number,
     Percent,
     Formula,
+    /// A formula, with the event's fields to choose from.
+    EventValue,
     Date,
     Duration,
     /// A rule as code.
@@ -142,7 +145,7 @@ impl Control {
             Control::List => Kind::List,
             Control::Number => Kind::Number,
             Control::Percent => Kind::Percent,
-            Control::Formula => Kind::Formula,
+            Control::Formula | Control::EventValue => Kind::Formula,
             Control::Duration => Kind::Duration,
             Control::Select(options) => Kind::Select(options.list(playbook)),
             Control::MultiSelect(options) => Kind::Checks(options.list(playbook)),

@@ -108,11 +108,12 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
     }
 
     if change::is_submitted(&form) && form.is_valid() {
-        let change = Change {
+        let mut change = Change {
             summary: format!("Add recipe {}", recipe.title()),
             edits: plan.edits(),
             success_path: item_path(recipe),
         };
+        crate::playbook::setting::indicators::add_since(context, &form, &mut change).await?;
         let rejection = match change::submit(context, &form, change).await? {
             Ok(response) => return Ok(response),
             Err(rejection) => rejection,

@@ -1,6 +1,7 @@
 //! Creates, changes or removes one setting, and tests a channel's connection.
 
 use super::channel::{self, CARRIES, Unedited};
+use super::distribution;
 use super::forms::{GENERAL, MORE, SENDING};
 use super::{Control, Setting, indicators, numbered, view};
 use crate::api_client::ApiError;
@@ -26,6 +27,7 @@ use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
 
 /// Query parameters and the hidden fields that carry them: the item to copy, the kind of channel, and whether the user came from the setup
 /// checklist.
@@ -57,6 +59,8 @@ pub(crate) async fn save(
     let mut result = html! {};
     if form.text("do") == "test" {
         result = editor.test_connection(&form).await;
+    } else if form.text("do") == "distribution" {
+        result = distribution::cards(&context, editor.indicators(&form)).await?;
     } else if (change::is_submitted(&form) || form.has("remove") && !form.has("do"))
         && let Some(mut change) = editor.change(&form)
     {
@@ -177,7 +181,10 @@ impl<'a> Editor<'a> {
                 for &(key, label, control, hint) in fields {
                     let key = numbered(key, row);
                     let path = Vec::from_iter(key.split('.'));
-                    let kind = control.kind(playbook, inputs::value_at(view, &path));
+                    let kind = match control {
+                        Control::EventValue => Kind::Suggested(indicators::event_values(view)),
+                        _ => control.kind(playbook, inputs::value_at(view, &path)),
+                    };
                     match control {
                         Control::Customers => {
                             self.segment_rule =
@@ -314,6 +321,21 @@ impl<'a> Editor<'a> {
         ui::notice(tone, html! { strong { "The connection " (verdict) ". " } bdi { (response.detail) } "." })
     }
 
+    /// The titles and formulas of the attributes that the form computes or changes.
+    fn indicators(&self, form: &Form) -> Vec<(String, String)> {
+        let of_tag = |id: &str| (capitalize(&self.context.formatter.tag(id)), format!("t.{id}"));
+        if self.setting.section == "events" {
+            let tags = self
+                .inputs()
+                .filter(|input| input.name.ends_with(".tag"))
+                .map(|input| form.text(&input.name));
+            return BTreeSet::from_iter(tags).into_iter().filter(|id| !id.is_empty()).map(of_tag).collect();
+        }
+
+        let (title, own) = of_tag(&self.item_id(form));
+        vec![(title, form.optional("formula").unwrap_or(own))]
+    }
+
     /// The title and the path of the page that led here.
     fn back_link(&self, form: &Form) -> (&'static str, String) {
         let (title, path) = self.setting.list;
@@ -360,6 +382,9 @@ impl<'a> Editor<'a> {
                     (review)
                     @if !matches!(kind, "" | "inbound") && context.may(Right::Publish) {
                         button name="do" value="test" { "Test connection" }
+                    }
+                    @if matches!(*section, "tags" | "events") && context.may(Right::Report) {
+                        button name="do" value="distribution" formnovalidate { "Show distribution" }
                     }
                     @if self.id.is_some() { button.danger name="remove" value="true" formnovalidate { "Remove" } }
                 }

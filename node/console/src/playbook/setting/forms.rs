@@ -1,8 +1,8 @@
 //! The form of each kind of setting. Keys are those of an item's [view](super::view); `#` stands for a row of a list.
 
 use super::Control::{
-    Condition, Customers, Date, Duration, Formula, Lines, List, MultiSelect, Number, Optional, Percent,
-    Select, Text,
+    Condition, Customers, Date, Duration, EventValue, Formula, Lines, List, MultiSelect, Number, Optional,
+    Percent, Select, Text,
 };
 use super::Options::{self, Fixed};
 use super::{Field, Group, Setting};
@@ -231,7 +231,7 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("Attribute change #", &[
                 ("updates.#.tag", "Attribute #", Optional(Options::Attributes), ""),
                 ("updates.#.operation", "Change #", Optional(Fixed(OPERATIONS)), ""),
-                ("updates.#.value", "Value #", Formula, "Such as `data.amount` or `event.time`."),
+                ("updates.#.value", "Value #", EventValue, "Choose one of its fields, or write a formula."),
                 ("updates.#.window", "Period #", Duration, "Such as 30 days."),
                 ("updates.#.days", "Or whole days #", Optional(Fixed(DAYS)), "Before today. Best for a sum or a count from daily files."),
                 ("updates.#.per", "Or per calendar #", Optional(Fixed(PERIODS)), "In the customer's time zone."),
