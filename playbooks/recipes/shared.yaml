@@ -14,6 +14,10 @@ tags:
   - {id: topup_mean_90d, type: number, money: true, text: usual top-up, reason: "you usually top up {{ value }}"}
   - {id: topups_90d, type: int, text: top-ups in 90 days}
   - {id: topups_month, type: int, text: top-ups this month}
+  - {id: usual_topup, type: number, money: true, text: median top-up, reason: "you usually top up {{ value }}"}
+  - {id: usual_topup_gap, type: number, text: usual days between top-ups}
+  - {id: topups_30d, type: int, text: top-ups in 30 days}
+  - {id: topped_up_30d, type: number, money: true, text: amount topped up in 30 days}
   - {id: bundle_ends_at, type: time, text: end of the bundle}
   - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} a month"}
   - {id: data_allowance_mb, type: number, text: monthly data allowance (MB)}
@@ -45,6 +49,10 @@ events:
       - {tag: topup_mean_90d, avg: data.amount, window: 90d}
       - {tag: topups_90d, count: true, window: 90d}
       - {tag: topups_month, count: true, month: 0}
+      - {tag: usual_topup, median: data.amount, window: 90d}
+      - {tag: usual_topup_gap, gap: true, window: 90d}
+      - {tag: topups_30d, count: true, days: 30}
+      - {tag: topped_up_30d, sum: data.amount, days: 30}
   - type: topup.reversed
     data: {amount: number}
     updates: [{tag: topups_month, sum: "-1", month: 0, when: "t.topups_month > 0"}]

@@ -2,7 +2,7 @@
 
 use crate::harness::{CommandOutput, rapport};
 use node_playbooks::files::directory::read_directory;
-use node_playbooks::recipes::RECIPES;
+use node_playbooks::recipes::{RECIPES, compatible};
 use std::fs;
 use tempfile::TempDir;
 
@@ -63,14 +63,15 @@ fn assert_passes_without_warnings(dir: &str) {
 fn the_library_passes_and_every_recipe_in_it_is_listed() {
     assert_passes_without_warnings(LIBRARY);
     let listed = rapport(&["recipe", "list", "--json"]).assert_success().json()["recipes"].take();
-    assert_eq!(listed.as_array().unwrap().len(), fs::read_dir(LIBRARY).unwrap().count().div_ceil(2) - 2);
+    assert_eq!(listed.as_array().unwrap().len(), RECIPES.len());
+    assert_eq!(compatible().count(), fs::read_dir(LIBRARY).unwrap().count().div_ceil(2) - 2);
     let page = fs::read_to_string("../docs/reference/recipes.md").unwrap();
     for recipe in RECIPES {
         assert!(page.contains(&format!("| `{}` |", recipe.name)), "{}", recipe.name);
         let (section, id) = recipe.main_item();
         assert!(section == "offers" || id == recipe.name, "{}", recipe.name);
         assert!(recipe.text.lines().nth(2).unwrap().starts_with("# Needs: "), "{}", recipe.name);
-        let lines_max = if section == "offers" { 85 } else { 52 };
+        let lines_max = if section == "offers" { 85 } else { 52 * (1 + recipe.replaces.len()) };
         assert!(recipe.text.lines().count() <= lines_max, "{}", recipe.name);
     }
 }
@@ -95,7 +96,7 @@ fn all_recipes_work_together_under_another_kpi() {
     directory.replace("tenant.yaml", "active: clv", "active: revenue");
     // This offer would outrank those of the recipes, if their steps arbitrated.
     directory.replace("playbook.yaml", "clv: 1}", "revenue: 9000}, channels: [sms]");
-    for recipe in RECIPES {
+    for recipe in compatible() {
         directory.add(recipe.name).assert_success();
     }
     directory
@@ -117,6 +118,16 @@ fn a_conflict_is_refused_and_changes_no_file() {
         ("low-balance", "events: [{type: balance.changed}]", "field balance of the event balance.changed"),
         ("low-balance", "channels: {sms: {kind: inbound}}", "a channel sms that sends"),
         ("device-insurance", "offers: [{id: tv, owner: 'partner:tv', value: {clv: 1}}]", "would be invalid"),
+        (
+            "prepaid-life-cycle",
+            "journeys: [{id: win-back, entry: {when: 'true'}, steps: [{id: a, exit: a}]}]",
+            "two offers",
+        ),
+        (
+            "prepaid-life-cycle",
+            "tags: [{id: s, type: enum, values: [a]}]\nlifecycle: {tag: s, stages: [a]}",
+            "can have only one",
+        ),
         ("low-balanse", "events: []", "did you mean low-balance?"),
     ] {
         let directory = Directory::with(MINIMAL);

@@ -38,13 +38,19 @@ const UNNAMED_SECTIONS: [&str; 3] = ["quiet_hours", "suppress", "context_weights
 /// The keys by which such an entry is recognised, even if its hours, period or weight have been changed.
 const ENTRY_KEYS: [&str; 6] = ["on", "match", "when", "group", "family", "offer"];
 
+/// Each name may be followed by the recipes that it replaces. Such a recipe has its own folder, so that `playbooks/recipes` is one playbook.
 macro_rules! recipes {
-    ($($name:literal,)*) => {
-        &[$(Recipe {
+    ($($name:literal $(in $folder:literal replaces $replaced:expr)?,)*) => {
+        &[$(recipes!(@one $name $(, $folder, $replaced)?)),*]
+    };
+    (@one $name:literal) => { recipes!(@one $name, "recipes", []) };
+    (@one $name:literal, $folder:literal, $replaced:expr) => {
+        Recipe {
             name: $name,
-            text: include_str!(concat!("../../../playbooks/recipes/", $name, ".yaml")),
-            scenarios: include_str!(concat!("../../../playbooks/recipes/", $name, ".test.yaml")),
-        }),*]
+            text: include_str!(concat!("../../../playbooks/", $folder, "/", $name, ".yaml")),
+            scenarios: include_str!(concat!("../../../playbooks/", $folder, "/", $name, ".test.yaml")),
+            replaces: &$replaced,
+        }
     };
 }
 
@@ -52,6 +58,7 @@ macro_rules! recipes {
 pub const RECIPES: &[Recipe] = recipes![
     "welcome",
     "low-balance",
+    "prepaid-life-cycle" in "prepaid" replaces ["recharge-and-get", "win-back"],
     "recharge-and-get",
     "top-up-streak",
     "bundle-expiry",
@@ -84,6 +91,8 @@ pub struct Recipe {
     pub text: &'static str,
     /// Its file for `playbook test`.
     pub scenarios: &'static str,
+    /// The recipes whose programmes it has in another form. With both, a customer would get two offers for one top-up.
+    pub replaces: &'static [&'static str],
 }
 
 /// What adding a recipe changes in one playbook.
@@ -131,9 +140,14 @@ pub enum RecipeError {
     Invalid(Vec<Diagnostic>),
 }
 
-/// The playbook of all recipes and all shared declarations.
+/// The recipes that replace no other, and so fit into one playbook.
+pub fn compatible() -> impl Iterator<Item = &'static Recipe> {
+    RECIPES.iter().filter(|recipe| recipe.replaces.is_empty())
+}
+
+/// The playbook of those recipes and all shared declarations.
 pub fn playbook_files() -> PlaybookFiles {
-    let recipes = RECIPES.iter().map(|recipe| (recipe.name, recipe.text));
+    let recipes = compatible().map(|recipe| (recipe.name, recipe.text));
     let files = [("tenant", TENANT), ("shared", SHARED)].into_iter().chain(recipes);
     files.map(|(name, text)| (format!("{name}.yaml"), text.to_owned())).collect()
 }
@@ -224,6 +238,17 @@ impl Recipe {
         files: &PlaybookFiles,
         choices: &Choices,
     ) -> Result<Plan, RecipeError> {
+        let is_rival =
+            |other: &&Recipe| self.replaces.contains(&other.name) || other.replaces.contains(&self.name);
+        if let Some(rival) =
+            RECIPES.iter().filter(is_rival).find(|rival| find_item(files, "journeys", rival.name).is_some())
+        {
+            return Err(RecipeError::Conflict(format!(
+                "the journey {} rewards the same top-ups, so customers would get two offers; remove it to add this recipe",
+                rival.name
+            )));
+        }
+
         let mut declarations = shared::used_by(&document);
         choices.rename(&mut document);
         choices.rename(&mut declarations);
@@ -246,11 +271,15 @@ impl Recipe {
         shared::merge(&declarations, self.text, files, &mut plan)?;
 
         for (section, items) in document.as_object().into_iter().flatten() {
-            // The playbook's own setting stays.
+            // The playbook's own setting stays. Under another life cycle, the recipe's stages would never be set.
             if items.is_object() {
-                if existing_item(files, section, section).is_null() {
+                let existing = existing_item(files, section, section);
+                if existing.is_null() {
                     plan.items.push(ItemEdit::replace(section, section, items.clone()));
                     plan.document[section] = items.clone();
+                } else if section == "lifecycle" && existing["tag"] != items["tag"] {
+                    let conflict = "the playbook has a life cycle already, and can have only one; remove it to add this recipe";
+                    return Err(RecipeError::Conflict(conflict.to_owned()));
                 }
                 continue;
             }

@@ -105,14 +105,61 @@ fn the_console_adds_since_if_the_events_already_flow() {
             ok(&import(&setup, "", "a", 3));
         }
 
-        let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
-        let form = "form=f&once=1&do=publish&updates.1.tag=spend&updates.1.operation=sum&updates.1.value=data.amount&updates.1.days=30";
-        let reply =
-            setup.client().send("POST", "/console/settings/edit/events/recharge", &headers, form.as_bytes());
+        let fields = "do=publish&updates.1.tag=spend&updates.1.operation=sum&updates.1.value=data.amount&updates.1.days=30";
+        let reply = post_form(&setup, "/console/settings/edit/events/recharge", fields);
         assert_eq!(reply.status, 303, "{}", String::from_utf8_lossy(&reply.body));
         assert_eq!(
             setup.client().get("/v1/playbooks/active/items/tags/spend").json()["item"]["since"],
             since
         );
     }
+}
+
+fn post_form(setup: &Setup, path: &str, fields: &str) -> Reply {
+    let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
+    setup.client().send("POST", path, &headers, format!("form=f&once=1&{fields}").as_bytes())
+}
+
+#[test]
+fn the_console_shows_how_an_indicator_and_an_unpublished_formula_are_distributed() {
+    let setup =
+        Setup::start(site(&playbook("}, {id: secret, type: number, private: true", "days: 30", "")), 1);
+    for (prefix, days) in [("a", 1), ("b", 2), ("c", 2), ("d", 40)] {
+        ok(&import(&setup, "", prefix, days));
+    }
+    let page = |path: &str, fields: &str| {
+        let reply =
+            post_form(&setup, &format!("/console/settings/{path}"), &format!("do=distribution&{fields}"));
+        let page = setup.client().send("GET", reply.header("location"), &[("cookie", "rapport_form=f")], b"");
+        String::from_utf8_lossy(&page.body).into_owned()
+    };
+
+    let event = page("edit/events/recharge", "");
+    for expected in [
+        "32 of 32 sampled customers have a value. The median is 20.",
+        "The median is 1 days ago.",
+        r#"<option value="data.amount">"#,
+    ] {
+        assert!(event.contains(expected), "{expected}: {event}");
+    }
+    assert!(page("new/tags", "name=Double&formula=t.spend*2").contains("The median is 40."));
+    assert!(
+        page("new/tags", "name=Leak&formula=t.secret").contains("Leak has no preview: secret is private")
+    );
+}
+
+#[test]
+fn the_console_adds_since_to_the_indicators_of_a_recipe() {
+    let text = playbook("", "", "")
+        .replace("type: recharge", "type: topup.completed")
+        .replace("last_at", "last_topup_at");
+    let setup = Setup::start(site(&text), 1);
+    let event = json!({"specversion": "1.0", "id": "1", "source": "/ocs", "type": "topup.completed", "subject": "a", "data": {"amount": 5}});
+    ok(&setup.client().json("POST", "/v1/events", &event));
+
+    let reply =
+        post_form(&setup, "/console/journeys/new/prepaid-life-cycle", "do=publish&accept_breaks=true");
+    assert_eq!(reply.status, 303, "{}", String::from_utf8_lossy(&reply.body));
+    let tag = setup.client().get("/v1/playbooks/active/items/tags/usual_topup").json();
+    assert_eq!(tag["item"]["since"], "2031-03-11", "{tag}");
 }

@@ -2,7 +2,7 @@
 
 use super::browser::Browser;
 use crate::harness::{Client, Home, Node, until};
-use node_playbooks::recipes::RECIPES;
+use node_playbooks::recipes::compatible;
 use serde_json::json;
 
 const FORM_HEADERS: [(&str, &str); 2] =
@@ -38,13 +38,16 @@ fn submit(client: &Client, name: &str, fields: &str) -> String {
 fn every_recipe_can_be_published_from_the_gallery() {
     let node = start();
     let client = node.client();
-    for recipe in RECIPES {
+    for recipe in compatible() {
         let result = submit(client, recipe.name, "do=publish");
         let (section, id) = recipe.main_item();
         let item = client.get(&format!("/v1/playbooks/active/items/{section}/{id}"));
         assert_eq!(item.status, 200, "{}: {result}", recipe.name);
     }
-    assert_eq!(page(client, "/console/journeys/new").matches("In your playbook").count(), RECIPES.len());
+    assert_eq!(
+        page(client, "/console/journeys/new").matches("In your playbook").count(),
+        compatible().count()
+    );
 
     let item = |section: &str| {
         client.get(&format!("/v1/playbooks/active/items/{section}/{section}")).ok()["item"].take()

@@ -8,7 +8,7 @@ use compiler::source::{Source, declarations};
 use learning::active::{ActivePlaybook, PlaybookState};
 use node_playbooks::PlaybookFiles;
 use node_playbooks::files::edits::{apply_all, find_item};
-use node_playbooks::recipes::{RECIPES, playbook_files};
+use node_playbooks::recipes::{RECIPES, compatible, playbook_files};
 use node_playbooks::review::breaks::{ItemChanges, is_covered};
 use node_simulator::scenario::{Action, Report, Scenario, read_scenarios};
 use node_simulator::timeline::RecordKind;
@@ -127,7 +127,7 @@ impl Recipes {
             compile(&self.edited_files(section, id, edit)?, &self.playbook.dictionary).ok()?.playbook,
         );
         let uses_item = |text: &str| rename(text, id) != text;
-        let recipe = RECIPES.iter().find(|recipe| uses_item(recipe.text)).unwrap_or(&RECIPES[0]);
+        let recipe = compatible().find(|recipe| uses_item(recipe.text)).unwrap_or(&RECIPES[0]);
         let (name, text) = recipe.scenario_file();
         let next_text = if matches!(edit, Edit::Rename) { rename(&text, id) } else { text.clone() };
         let scenarios = read_scenarios(&[(name.clone(), text)], &self.playbook).unwrap();

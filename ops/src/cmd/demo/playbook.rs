@@ -111,8 +111,10 @@ fn files(demo_yaml: String, catalogue: &Catalogue) -> Vec<(String, String)> {
         ("shared", shared),
         ("attributes", attributes::declarations()),
     ];
+    let is_replaced = |name| RECIPES.iter().any(|recipe| recipe.replaces.contains(&name));
     // The other recipes bring example offers, whose place `offers.yaml` takes.
-    let recipes = RECIPES.iter().filter(|recipe| recipe.main_item().0 == "journeys");
+    let recipes =
+        RECIPES.iter().filter(|recipe| recipe.main_item().0 == "journeys" && !is_replaced(recipe.name));
     let recipes = recipes.map(|recipe| (format!("recipes/{}.yaml", recipe.name), adapt_recipe(recipe.text)));
     own.into_iter()
         .map(|(name, text)| (format!("{name}.yaml"), text))

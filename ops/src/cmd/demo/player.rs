@@ -29,7 +29,7 @@ const STOP_PROBABILITY: f64 = 0.01;
 const YES: &str = "YES";
 /// The time between a customer's events in one round.
 const EVENT_INTERVAL_MS: i64 = 4 * MINUTE_MS;
-/// Enough for the highest target of the recipe `recharge-and-get` (EUR).
+/// Enough for the highest target of the recipe `prepaid-life-cycle` (EUR).
 const PROMPTED_TOP_UP: f64 = 30.0;
 
 /// What a customer does besides reading their messages.

@@ -22,6 +22,7 @@ use std::path::Path;
 
 const FILE_NAME: &str = "tour.json";
 const PROGRAMME_PAGE: &str = "/console/experiments/id/universal";
+const STAGES_PAGE: &str = "/console/reports/stages";
 const NOTE_TITLE: &str = "Measured and true uplift";
 const NOTE_TEXT: &str = "Rapport measures against a control group. The true effect is known only because the customers are simulated. \
                          Both are as of the end of the simulated history, and include what you changed until then.";
@@ -71,7 +72,13 @@ pub fn build(
         customer_stop("A personal price plan", text, id, "")
     });
 
-    let stops = [phone, offers, channels, segment, kpi_stop(playbook), plan, uplift, fall_stop(client)?];
+    let stages = playbook.life_cycle.as_ref().map(|_| {
+        let text = "A daily round notices the prepaid customers who fall silent. See who became late or dormant, and who came back.";
+        stop("The prepaid life cycle", text, STAGES_PAGE.to_owned())
+    });
+
+    let stops =
+        [phone, offers, channels, segment, kpi_stop(playbook), plan, stages, uplift, fall_stop(client)?];
     Ok(Tour { stops: stops.into_iter().flatten().collect(), notes })
 }
 
