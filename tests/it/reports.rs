@@ -264,6 +264,7 @@ fn backtest_evaluates_a_playbook_on_logged_decisions() {
     }
     let next = next.to_str().expect("a path");
     let found = rapport(&["backtest", next, "--json", "--server", client.server()]).assert_success().json();
+    assert_eq!(found["not_evaluated"], Json::Null, "only the ranking has changed");
     let report = &found["report"];
     assert_eq!(
         (&report["logged"], &report["decisions"], &report["unreadable"]),
@@ -277,4 +278,9 @@ fn backtest_evaluates_a_playbook_on_logged_decisions() {
     assert!((estimate("ips") - 1.0).abs() < 0.35, "{acceptance:#}");
     let printed = rapport(&["backtest", next, "--server", client.server()]).assert_success();
     assert!(printed.stdout.contains("240 of 240 decisions replayed"), "{}", printed.stdout);
+
+    let journey = "journeys: [{id: welcome, entry: {when: 't.age > 17'}, steps: [{id: done, exit: done}]}]";
+    std::fs::write(format!("{next}/welcome.yaml"), journey).expect("written");
+    let printed = rapport(&["backtest", next, "--server", client.server()]).assert_success().stdout;
+    assert!(printed.contains("  journeys: welcome\n`rapport playbook rehearse"), "{printed}");
 }

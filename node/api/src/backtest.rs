@@ -48,6 +48,9 @@ pub struct BacktestAnswer {
     /// The result, once the backtest is done.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub report: Option<BacktestReport>,
+    /// The changes that it can't evaluate, such as `journeys: win-back`. `rapport playbook rehearse` shows what they would send and cost.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_evaluated: Vec<String>,
 }
 
 /// The state of a backtest.

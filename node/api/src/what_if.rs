@@ -34,6 +34,10 @@ pub struct WhatIfAnswer {
     pub backtest: Option<BacktestReport>,
     /// The period of the backtest: the last 720 hours, or fewer if the log is large.
     pub backtest_hours: Option<u32>,
+    /// The changes that it can't evaluate, such as `journeys: win-back`. `rapport playbook rehearse` shows what they would send and cost.
+    // Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_evaluated: Vec<String>,
 }
 
 /// The state of a what-if.

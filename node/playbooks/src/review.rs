@@ -6,3 +6,4 @@ pub(crate) mod model_warnings;
 pub(crate) mod preflight;
 pub(crate) mod activation_preflight;
 pub mod undo;
+pub mod not_evaluated;

@@ -45,6 +45,29 @@ fn another_node_reads_a_what_if_until_it_expires() {
 }
 
 #[test]
+fn a_what_if_names_the_changes_that_it_cannot_evaluate() {
+    let Setup { cluster, clients, .. } = fixture::start(1);
+    let offer = json!({"purpose": "service", "value": {"clv": "1"}, "channels": ["desk"], "cost": 3});
+    let journey = json!({"entry": {"when": "t.age > 17"}, "steps": [{"id": "done", "exit": "done"}]});
+    let edits = json!([
+        {"section": "offers", "id": "data-xl", "action": "replace", "item": offer},
+        {"section": "journeys", "id": "welcome", "action": "create", "item": journey},
+    ]);
+    let started = clients[0].json("POST", "/v1/what-ifs", &json!({"edits": edits})).json();
+    assert_eq!(
+        started["not_evaluated"],
+        json!(["journeys: welcome", "cost of offers: data-xl"]),
+        "{started}"
+    );
+
+    let id = started["what_if"].as_str().unwrap();
+    results(&clients[0], &format!("/v1/what-ifs/{id}"));
+    let page = clients[0].get(&format!("/console/what-ifs/{id}")).to_string();
+    assert!(page.contains("journeys: welcome") && page.contains("rapport playbook rehearse"), "{page}");
+    cluster.stop().unwrap();
+}
+
+#[test]
 fn results_survive_a_restart_and_a_failed_or_stopped_task_does_not_block_the_next() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());

@@ -7,6 +7,7 @@ use node_api::backtest::{
     BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, OfferMove, OfferShift, PolicyAnswer,
 };
 use node_playbooks::Playbooks;
+use node_playbooks::review::not_evaluated;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
@@ -38,6 +39,9 @@ struct BacktestOutput {
     playbook: Name,
     decisions: u64,
     report: Option<BacktestReport>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    not_evaluated: Vec<String>,
 }
 
 path_parameter!(BacktestPath, "id", "the backtest's id");
@@ -70,13 +74,18 @@ pub async fn start(
     let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&node_playbooks::draft_hidden_tag_usage(&core, &mask, &accepted).await?)?;
+    let not_evaluated = not_evaluated::find(&core, &accepted).await?;
     let active = core.node.playbook();
     let since = active.as_ref().map_or(now, |active| active.learning_since);
     let candidate = PlaybookState::new(accepted.playbook, since);
     // Without an active playbook nothing was decided.
     let playbooks = [active.unwrap_or_else(|| candidate.clone()), candidate];
-    let output =
-        BacktestOutput { playbook: Name::clone(&playbooks[1].playbook.id), decisions: 0, report: None };
+    let output = BacktestOutput {
+        playbook: Name::clone(&playbooks[1].playbook.id),
+        decisions: 0,
+        report: None,
+        not_evaluated,
+    };
     let work = async move |core: &Core, output: &Mutex<BacktestOutput>| {
         let summary = replay(playbooks, span, &*core.store, |count| output.lock().decisions += count).await?;
         output.lock().report = Some(report(&summary));
@@ -100,14 +109,14 @@ fn already_running_error() -> Problem {
 }
 
 fn to_response(task: Task<BacktestOutput>) -> BacktestAnswer {
-    let BacktestOutput { playbook, decisions, report } = task.output;
+    let BacktestOutput { playbook, decisions, report, not_evaluated } = task.output;
     let (state, detail, report) = match task.state {
         TaskState::Running => (BacktestState::Running, None, None),
         TaskState::Stopped => (BacktestState::Failed, None, None),
         TaskState::Failed(detail) => (BacktestState::Failed, Some(detail), None),
         TaskState::Done => (BacktestState::Done, None, report),
     };
-    BacktestAnswer { backtest: task.id, playbook, state, detail, decisions, report }
+    BacktestAnswer { backtest: task.id, playbook, state, detail, decisions, report, not_evaluated }
 }
 
 pub(crate) fn report(summary: &BacktestSummary) -> BacktestReport {

@@ -3,6 +3,7 @@
 use crate::results::what_if::{WHAT_IFS, WhatIf, start, to_response};
 use actix_web::{HttpRequest, web};
 use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
+use node_playbooks::review::not_evaluated;
 use node_playbooks::versions::active_files::try_edits;
 use node_playbooks::{as_if_active, draft_hidden_tag_usage};
 use node_web::access::caller::Caller;
@@ -29,6 +30,7 @@ pub async fn create(
     let candidate = Box::pin(try_edits(&core, &edits)).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&draft_hidden_tag_usage(&core, &mask, &candidate).await?)?;
+    let not_evaluated = not_evaluated::find(&core, &candidate).await?;
     let playbooks = [core.node.require_playbook()?.playbook, candidate.playbook];
     // If any offer reads a hidden tag, the whole ranking depends on that tag.
     let offers = playbooks.iter().flat_map(|playbook| &playbook.offers);
@@ -36,8 +38,14 @@ pub async fn create(
         .map(|offer| mask.rounding_for_offer(offer, &playbooks[0].id))
         .find(|rounding| rounding.is_rounded());
     let playbooks = playbooks.map(|playbook| as_if_active(&core, playbook));
-    let task =
-        start(core.clone().into_inner(), caller.name(), playbooks, rounding.unwrap_or_default()).await?;
+    let task = start(
+        core.clone().into_inner(),
+        caller.name(),
+        playbooks,
+        rounding.unwrap_or_default(),
+        not_evaluated,
+    )
+    .await?;
     Ok(reply::json(&to_response(task)))
 }
 

@@ -56,9 +56,13 @@ pub async fn start(
     owner: &str,
     playbooks: [PlaybookState; 2],
     rounding: Rounding,
+    not_evaluated: Vec<String>,
 ) -> Result<Task<WhatIf>, Problem> {
-    let results =
-        WhatIfAnswer { baseline: Name::clone(&playbooks[0].playbook.id), ..WhatIfAnswer::default() };
+    let results = WhatIfAnswer {
+        baseline: Name::clone(&playbooks[0].playbook.id),
+        not_evaluated,
+        ..WhatIfAnswer::default()
+    };
     let work = async move |core: &Core, output: &Mutex<WhatIf>| {
         Box::pin(run(core, output, playbooks, rounding)).await
     };

@@ -99,6 +99,12 @@ pub(super) async fn fragment(context: PageContext, id: web::Path<String>) -> Res
             @if is_running {
                 (ui::notice(Tone::Info, if response.sample.is_none() { "Deciding for a sample of customers…" } else { "Replaying logged decisions…" }))
             }
+            @if !response.not_evaluated.is_empty() {
+                (ui::notice(Tone::Warn, html! {
+                    strong { "A what-if can't evaluate these changes: " } (response.not_evaluated.join("; ")) ". "
+                    code { "rapport playbook rehearse" } " shows what they would send and cost on past events."
+                }))
+            }
             @match &response.sample {
                 Some(sample) if sample.customers > 0 => { (results(&context, &response, sample)) }
                 Some(_) => { (ui::card("", ui::empty("No customers yet", "A what-if needs customers to decide for.", ""))) }

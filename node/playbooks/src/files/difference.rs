@@ -27,7 +27,7 @@ pub fn changed_items<'a>(left: &'a Json, right: &'a Json) -> Vec<&'a str> {
 }
 
 /// Formats a section and its item ids, as in `offers: data-m, data-xl`.
-fn format_section(key: &str, ids: &[&str]) -> String {
+pub fn format_section(key: &str, ids: &[&str]) -> String {
     let shown_ids = &ids[..ids.len().min(IDS_PER_SECTION_MAX)];
     match (ids.is_empty(), ids.len() - shown_ids.len()) {
         (true, _) => key.to_owned(),
@@ -37,7 +37,7 @@ fn format_section(key: &str, ids: &[&str]) -> String {
 }
 
 /// The items of a list that have an id.
-fn by_id(list: &Json) -> BTreeMap<&str, &Json> {
+pub fn by_id(list: &Json) -> BTreeMap<&str, &Json> {
     let items = list.as_array().map_or(&[][..], Vec::as_slice);
     items.iter().filter_map(|item| Some((item["id"].as_str()?, item))).collect()
 }

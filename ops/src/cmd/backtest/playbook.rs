@@ -42,8 +42,20 @@ pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
     let Some(report) = &finished.report else {
         return Err(Failure::Failed(format!("the backtest did not finish: {}", finished.detail.show())));
     };
-    finished.print(format, &render(report));
+    finished.print(format, &(describe_not_evaluated(&finished.not_evaluated) + &render(report)));
     Ok(())
+}
+
+/// It comes first, since the gain of such a change reads as zero.
+fn describe_not_evaluated(changes: &[String]) -> String {
+    if changes.is_empty() {
+        return String::new();
+    }
+    let lines = String::from_iter(changes.iter().map(|change| format!("  {}\n", change.show())));
+    format!(
+        "A backtest can't evaluate these changes, and the figures below leave them out:\n{lines}\
+         `rapport playbook rehearse DIR --against ACTIVE_DIR --events FILE...` shows what they would send and cost.\n\n"
+    )
 }
 
 fn render(report: &BacktestReport) -> String {
