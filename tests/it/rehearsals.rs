@@ -1,5 +1,6 @@
 //! `rapport playbook rehearse`, on the files of a small prepaid operator.
 
+mod cost;
 mod real_node;
 
 use crate::harness::binary::run;
@@ -144,10 +145,56 @@ fn the_order_and_the_format_of_the_files_change_nothing() {
 }
 
 #[test]
+fn a_folder_source_lends_its_mapping_to_files_without_ids() {
+    let operator = Operator::new(30);
+    let plain = operator.rehearse("");
+    let rows = operator.recharges.iter().map(|(at, id, amount)| format!("{id}|{at}|{amount}\n"));
+    operator.write("cdr_1.txt", &String::from_iter(rows));
+    let mapping = "{header: false, names: [who, when, amount], customer: who, constants: {type: recharge}, columns: {when: {field: time}, amount: {field: amount}}}";
+    operator.write(
+        "playbook/sources.yaml",
+        &format!("sources: [{{id: cdr, kind: folder, path: inbox, pattern: 'cdr_*', mapping: {mapping}}}]"),
+    );
+
+    let output =
+        operator.run(&format!("playbook rehearse playbook --from {FIRST_DAY} --json --events cdr_1.txt"));
+    assert_eq!(output.assert_success().json()["programmes"], plain["programmes"]);
+}
+
+#[test]
+fn promised_rewards_end_a_budget_before_it_is_spent() {
+    let operator = Operator::new(60);
+    let budgeted = PLAYBOOK.replace("cost: \"20\"", "cost: c.reward, budget: {amount: 400}");
+    operator.write("playbook/playbook.yaml", &budgeted.replace("within: 3d}", "within: 3d, reward: '20'}"));
+    let report = operator.rehearse("");
+
+    let value = |measure| number(&figure(&report, "journey:stretch", measure)["value"]);
+    let budget = &report["budgets"][0];
+    assert_eq!((&budget["id"], &budget["ends_on"]), (&json!("order:bonus"), &json!(FIRST_DAY)));
+    assert_eq!(number(&budget["used"]), value("reward_cost") + value("reserved"));
+    assert_eq!(
+        [value("reward_cost"), value("rewards"), value("refused_rewards")],
+        [20.0 * value("targets_met"), value("targets_met"), 0.0]
+    );
+    assert!(
+        value("reserved") > 0.0 && value("rewards") > 0.0 && number(&budget["used"]) <= 400.0,
+        "{report}"
+    );
+    assert!(value("texts") > 20.0, "released reservations pay for later texts: {report}");
+    assert!(
+        number(&figure(&report, "journey:stretch", "withheld_texts")["by"]["order_budget"]["value"]) > 0.0
+    );
+}
+
+#[test]
 fn another_playbook_is_compared_customer_by_customer() {
     let operator = Operator::new(120);
     operator.write("before/playbook.yaml", &PLAYBOOK.replace("cost: \"20\"", "cost: \"10\""));
-    let report = operator.rehearse("--against before --sample 60 --page report.html");
+    operator.write("playbook/region.yaml", "tags: [{id: region, type: string}]");
+    let customers = fs::read_to_string(operator.path("customers.csv")).unwrap();
+    operator.write("customers.csv", &customers.replace('\n', ",north\n").replacen("north", "region", 1));
+    let report =
+        operator.rehearse("--against before --customers customers.csv --sample 60 --page report.html");
 
     let same = json!({"value": 0.0, "low": 0.0, "high": 0.0, "in_sample": 0.0});
     assert_eq!(figure(&report, "journey:stretch", "texts")["difference"], same);
@@ -159,7 +206,7 @@ fn another_playbook_is_compared_customer_by_customer() {
 
     let page = fs::read_to_string(operator.path("report.html")).unwrap();
     assert!(page.contains("Nobody is persuaded") && page.contains("The other playbook: "), "{page}");
-    assert_eq!(page.matches("<figure class=\"chart\"").count(), 6);
+    assert_eq!(page.matches("<figure class=\"chart\"").count(), 8);
     assert!(!page.contains("<script") && !page.contains("<link"), "it loads nothing");
 }
 
@@ -212,7 +259,7 @@ offers: [{id: rich, title: Rich, value: {clv: 1}, rules: {eligible: "t.usual > 9
     let operator = Operator::new(30);
     operator
         .write("playbook/cases.yaml", &format!("{declarations}\njourneys:\n{}", String::from_iter(journeys)));
-    let report = operator.rehearse("--delay 1d");
+    let report = operator.rehearse("--delay 1d --consents consents.csv");
     let unreached = report["unreached"].as_array().unwrap();
     assert_eq!(unreached.len(), cases.len(), "{unreached:?}");
     for (journey, (entry, _, expected)) in unreached.iter().zip(cases) {

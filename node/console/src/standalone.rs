@@ -1,7 +1,7 @@
 //! The console's components, for a page that is written to a file.
 
 pub use crate::chart::{Annotation, Point, annotated_columns};
-pub use crate::formatting::{format_count, format_decimal, format_duration, percent, with_code_spans};
+pub use crate::formatting::{format_count, format_decimal, format_number, percent, with_code_spans};
 pub use crate::ui::{Header, Tone, card, figure, notice};
 
 use crate::{assets, layout};

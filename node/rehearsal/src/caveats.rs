@@ -3,11 +3,11 @@
 use crate::Period;
 use crate::report::Measure;
 use crate::run::Run;
-use node_console::standalone::{format_count, format_duration};
+use node_console::standalone::{format_count, format_number};
 use node_simulator::playback::Sample;
 use playbook::addresses::AddressSource;
 use playbook::base::day::Day;
-use playbook::base::timestamp::DAY_MS;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::contact_rules::CapSubject;
 use playbook::journeys::Action;
 use playbook::orders::RESULT_EVENT;
@@ -24,13 +24,21 @@ const LISTED_MAX: usize = 8;
 const EARLY_END_DAYS: i32 = 2;
 
 /// Why the figures may mislead, and what would help.
-pub fn warnings(sample: &Sample, playbook: &Playbook, period: Period, run: &Run) -> Vec<String> {
+pub fn warnings(
+    sample: &Sample,
+    playbook: &Playbook,
+    period: Period,
+    run: &Run,
+    other: Option<&Run>,
+) -> Vec<String> {
     let zone = &playbook.tenant.zone;
     let mut warnings = Vec::new();
-    for (rejections, rows) in [(&sample.rejected, "rows of the files"), (&run.rejected, "rows of the sample")]
+    let of_other = other.map(|other| (&other.rejected, "the other playbook's sample"));
+    for (rejections, rows) in
+        [(&sample.rejected, "the files"), (&run.rejected, "the sample")].into_iter().chain(of_other)
     {
         warnings.extend(rejections.iter().map(|(code, count, example)| {
-            format!("Rejected as {code}: {} {rows}, such as {example}", format_count(count))
+            format!("Rows of {rows} rejected as {code}: {}, such as {example}", format_count(count))
         }));
     }
 
@@ -52,6 +60,14 @@ pub fn warnings(sample: &Sample, playbook: &Playbook, period: Period, run: &Run)
         let advice = format!("The sample has fewer than {REWARDS_MIN} rewards of these; raise --sample");
         warnings.extend(with_list(&advice, rare));
 
+        if !run.details.unreached.is_empty() {
+            // The rule of three.
+            let missed = format_count((3.0 / sample.share).ceil() as u64);
+            warnings.push(format!(
+                "A journey that reaches nobody in the sample may reach up to {missed} customers"
+            ));
+        }
+
         let caps = playbook.caps.iter().filter(|cap| cap.subject == CapSubject::OfferTotal);
         let small = caps.filter(|cap| is_rare(f64::from(cap.limit) * sample.share));
         let advice = format!("The sample's part of these total caps is under {REWARDS_MIN}; raise --sample");
@@ -70,7 +86,9 @@ pub fn assumed(sample: &Sample, playbook: &Playbook, period: Period) -> Vec<Stri
     assumed.extend(with_list("Everybody has an address on these channels", channels.map(|(name, _)| name)));
     assumed.push(match period.delay_ms {
         0 => "Each event arrives at its own time; for nightly files, use --delay 1d".to_owned(),
-        delay_ms => format!("Each event arrives {} after its time", format_duration(delay_ms / 1000)),
+        delay_ms => {
+            format!("Each event arrives {} h after its time", format_number(delay_ms as f64 / HOUR_MS as f64))
+        }
     });
     assumed.push("Gateways accept every text at once, and every order succeeds".to_owned());
 

@@ -65,7 +65,7 @@ pub fn rehearse(
         },
         total: figures(None),
         programmes,
-        warnings: caveats::warnings(sample, playbook, period, &run),
+        warnings: caveats::warnings(sample, playbook, period, &run, other.as_ref()),
         assumed: caveats::assumed(sample, playbook, period),
         left_out: caveats::left_out(sample, playbook),
         details: run.details,

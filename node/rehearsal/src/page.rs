@@ -1,26 +1,30 @@
 //! The report as one HTML file with the console's styles and charts. It loads nothing, and names no customer.
 
 use crate::report::{Details, Estimate, Measure, Rehearsal};
-use crate::tables::Table;
+use crate::tables::{MAIN_MEASURES, Table};
 use maud::{Html, html};
 use node_console::standalone::{
     Annotation, Header, Point, Tone, annotated_columns, card, document, figure, format_decimal, notice,
     with_code_spans,
 };
+use std::collections::BTreeMap;
 
-const CHARTED: [Measure; 4] = [Measure::Entries, Measure::Texts, Measure::Rewards, Measure::Cost];
+/// Besides the main ones, unless they are zero.
+const CHARTED: [Measure; 2] = [Measure::WithheldTexts, Measure::RefusedRewards];
 
 pub fn render(report: &Rehearsal) -> String {
+    let others = CHARTED.into_iter().filter(|measure| !report.total[measure].whole.is_zero());
+    let charted = Vec::from_iter(MAIN_MEASURES.into_iter().chain(others));
     let body = html! {
         (Header::new("Rehearsal").description(report.describe_sample()))
         (notice(Tone::Info, report.notice))
         @for warning in &report.warnings { (notice(Tone::Warn, with_code_spans(warning))) }
-        div.figures { @for measure in CHARTED { (key_figure(report, measure)) } }
+        div.figures { @for measure in MAIN_MEASURES { (key_figure(report, measure)) } }
         @for (details, title_end) in report.all_details() { (unreached(details, title_end)) }
 
         h2 { "By day" }
         @if report.against.is_some() { p.note { "The dark lines show the other playbook." } }
-        div.halves { @for measure in CHARTED { (daily_chart(report, measure)) } }
+        div.halves { @for measure in &charted { (daily_chart(report, *measure)) } }
         (budget_ends(&report.details))
         @for (details, title_end) in report.all_details() { @if let Some(budgets) = details.budget_table(title_end) { (table(&budgets)) } }
 
@@ -74,12 +78,12 @@ fn daily_chart(report: &Rehearsal, measure: Measure) -> Html {
 
 /// The notes of the charts' marks.
 fn budget_ends(details: &Details) -> Html {
-    html! { ol.note { @for (day, budgets) in end_days(details) { li { (day) ": the end of " (budgets.join(", ")) } } } }
+    html! { ol.note { @for (day, budgets) in end_days(details) { li { (day) ": " (budgets.join(", ")) " first fell short" } } } }
 }
 
 /// The first day on which each budget ends, in order.
 fn end_days(details: &Details) -> Vec<(&str, Vec<&str>)> {
-    let mut days = std::collections::BTreeMap::<&str, Vec<&str>>::new();
+    let mut days = BTreeMap::<&str, Vec<&str>>::new();
     for periods in details.budgets.chunk_by(|left, right| left.id == right.id) {
         if let Some(day) = periods.iter().find_map(|budget| budget.ends_on.as_deref()) {
             days.entry(day).or_default().push(&periods[0].id);
@@ -121,7 +125,7 @@ fn table(table: &Table) -> Html {
             div.scroll tabindex="0" role="group" aria-label=(table.title) {
                 table {
                     thead { tr { @for (column, title) in table.header.iter().enumerate() {
-                        @if column == 0 { td {} } @else { th.number scope="col" { (title) } }
+                        th.number[column > 0] scope="col" { span.unseen[column == 0] { (title) } }
                     } } }
                     tbody { @for row in &table.rows {
                         tr.part[row.is_part] { @for (column, cell) in row.cells.iter().enumerate() {

@@ -58,6 +58,8 @@ pub enum Measure {
     TextCost,
     RewardCost,
     Cost,
+    /// For the rewards that are promised, and neither paid nor released.
+    Reserved,
 }
 
 #[derive(Debug, Serialize)]
@@ -137,14 +139,14 @@ pub struct DayTotals {
 }
 
 /// The customers in each stage at the end of a day, as the next round counts them.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Serialize)]
 pub struct StageDay {
     pub day: String,
     pub customers: BTreeMap<Name, f64>,
 }
 
 impl Measure {
-    pub const ALL: [Measure; 12] = [
+    pub const ALL: [Measure; 13] = [
         Measure::Entries,
         Measure::MissedEntries,
         Measure::Texts,
@@ -157,6 +159,7 @@ impl Measure {
         Measure::TextCost,
         Measure::RewardCost,
         Measure::Cost,
+        Measure::Reserved,
     ];
 
     pub fn label(self) -> &'static str {
@@ -173,10 +176,11 @@ impl Measure {
             Measure::TextCost => "Cost of texts",
             Measure::RewardCost => "Cost of rewards",
             Measure::Cost => "Cost",
+            Measure::Reserved => "Reserved at the end",
         }
     }
 
     pub fn is_money(self) -> bool {
-        matches!(self, Measure::TextCost | Measure::RewardCost | Measure::Cost)
+        matches!(self, Measure::TextCost | Measure::RewardCost | Measure::Cost | Measure::Reserved)
     }
 }

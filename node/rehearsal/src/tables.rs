@@ -1,13 +1,15 @@
 //! The report as tables of text, which the terminal and the page both show.
 
 use crate::report::{
-    Budget, Comparison, Details, Estimate, Figures, Measure, Programme, Rehearsal, Unreached,
+    Budget, Comparison, ConditionShare, Details, Estimate, Figures, Measure, Programme, Rehearsal, Unreached,
 };
 use node_api::code_labels;
 use node_console::standalone::{format_count, format_decimal, percent};
 
-/// Shown even when they are zero.
-const MAIN_MEASURES: [Measure; 4] = [Measure::Entries, Measure::Texts, Measure::Rewards, Measure::Cost];
+/// The total shows them even when they are zero.
+pub(crate) const MAIN_MEASURES: [Measure; 4] =
+    [Measure::Entries, Measure::Texts, Measure::Rewards, Measure::Cost];
+const TOTAL_TITLE: &str = "All programmes";
 /// More days of stages are thinned out to this many.
 const STAGE_ROWS_MAX: usize = 14;
 
@@ -40,7 +42,7 @@ impl Rehearsal {
     /// The total, and then each programme.
     pub fn figure_tables(&self) -> Vec<Table> {
         let programmes = self.programmes.iter().map(|programme| (programme.title(), &programme.figures));
-        let all = [("All programmes".to_owned(), &self.total)].into_iter().chain(programmes);
+        let all = [(TOTAL_TITLE.to_owned(), &self.total)].into_iter().chain(programmes);
         all.map(|(title, figures)| self.figure_table(title, figures)).collect()
     }
 
@@ -73,10 +75,11 @@ impl Rehearsal {
     }
 
     fn figure_table(&self, title: String, figures: &Figures) -> Table {
+        let is_total = title == TOTAL_TITLE;
         let is_sampled = !self.is_exact();
         let is_compared = self.against.is_some();
         let columns = [
-            ("", true),
+            ("Figure", true),
             (if is_compared { "This playbook" } else { "All customers" }, true),
             ("95 % interval", is_sampled),
             ("In the sample", is_sampled),
@@ -111,7 +114,7 @@ impl Rehearsal {
 
         let mut rows = Vec::new();
         for (&measure, figure) in figures {
-            if MAIN_MEASURES.contains(&measure) || !figure.whole.is_zero() {
+            if is_total && MAIN_MEASURES.contains(&measure) || !figure.whole.is_zero() {
                 rows.push(row(self.label(measure), false, measure, &figure.whole));
                 rows.extend(
                     figure.by.iter().map(|(by, part)| row(part_label(measure, by), true, measure, part)),
@@ -142,7 +145,7 @@ impl Details {
                 vec![budget.id.to_string(), budget.from.clone().unwrap_or_default(), limit, used, ends_on];
             Row { is_part: false, cells }
         };
-        let header = ["", "Period from", "Limit", "Used", "Ends on"].map(str::to_owned).into();
+        let header = ["Budget", "Period from", "Limit", "Used", "Ends on"].map(str::to_owned).into();
         let rows = Vec::from_iter(self.budgets.iter().map(row));
         (!rows.is_empty()).then(|| Table {
             title: format!("Budgets and total caps{title_end}"),
@@ -159,7 +162,7 @@ impl Details {
             let counts = day.customers.values().map(|count| format_decimal(*count, 0));
             Row { is_part: false, cells: [day.day.clone()].into_iter().chain(counts).collect() }
         });
-        let header = [String::new()].into_iter().chain(names).collect();
+        let header = ["Day".to_owned()].into_iter().chain(names).collect();
         Some(Table {
             title: format!("Stages at the end of the day{title_end}"),
             header,
@@ -172,13 +175,12 @@ impl Unreached {
     /// How often each condition held, if there are several.
     pub fn describe_conditions(&self) -> impl Iterator<Item = String> {
         let several = self.conditions.iter().filter(|_| self.conditions.len() > 1);
-        several.map(|part| {
-            let share = if part.met == 0.0 {
-                "never".to_owned()
+        several.map(|ConditionShare { condition, met }| {
+            if *met == 0.0 {
+                format!("`{condition}` never held")
             } else {
-                format!("in {} of the checks", percent(part.met))
-            };
-            format!("`{}` held {share}", part.condition)
+                format!("`{condition}` held in {} of the checks", percent(*met))
+            }
         })
     }
 }

@@ -117,6 +117,7 @@ impl Tally {
             plain(Measure::TextCost, totals.message_cost),
             plain(Measure::RewardCost, totals.cost - totals.message_cost),
             plain(Measure::Cost, totals.cost),
+            plain(Measure::Reserved, fact.body.number("reserved").unwrap_or(0.0)),
         ];
         amounts
             .extend(body.missed_entry(kind).map(|(_, reason)| (Measure::MissedEntries, reason.clone(), 1.0)));

@@ -12,19 +12,9 @@ use playbook::{Journey, Playbook};
 
 pub fn find(playbook: &Playbook, sample: &Sample, playback: &Playback<'_>, tally: &Tally) -> Vec<Unreached> {
     let unreached = |journey: &Journey| {
-        let programme = journey_programme(&journey.id);
         let entry = playback.entry_conditions(&journey.id);
         let reason = match entry {
-            Some(entry) => main_reason(journey, Measure::MissedEntries, playbook, tally).map_or_else(
-                || why_nobody_entered(journey, entry, sample),
-                |reason| format!("every entry was missed, most as {reason}"),
-            ),
-            None if [Measure::Texts, Measure::Rewards]
-                .iter()
-                .any(|measure| tally.sum(&programme, *measure) > 0.0) =>
-            {
-                return None;
-            }
+            Some(entry) => why_nobody_entered(journey, entry, playbook, sample, tally),
             None => why_nothing_was_sent(journey, playbook, tally)?,
         };
 
@@ -45,26 +35,41 @@ pub fn find(playbook: &Playbook, sample: &Sample, playback: &Playback<'_>, tally
         .collect()
 }
 
-fn why_nobody_entered(journey: &Journey, entry: &EntryConditions, sample: &Sample) -> String {
+/// The rule comes first: customers whose tags it may not read are refused even if nobody could meet it.
+fn why_nobody_entered(
+    journey: &Journey,
+    entry: &EntryConditions,
+    playbook: &Playbook,
+    sample: &Sample,
+    tally: &Tally,
+) -> String {
+    let rarest = entry.conditions.iter().min_by_key(|count| count.met);
+    if let Some(rarest) = rarest.filter(|_| entry.evaluations > 0 && entry.held == 0) {
+        return match rarest.met {
+            0 => never_met(rarest),
+            _ => format!("its conditions never held together; the rarest is `{}`", rarest.condition.text),
+        };
+    }
+    if let Some(reason) = main_reason(journey, Measure::MissedEntries, playbook, tally) {
+        return format!("every entry was missed, most as {reason}");
+    }
     if let Some((code, _)) = entry.refusals.iter().max_by_key(|(_, count)| **count) {
         return format!("every entry was refused, most as {code} ({})", code_labels::missed_entry(code));
     }
-    match (&journey.entry.on, &journey.entry.when) {
-        (Some(kind), _) if !sample.event_types.contains_key(&**kind) => {
+
+    match &journey.entry.on {
+        Some(kind) if !sample.event_types.contains_key(&**kind) => {
             format!("it starts on the event {kind}, which the files do not have")
         }
-        (Some(kind), _) if entry.evaluations == 0 => {
-            format!("it starts on the event {kind}, which nobody in the sample had in these days")
+        _ if journey.use_case.is_some() && entry.held > 0 => {
+            "the rollout of its use case has nobody who could enter".to_owned()
         }
-        (None, None) if journey.entry.daily_minute.is_none() => "only a campaign starts it".to_owned(),
-        _ => match entry.conditions.iter().min_by_key(|count| count.met) {
-            Some(rarest) if entry.evaluations > 0 && rarest.met == 0 => never_met(rarest),
-            Some(rarest) if entry.held == 0 && entry.evaluations > 0 => {
-                format!("its conditions never held together; the rarest is `{}`", rarest.condition.text)
-            }
-            _ => "it starts when a tag of its rule changes, and no change made the rule true in these days"
-                .to_owned(),
-        },
+        Some(kind) => format!("it starts on the event {kind}, which nobody had in these days"),
+        None if journey.entry.daily_minute.is_some() => {
+            "a journey of its group always took precedence".to_owned()
+        }
+        None if journey.entry.when.is_none() => "only a campaign starts it".to_owned(),
+        None => "it starts when a change of a tag makes its rule true, and none did in these days".to_owned(),
     }
 }
 
@@ -77,11 +82,17 @@ fn never_met(count: &ConditionCount) -> String {
     format!("`{}` never held{example}", count.condition.text)
 }
 
-/// `None` for a journey that has nothing to send.
+/// `None` for a journey that has sent something, or has nothing to send.
 fn why_nothing_was_sent(journey: &Journey, playbook: &Playbook, tally: &Tally) -> Option<String> {
     let is_outbound =
         |action: &Action| matches!(action, Action::Offer(_) | Action::Message(_) | Action::Order(_));
-    journey.steps.iter().find(|step| is_outbound(&step.action))?;
+    let has_any = |measure| tally.sum(&journey_programme(&journey.id), measure) > 0.0;
+    if has_any(Measure::Texts)
+        || has_any(Measure::Rewards)
+        || !journey.steps.iter().any(|step| is_outbound(&step.action))
+    {
+        return None;
+    }
 
     for measure in [Measure::WithheldTexts, Measure::AbandonedTexts, Measure::RefusedRewards] {
         if let Some(reason) = main_reason(journey, measure, playbook, tally) {

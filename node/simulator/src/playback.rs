@@ -226,7 +226,14 @@ impl<'a> Playback<'a> {
             self.simulator.make_reachable(&customer.id, ix, assumed);
         }
         self.arrived_counts[ix] += 1;
-        customer.command(self.arrived_counts[ix] - 1)
+        let mut command = customer.command(self.arrived_counts[ix] - 1);
+        if let Command::PatchTags(patch) = &mut command {
+            // The files may have been read for another playbook, whose new column must not cost this one the whole row.
+            let is_declared = |tag: &str| self.simulator.active.playbook.tag(tag).is_some();
+            patch.set.retain(|(tag, _)| is_declared(tag));
+            patch.unset.retain(|tag| is_declared(tag));
+        }
+        command
     }
 
     fn apply(&mut self, ix: usize, command: &Command) {

@@ -46,7 +46,7 @@ fn another_node_reads_a_what_if_until_it_expires() {
 
 #[test]
 fn a_what_if_names_the_changes_that_it_cannot_evaluate() {
-    let Setup { cluster, clients, .. } = fixture::start(1);
+    let Setup { cluster, clients, site: _site } = fixture::start(1);
     let offer = json!({"purpose": "service", "value": {"clv": "1"}, "channels": ["desk"], "cost": 3});
     let journey = json!({"entry": {"when": "t.age > 17"}, "steps": [{"id": "done", "exit": "done"}]});
     let edits = json!([

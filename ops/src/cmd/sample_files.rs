@@ -18,7 +18,9 @@ use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::reject_causes::RejectCauses;
 use node_tables::row::{ReadyRow, Reject, Row};
+use node_tables::source::{NO_ID, folder_mapping};
 use playbook::{Dictionary, Playbook, Severity};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 use wildmatch::WildMatch;
 
@@ -28,7 +30,7 @@ pub struct EventFiles {
     /// Files of events in any order, as for `rapport import events`
     #[arg(long, value_name = "FILE", num_args = 1..)]
     pub events: Vec<PathBuf>,
-    /// Mapping file of the events; or of the files whose names match, as in 'usage-*=usage.yaml'. May be repeated
+    /// Mapping file of the events; or of the files whose names match, as in 'usage-*=usage.yaml'. May be repeated [default: that of the folder source whose pattern matches]
     #[arg(long, value_name = "[PATTERN=]FILE")]
     mapping: Vec<String>,
     /// The sheet of a workbook [default: the only visible one that matches]
@@ -83,8 +85,7 @@ impl EventFiles {
         let mut rejected = Rejections::default();
         let bar = progress_bar(files.len() as u64, "files");
         for (kind, path) in bar.wrap_iter(files.iter().copied()) {
-            for mapping in self.mappings(path, kind)? {
-                let mut file = open(path, &mapping, kind, playbook)?;
+            for mut file in self.open(path, kind, playbook)? {
                 let has_own_bar = files.len() == 1;
                 read_file(&mut file, kind, has_own_bar, playbook, &mut sampler, &mut rejected)?;
             }
@@ -97,14 +98,27 @@ impl EventFiles {
         Ok(sample)
     }
 
-    /// A file of consents may have several.
-    fn mappings(&self, path: &Path, kind: RowKind) -> Result<Vec<Mapping>, Failure> {
+    /// Opens the file once for each of its mappings, of which only consents have several.
+    fn open(&self, path: &Path, kind: RowKind, playbook: &Playbook) -> Result<Vec<OpenedFile>, Failure> {
         let for_name = self.patterns().find(|(pattern, _)| is_match(pattern, path)).map(|(_, file)| file);
         let for_events =
             self.mapping.iter().find(|text| kind == RowKind::Events && split_pattern(text).is_none());
         let mapping = for_name.or(for_events.map(String::as_str)).map(PathBuf::from);
         let table = TableArgs { mapping, sheet: self.sheet.clone() };
-        if kind == RowKind::Consents { table.read_mappings() } else { Ok(vec![table.read_mapping()?]) }
+        let mappings =
+            if kind == RowKind::Consents { table.read_mappings()? } else { vec![table.read_mapping()?] };
+        let as_import = || -> Result<Vec<_>, Failure> {
+            mappings.iter().map(|mapping| open_as_import(path, mapping, kind, playbook)).collect()
+        };
+
+        match folder_source(path, kind, playbook).filter(|_| table.mapping.is_none()) {
+            // A pattern such as `*.csv` also matches files that are not the source's.
+            Some((mapping, schema)) => match OpenedFile::open(path, &mapping, schema) {
+                Ok(file) => Ok(vec![file]),
+                Err(failure) => as_import().map_err(|_| failure),
+            },
+            None => as_import(),
+        }
     }
 
     fn patterns(&self) -> impl Iterator<Item = (&str, &str)> {
@@ -133,11 +147,33 @@ fn is_match(pattern: &str, path: &Path) -> bool {
     WildMatch::new(pattern).matches(&name.to_string_lossy()) || Path::new(pattern) == path
 }
 
-fn open(path: &Path, mapping: &Mapping, kind: RowKind, playbook: &Playbook) -> Result<OpenedFile, Failure> {
+/// How the playbook reads this file, if it is of exactly one folder source by its name, or else by that and its folder's.
+fn folder_source(path: &Path, kind: RowKind, playbook: &Playbook) -> Option<(Mapping, TableSchema)> {
+    let matching = playbook.folders.iter().filter_map(|source| {
+        let (mapping, schema) = folder_mapping(source, playbook).ok()?;
+        let is_source = schema.kind == kind && is_match(source.pattern.rsplit('/').next()?, path);
+        is_source.then_some((Path::new(&*source.path), mapping, schema))
+    });
+    let mut matching = Vec::from_iter(matching);
+    if matching.len() > 1 {
+        matching.retain(|(folder, ..)| folder.file_name() == path.parent().and_then(Path::file_name));
+    }
+    let [(_, mapping, schema)] = <[_; 1]>::try_from(matching).ok()?;
+    Some((mapping, schema))
+}
+
+fn open_as_import(
+    path: &Path,
+    mapping: &Mapping,
+    kind: RowKind,
+    playbook: &Playbook,
+) -> Result<OpenedFile, Failure> {
     let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = match kind {
         RowKind::Consents => TableSchema::opt_out(source, None),
-        RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source)],
+        RowKind::Events => {
+            vec![("specversion", "1.0".to_owned()), ("source", source), ("id", NO_ID.to_owned())]
+        }
         _ => vec![("source", source)],
     };
     OpenedFile::open(path, mapping, TableSchema { defaults, ..TableSchema::from_playbook(kind, playbook) })
@@ -180,12 +216,10 @@ fn read_file(
 
     match first_reject.filter(|_| !has_usable_row) {
         Some(reject) => {
-            let advice =
-                causes.advice(row_count).unwrap_or_else(|| "correct the file or its mapping".to_owned());
-            Err(Failure::Usage(format!(
-                "{}\nevery row of this file is rejected; {advice}",
-                describe(&reject).show()
-            )))
+            let advice = causes
+                .advice(row_count)
+                .unwrap_or_else(|| "every row is rejected: correct the file or its mapping".to_owned());
+            Err(Failure::Usage(format!("{}\n{advice}", describe(&reject).show())))
         }
         None => Ok(()),
     }
@@ -200,12 +234,16 @@ fn add_row(
     let line = Line { index: 0, text: Ok(row.json.into()) };
     let reject = |code: &str, detail: String| Reject::new(row.line, code, detail);
     if kind == RowKind::Events {
-        let (id, event) = read_line(line).map_err(|error| reject(error.code, error.detail))?;
+        let (id, mut event) = read_line(line.clone()).map_err(|error| reject(error.code, error.detail))?;
+        // Equal rows of one file count twice, and those of its copy do not.
+        if event.id.as_str() == NO_ID {
+            let content = BuildHasherDefault::<DefaultHasher>::new().hash_one((row.line, line.text.ok()));
+            event.id = format!("{content:x}").as_str().into();
+        }
         return sampler.add_event(id, event).map_err(|error| reject(error.code, error.detail));
     }
 
     let parsed = read_profile_line(line, kind, playbook, clock::now());
     let (id, command) = parsed.map_err(|error| reject(&error.code, error.detail))?;
-    sampler.add_profile(id, &command);
-    Ok(())
+    sampler.add_profile(id, &command).map_err(|error| reject(error.code, error.detail))
 }

@@ -83,19 +83,26 @@ impl<'a> Sampler<'a> {
     }
 
     /// Adds a row of tags or consents. One without a time is there from the start.
-    pub fn add_profile(&mut self, id: CustomerId, command: &Command) {
+    pub fn add_profile(&mut self, id: CustomerId, command: &Command) -> Result<(), CommandError> {
         let at = match command {
             Command::PutConsents(records) => {
                 self.has_consents = true;
                 records.first().map(|record| record.at)
             }
             Command::PatchTags(patch) => {
+                if let Some((tag, _)) = patch.set.iter().find(|(tag, _)| self.playbook.tag(tag).is_none()) {
+                    return Err(CommandError::new(
+                        "unknown_tag",
+                        format!("the playbook does not declare the tag {tag}"),
+                    ));
+                }
                 self.has_tags = true;
                 patch.as_of
             }
             _ => None,
         };
         self.add(id, at.unwrap_or_else(ConsentRecord::undated), command);
+        Ok(())
     }
 
     /// `None` if no event was added.

@@ -78,6 +78,7 @@ pub fn run(args: &RehearseArgs) -> Result<(), Failure> {
 
     if args.json {
         print_json(&serde_json::json!(report));
+        report.warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
     } else {
         print_report(&report);
     }
@@ -149,11 +150,10 @@ fn print_report(report: &Rehearsal) {
                 .describe_conditions()
                 .for_each(|condition| print(&format_args!("    {}", condition.show())));
         }
-        details
-            .budget_table(title_end)
-            .into_iter()
-            .chain(details.stage_table(title_end))
-            .for_each(print_table);
+        details.budget_table(title_end).into_iter().for_each(print_table);
+        if title_end.is_empty() || details.stages != report.details.stages {
+            details.stage_table(title_end).into_iter().for_each(print_table);
+        }
     }
 
     for (title, lines) in report.caveats() {
