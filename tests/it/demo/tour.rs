@@ -57,7 +57,7 @@ fn check_subject(demo: &Demo, title: &str, page: &str) {
             assert_eq!(page.contains("” loses money"), page.contains("Loses money"), "{page}");
         }
         "The prepaid life cycle" => {
-            assert!(page.contains("Stages") && page.to_lowercase().contains("dormant"), "{page}")
+            assert!(page.contains("Stages") && page.to_lowercase().contains("dormant"), "{page}");
         }
         "What moved, and why" => {
             assert!(page.contains("Make room for other offers") && page.contains("Why?"), "{page}");

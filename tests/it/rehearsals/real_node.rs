@@ -107,7 +107,7 @@ fn counts_of_node(client: &Client, journey: &str) -> BTreeMap<String, f64> {
     let mut counts = BTreeMap::<String, f64>::new();
     let mut add = |measure: &str, json: &Json| match json.as_object() {
         Some(codes) => {
-            counts.extend(codes.iter().map(|(code, count)| (format!("{measure}/{code}"), number(count))))
+            counts.extend(codes.iter().map(|(code, count)| (format!("{measure}/{code}"), number(count))));
         }
         None => *counts.entry(measure.to_owned()).or_default() += json.as_f64().unwrap_or(0.0),
     };

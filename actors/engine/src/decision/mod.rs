@@ -14,7 +14,7 @@ pub mod price_plan;
 pub(crate) mod reserve;
 pub(crate) mod item;
 pub mod script;
-pub(crate) mod terms;
+pub(crate) mod reward_budget;
 pub mod log;
 pub mod fallback;
 pub(crate) mod channels;

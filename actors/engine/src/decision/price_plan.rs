@@ -1,10 +1,10 @@
-//! Evaluates a price plan's formulas into the terms that are presented and, on acceptance, issued.
+//! Turns a price plan's quote into the terms that are presented and, on acceptance, issued.
 //!
 //! Terms are computed once, and repeated with the top recommendation in every channel. For accepted plans, see
 //! [`crate::state::offers::plans`].
 
-use crate::decision::ranking::arbitration::has_all_inputs;
 use crate::decision::reasons::reason::ExclusionReason;
+use crate::profile::context::quote::{Quote, QuoteError, UsageInputs, presented_terms, quote};
 use crate::profile::context::{DecisionInputs, KnownTerms, request_field};
 use crate::state::PlanTerms;
 use playbook::base::arithmetic::Arithmetic;
@@ -15,28 +15,15 @@ use playbook::rules::PastResponse;
 use playbook::rules::explain::REDACTED_VALUE;
 use playbook::{Formula, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
-/// A price plan's volume and price for one customer.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Quote {
-    /// In the plan's unit.
-    pub volume: f64,
-    /// In minor currency units.
-    pub price_minor: i64,
-}
-
-/// Evaluates the plan's volume and price.
-///
-/// # Errors
-/// [`ExclusionReason::PlanUnknown`] if a tag that a formula reads is missing or lacks a month, [`ExclusionReason::PlanNotFinite`] if a
-/// result is not finite, and [`ExclusionReason::PlanVolume`] or [`ExclusionReason::PlanPrice`] if it is out of bounds.
-pub fn quote(plan: &PricePlan, inputs: &DecisionInputs<'_>) -> Result<Quote, ExclusionReason> {
-    let exact = evaluate(&plan.volume.formula, &UsageInputs { inputs, volume: None })?;
-    let volume = plan
-        .volume
-        .to_major_units(plan.volume.round_to_minor_units(exact).ok_or(ExclusionReason::PlanVolume)?);
-    let price = evaluate(&plan.price.formula, &UsageInputs { inputs, volume: Some(volume) })?;
-    let price_minor = plan.price.round_to_minor_units(price).ok_or(ExclusionReason::PlanPrice)?;
-    Ok(Quote { volume, price_minor })
+impl From<QuoteError> for ExclusionReason {
+    fn from(error: QuoteError) -> Self {
+        match error {
+            QuoteError::Unknown => ExclusionReason::PlanUnknown,
+            QuoteError::NotFinite => ExclusionReason::PlanNotFinite,
+            QuoteError::Volume => ExclusionReason::PlanVolume,
+            QuoteError::Price => ExclusionReason::PlanPrice,
+        }
+    }
 }
 
 /// Describes why a plan cannot be quoted, as readable `(needed, actual)` texts.
@@ -73,28 +60,11 @@ pub fn describe_failure(
     (needed, actual)
 }
 
-fn evaluate(formula: &Formula, inputs: &impl RuleInputs) -> Result<f64, ExclusionReason> {
-    formula.value(inputs).ok_or_else(|| {
-        if has_all_inputs(formula, inputs) {
-            ExclusionReason::PlanNotFinite
-        } else {
-            ExclusionReason::PlanUnknown
-        }
-    })
-}
-
 /// The terms already presented for this plan, with any offer, or else new ones. `None`: the offer has no plan, or it can't be
 /// quoted.
 pub fn terms(offer: &Offer, inputs: &DecisionInputs<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
-    let mut presented_terms = inputs
-        .customer
-        .recommendations
-        .presented(inputs.now)
-        .filter_map(|presented| presented.original.plan.as_ref());
-    if let Some(existing) =
-        presented_terms.find(|existing| existing.plan == plan.id && existing.line == inputs.request.line)
-    {
+    if let Some(existing) = presented_terms(plan, inputs) {
         return Some(existing.clone());
     }
     Some(new_terms(offer, plan, quote(plan, inputs).ok()?, inputs, decision_id))
@@ -142,46 +112,6 @@ fn new_terms(
         valid_from: inputs.now,
         valid_to: inputs.now.plus_ms(plan.duration_ms),
         accept_until: inputs.now.plus_ms(plan.accept_within_ms),
-    }
-}
-
-/// The inputs of a usage formula. A tag that lacks a month counts as missing, since no data does not prove no usage. A plan's price formula
-/// may also read the volume.
-pub struct UsageInputs<'a, 'b> {
-    pub inputs: &'a DecisionInputs<'b>,
-    /// The plan's volume, once it has been computed.
-    pub volume: Option<f64>,
-}
-
-impl RuleInputs for UsageInputs<'_, '_> {
-    fn arithmetic(&self) -> Arithmetic {
-        self.inputs.arithmetic()
-    }
-
-    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        let DecisionInputs { customer, playbook, now, .. } = self.inputs;
-        self.inputs.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
-    }
-
-    fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let volume = self.volume.filter(|_| path == "volume").map(Scalar::Number);
-        volume.or_else(|| self.inputs.context(path))
-    }
-
-    fn owns(&self, product: &str) -> bool {
-        self.inputs.owns(product)
-    }
-
-    fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.inputs.responded(past).filter(|_| self.inputs.terms > KnownTerms::Nothing)
-    }
-
-    fn zone(&self) -> Option<jiff::tz::TimeZone> {
-        self.inputs.zone()
-    }
-
-    fn now(&self) -> Timestamp {
-        self.inputs.now
     }
 }
 

@@ -4,10 +4,10 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::reasons::causes::favouring_terms;
-use crate::decision::terms::{reward_of, target_of};
 use crate::decision::{PlanTerms, Ranker};
 use crate::effects::ReasonText;
 use crate::profile::context::DecisionInputs;
+use crate::profile::context::terms::{reward_of, target_of};
 use crate::rendering::filters::Operand;
 use crate::rendering::large_content::RenderedContent;
 use crate::rendering::localiser::Localiser;

@@ -2,10 +2,11 @@
 //!
 //! Targets end in many ways, so none of these touches a reservation: one step at the end of the turn compares each with its targets.
 
-use crate::decision::terms::{BudgetNeed, budget_need, reward_of};
+use crate::decision::reward_budget::{BudgetNeed, budget_need};
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::offers::OffersMut;
+use crate::profile::context::terms::reward_of;
 use crate::profile::context::{DecisionInputs, KnownTerms};
 use crate::state::offers::promises::{BudgetReservation, Promise, ReservationState};
 use crate::state::offers::targets::TargetState;

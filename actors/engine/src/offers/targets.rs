@@ -1,12 +1,12 @@
 //! Offers accepted through events (`accepted_by`): a decision sets the target, a receipt starts its window, events add to it, and reaching
 //! it is an acceptance like any other ([`crate::conversation::respond`]).
 
-use crate::decision::terms::{AMOUNT_MAX, target_of};
 use crate::effects::{Decision, Effects};
 use crate::inputs::{Event, Response, ResponseTarget, Turn};
 use crate::offers::OffersMut;
 use crate::offers::presented_price::price_to_store;
 use crate::profile::context::DecisionInputs;
+use crate::profile::context::terms::{AMOUNT_MAX, target_of};
 use crate::profile::event::AppliedEvent;
 use crate::state::Target;
 use crate::state::offers::promises::Promise;

@@ -215,7 +215,7 @@ fn no_reward_is_promised_beyond_the_limit_of_its_order() {
     assert_eq!(ann.text(), "not_purchasable");
 
     let other = limited[limited.find("  - id: get").expect("an offer")..].replace("id: get", "id: other");
-    let mut bob = Subscriber::new(&(limited.clone() + &other));
+    let mut bob = Subscriber::new(&(limited + &other));
     bob.text();
     let listed = bob.decide(request("app", Direction::Inbound));
     assert_eq!(listed.items.len(), 1, "an open promise has the only place");

@@ -11,13 +11,14 @@ use crate::decision::stages::replacement::OwnedPlans;
 use crate::decision::stages::{place, relations};
 use crate::effects::CapUse;
 use crate::profile::context::DecisionInputs;
+use crate::profile::context::quote::has_all_inputs;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::arms::tie_break;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::offer::{ContextWeight, Offer, OfferKind};
-use playbook::{Formula, Name, Rule, RuleInputs};
+use playbook::{Name, Rule};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
@@ -318,12 +319,6 @@ pub(crate) fn value_at_price(inputs: &DecisionInputs<'_>, offer: &Offer, price: 
         (Some(formula), Some(price)) => formula.value(&PlanInputs::with_price(inputs, price)),
         _ => own_value(inputs, offer).ok(),
     }
-}
-
-/// Whether all of a formula's inputs are present. If so, a missing result means division by zero or overflow.
-pub(crate) fn has_all_inputs(formula: &Formula, inputs: &impl RuleInputs) -> bool {
-    formula.reads_tags().all(|tag| inputs.tag(tag).is_some())
-        && formula.reads_context().iter().all(|path| inputs.context(path).is_some())
 }
 
 /// C: 1 plus the weights, in percent, whose scope includes the offer. Never negative.

@@ -13,6 +13,7 @@ use crate::decision::stages::fit;
 use crate::decision::stages::replacement;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
 use crate::effects::{Basis, CapUse, Decision};
+use crate::profile::context::quote::{UsageInputs, quote};
 use crate::rendering::localiser::Localiser;
 use crate::rendering::template::RenderError;
 use crate::state::Customer;
@@ -478,14 +479,14 @@ fn describe_extras_exclusion(
         }
         ExclusionReason::UsageUnknown | ExclusionReason::Oversized | ExclusionReason::Undersized => {
             let inputs = cx.inputs.with_offer(offer);
-            let plan = extras.price_plan.as_ref().and_then(|plan| price_plan::quote(plan, &inputs).ok());
+            let plan = extras.price_plan.as_ref().and_then(|plan| quote(plan, &inputs).ok());
             let plan_volume = plan.map(|quote| quote.volume);
             let Some(fit) =
                 extras.volume_fits.iter().find(|fit| fit::check(fit, plan_volume, &inputs).is_err())
             else {
                 return (None, None);
             };
-            let usage = fit.usage.value(&price_plan::UsageInputs { inputs: &inputs, volume: None });
+            let usage = fit.usage.value(&UsageInputs { inputs: &inputs, volume: None });
             let formula = fit.usage.public_text();
             let volume = fit.volume.or(plan_volume).unwrap_or(0.0);
             mismatch(

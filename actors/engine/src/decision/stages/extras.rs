@@ -1,9 +1,9 @@
 //! Optional offer constraints, each checked with its rule layer.
 
-use crate::decision::price_plan;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{fit, place, relations};
 use crate::profile::context::DecisionInputs;
+use crate::profile::context::quote::quote;
 use playbook::Extras;
 use playbook::layers::Layer;
 
@@ -16,7 +16,7 @@ pub fn check(layer: Layer, extras: &Extras, inputs: &DecisionInputs<'_>) -> Resu
             place::check(extras, inputs)
         }
         Layer::Suitable => {
-            let plan = extras.price_plan.as_ref().map(|plan| price_plan::quote(plan, inputs)).transpose()?;
+            let plan = extras.price_plan.as_ref().map(|plan| quote(plan, inputs)).transpose()?;
             let volume = plan.map(|quote| quote.volume);
             extras.volume_fits.iter().try_for_each(|constraint| fit::check(constraint, volume, inputs))
         }

@@ -1,8 +1,8 @@
 //! Checks that an offer's volume matches the customer's usage.
 
-use crate::decision::price_plan::UsageInputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::profile::context::DecisionInputs;
+use crate::profile::context::quote::UsageInputs;
 use playbook::extras::VolumeFit;
 
 /// Checks the offer's own volume or spec, and otherwise the `plan_volume` of its price plan.

@@ -4,7 +4,7 @@
 
 use crate::decision::DecisionEnv;
 use crate::decision::context::DecisionContext;
-use crate::decision::terms::{BudgetNeed, budget_need};
+use crate::decision::reward_budget::{BudgetNeed, budget_need};
 use crate::inputs::UnitsLeft;
 use crate::state::Revision;
 use playbook::index::order_key;

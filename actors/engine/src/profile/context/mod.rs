@@ -1,6 +1,8 @@
 //! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
-use crate::decision::terms::offer_term;
+pub(crate) mod quote;
+pub(crate) mod terms;
+
 use crate::effects::Basis;
 use crate::inputs::Turn;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE, is_journey_subject};
@@ -123,7 +125,7 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let term = self.offer.and_then(|offer| offer_term(self, offer, path));
+        let term = self.offer.and_then(|offer| terms::offer_term(self, offer, path));
         term.map(Scalar::Number).or_else(|| request_field(self.request, self.offer, self.playbook, path))
     }
 
