@@ -56,7 +56,7 @@ fn a_what_if_names_the_changes_that_it_cannot_evaluate() {
     let started = clients[0].json("POST", "/v1/what-ifs", &json!({"edits": edits})).json();
     assert_eq!(
         started["not_evaluated"],
-        json!(["journeys: welcome", "cost of offers: data-xl"]),
+        json!(["journeys: welcome", "cost of offers: data-xl", "content of offers: data-xl"]),
         "{started}"
     );
 

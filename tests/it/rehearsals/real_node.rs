@@ -68,12 +68,16 @@ fn compare(delay_hours: i64) {
         "missed_entries/entered_before",
         "withheld_texts/holdout",
         "withheld_texts/no_address",
-        "refused_rewards/order_budget",
         "targets_met",
     ];
     assert!(
         expected.iter().all(|kind| kinds.contains(kind)),
         "the playbook must exercise more than {kinds:?}"
+    );
+
+    // A node does not report an order step's refusals, but its equal rewards show that the budget has ended there too.
+    assert!(
+        number(&figure(&report, "journey:thanks", "refused_rewards")["by"]["order_budget"]["value"]) > 0.0
     );
 
     let month = client.get("/v1/stages").ok()["months"].as_array().and_then(|months| months.last().cloned());
@@ -94,7 +98,7 @@ fn counts_of_rehearsal(report: &Json, journey: &str) -> BTreeMap<String, f64> {
     for measure in ["entries", "texts", "targets_met", "rewards", "text_cost", "cost"] {
         counts.insert(measure.to_owned(), number(&figure(measure)["value"]));
     }
-    for measure in ["missed_entries", "withheld_texts", "abandoned_texts", "refused_rewards"] {
+    for measure in ["missed_entries", "withheld_texts", "abandoned_texts"] {
         let reasons = figure(measure)["by"].as_object().into_iter().flatten();
         counts.extend(reasons.map(|(code, part)| (format!("{measure}/{code}"), number(&part["value"]))));
     }
@@ -112,14 +116,16 @@ fn counts_of_node(client: &Client, journey: &str) -> BTreeMap<String, f64> {
         None => *counts.entry(measure.to_owned()).or_default() += json.as_f64().unwrap_or(0.0),
     };
 
-    // Each journey has one step.
-    let step = &report["steps"][0];
-    let messages = &step["messages"];
-    add("entries", &report["reached"][step["step"].as_str().unwrap_or_default()]);
+    // Each journey has one step. One that orders has no messages, so its counts come from the figures by origin.
+    let origins = client.get("/v1/kpis?by=origin").ok();
+    let mut rows = origins["items"].as_array().into_iter().flatten();
+    let ordered = rows.find(|row| row["id"] == format!("journey:{journey}/gift"));
+    let messages = ordered.unwrap_or(&report["steps"][0]["messages"]);
+    report["reached"].as_object().into_iter().flatten().for_each(|(_, count)| add("entries", count));
     add("missed_entries", &report["missed"]);
     let names = [
         ("texts", "sent"),
-        (if journey == "thanks" { "refused_rewards" } else { "withheld_texts" }, "withheld"),
+        ("withheld_texts", "withheld"),
         ("abandoned_texts", "not_sent"),
         ("targets_met", "accepted"),
         ("rewards", "orders"),

@@ -42,8 +42,9 @@ fn describe(before: &Json, after: &Json) -> Vec<String> {
 
     let [offers_before, offers_after] = [before, after].map(|document| by_id(&document["offers"]));
     let offer_keys = OFFER_KEYS.into_iter().filter_map(|key| {
+        let value = |offer: &Json| offer.get(key).unwrap_or(&offer["extras"][key]).clone();
         let is_changed = |id: &&str| {
-            offers_before.get(id).map_or(&Json::Null, |offer| &offer[key]) != &offers_after[id][key]
+            offers_before.get(id).map(|offer| value(offer)).unwrap_or_default() != value(offers_after[id])
         };
         let ids = Vec::from_iter(offers_after.keys().copied().filter(is_changed));
         (!ids.is_empty()).then(|| format_section(&format!("{key} of offers"), &ids))
