@@ -194,7 +194,7 @@ fn another_playbook_is_compared_customer_by_customer() {
     let customers = fs::read_to_string(operator.path("customers.csv")).unwrap();
     operator.write("customers.csv", &customers.replace('\n', ",north\n").replacen("north", "region", 1));
     let report =
-        operator.rehearse("--against before --customers customers.csv --sample 60 --page report.html");
+        operator.rehearse("--against before --customers customers.csv --sample 60 --out report.html");
 
     let same = json!({"value": 0.0, "low": 0.0, "high": 0.0, "in_sample": 0.0});
     assert_eq!(figure(&report, "journey:stretch", "texts")["difference"], same);
@@ -319,7 +319,7 @@ fn a_mistake_in_the_command_is_explained() {
         ("--events live.csv --from March", "write a date"),
         ("--events live.csv --delay 1", "write a duration"),
         ("--events live.csv --sample 0", "--sample"),
-        ("--events live.csv --page history.csv", "ends in .html"),
+        ("--events live.csv --out history.csv", "ends in .html"),
         ("--events live.csv --mapping usage*=usage.yaml", "no file's name matches usage*"),
         ("--events live.csv --against nowhere", "nowhere: not a directory"),
     ];

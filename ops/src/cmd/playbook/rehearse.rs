@@ -17,7 +17,7 @@ Rows before --from are loaded as history. Later ones arrive at their times, with
 between them. Nobody is persuaded and nobody replies, so this shows what a programme sends and costs, and not \
 what it gains. Nothing is sent.
 
-    rapport playbook rehearse playbook --events exports/recharges-*.csv --from 2027-02-01 --page rehearsal.html";
+    rapport playbook rehearse playbook --events exports/recharges-*.csv --from 2027-02-01 --out rehearsal.html";
 
 const DEFAULT_DAYS: i32 = 30;
 /// Three years, beyond which an event is rejected.
@@ -49,7 +49,7 @@ pub struct RehearseArgs {
     delay: Option<i64>,
     /// Also write a page with charts to this HTML file
     #[arg(long, value_name = "FILE")]
-    page: Option<PathBuf>,
+    out: Option<PathBuf>,
     /// Print one JSON document instead of tables
     #[arg(long)]
     json: bool,
@@ -58,7 +58,7 @@ pub struct RehearseArgs {
 pub fn run(args: &RehearseArgs) -> Result<(), Failure> {
     let playbook = compile_directory(&args.dir)?;
     let against = args.against.as_deref().map(compile_directory).transpose()?;
-    args.page.as_deref().map(check_page_path).transpose()?;
+    args.out.as_deref().map(check_page_path).transpose()?;
 
     let sample = args.files.read(&playbook, args.sample as usize, &args.profiles)?;
     let period = choose_period(args, &sample, &playbook.tenant.zone)?;
@@ -82,7 +82,7 @@ pub fn run(args: &RehearseArgs) -> Result<(), Failure> {
     } else {
         print_report(&report);
     }
-    if let Some(path) = &args.page {
+    if let Some(path) = &args.out {
         std::fs::write(path, page::render(&report)).map_err(|error| file_failure("write", path, &error))?;
         print_status(&format_args!("wrote {}", path.display()));
     }
@@ -111,7 +111,7 @@ fn check_page_path(path: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Usage(format!(
-        "--page {}: name a file that ends in .html, in a folder that exists",
+        "--out {}: name a file that ends in .html, in a folder that exists",
         path.display()
     )))
 }
