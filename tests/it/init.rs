@@ -100,7 +100,8 @@ fn a_new_playbook_accepts_every_recipe() {
     let listed = rapport(&["recipe", "list", "--json"]).assert_success().json();
     let recipes = listed["recipes"].as_array().unwrap();
     assert!(recipes.len() >= 20, "{listed}");
-    for recipe in recipes {
+    // It can't join the two recipes that it replaces.
+    for recipe in recipes.iter().filter(|recipe| recipe["name"] != "prepaid-life-cycle") {
         rapport(&["recipe", "add", recipe["name"].as_str().unwrap(), dir]).assert_success();
     }
     rapport(&["playbook", "test", dir, "weekend pass"]).assert_success();
