@@ -4,6 +4,7 @@ mod cards;
 mod central;
 mod models;
 mod model_variants;
+mod predictions;
 
 use crate::harness::wait::until;
 use crate::harness::{Client, Home, rapport};

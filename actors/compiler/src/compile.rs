@@ -21,6 +21,7 @@ mod call_reasons;
 mod catalogues;
 mod offers;
 mod models;
+mod predictions;
 mod formulas;
 mod coverage;
 mod texts;
@@ -368,7 +369,18 @@ fn compile_sections(
     let (mut offers, mut affinities) = offers::offers(source, &offer_dependencies, &mut cx);
     let models = models::models(source, &mut cx);
     models::apply_to_offers(&models, &mut offers, &mut affinities);
-    cx.computed = formulas::computed_tags(source, &models, &derived, &mut cx);
+    let results = outcomes::results(source, &events, &mut cx);
+    let formulas = formulas::formulas(source, &derived, &mut cx);
+    let prediction_dependencies = predictions::PredictionDependencies {
+        results: &results,
+        life_cycle: life_cycle.as_ref(),
+        channels: &channels,
+        origins: &derived,
+        formulas: &formulas,
+    };
+    let predictions = predictions::predictions(source, &prediction_dependencies, &mut cx);
+    models::check_depth(source, &models, &predictions, &mut cx);
+    cx.computed = formulas::computed_tags(formulas, &models, &predictions, &mut cx);
 
     let languages = languages::languages(source, cx.section("languages"));
     let replies = replies::replies(source, cx.section("replies"));
@@ -380,7 +392,6 @@ fn compile_sections(
     let quiet_hours = times::quiet_hours(source, cx.section("quiet_hours"));
     let holdouts = policy::holdouts(source, &mut cx);
     covariates::check(source, &derived, &mut cx);
-    let results = outcomes::results(source, &events, &mut cx);
 
     let experiments = experiments::experiments(
         source,
@@ -466,6 +477,7 @@ fn compile_sections(
         learning,
         objective,
         models,
+        predictions,
         computed,
         family_max,
         approvals,

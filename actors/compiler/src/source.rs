@@ -176,6 +176,9 @@ pub struct Source {
     /// Since `ClusterVersion::V6`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub call_reasons: Vec<profile::CallReason>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trained_models: Vec<TrainedModel>,
     /// Since `ClusterVersion::TEST`.
     #[cfg(feature = "test-util")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -253,5 +256,6 @@ impl Source {
         self.segments.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.audiences.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.models.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.trained_models.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
     }
 }

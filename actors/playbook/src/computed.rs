@@ -26,6 +26,17 @@ pub enum Computation {
     Formula(Formula),
     /// An index into [`Playbook::models`].
     Model(usize),
+    /// The score of the prediction with this index in [`Playbook::predictions`].
+    Score(usize),
+    /// The decile of that score.
+    Decile(usize),
+}
+
+impl Computation {
+    /// Whether the tag is computed only where it is read, and can't be imported. An imported model is evaluated in every turn.
+    pub fn is_on_demand(&self) -> bool {
+        !matches!(self, Computation::Model(_))
+    }
 }
 
 impl ComputedTags {
@@ -59,9 +70,9 @@ impl ComputedTags {
         Some(&self.ordered[self.position(tag)?])
     }
 
-    /// What a formula tag reads; nothing for any other tag. A change of these counts as a change of the tag.
+    /// What a formula or a prediction reads; nothing for any other tag. A change of these counts as a change of the tag.
     pub fn formula_inputs(&self, tag: TagNumber) -> &[TagNumber] {
-        let formula = self.get(tag).filter(|tag| matches!(tag.computation, Computation::Formula(_)));
+        let formula = self.get(tag).filter(|tag| tag.computation.is_on_demand());
         formula.map_or(&[], |tag| &tag.inputs)
     }
 }

@@ -45,6 +45,7 @@ pub mod audiences;
 pub mod web;
 pub mod affinity;
 pub mod models;
+pub mod predictions;
 pub mod computed;
 pub mod coverage;
 mod governance;
@@ -159,6 +160,8 @@ pub struct Playbook {
     pub objective: Objective,
     /// Models that were trained elsewhere, sorted by the id of their tag.
     pub models: Vec<models::ImportedModel>,
+    /// Models that predict an outcome, sorted by id.
+    pub predictions: Vec<predictions::Prediction>,
     /// The tags of models and formulas.
     pub computed: computed::ComputedTags,
     /// At most this many offers of one family in a decision.
@@ -313,7 +316,7 @@ pub struct Tag {
     pub derived: Option<Derived>,
     /// Events accumulate into it (`add`, `max`, `min`), and nothing in the playbook sets it.
     pub is_accumulated: bool,
-    /// A formula computes it, so nothing can write it.
+    /// A formula or a prediction computes it, so nothing can write it.
     pub has_formula: bool,
     /// Set for an indicator that was added while its events already flowed.
     pub coverage: Option<coverage::Coverage>,

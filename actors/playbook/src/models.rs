@@ -94,16 +94,18 @@ impl ModelInput {
         };
         Some(ModelInput { tag: tag.number, equals })
     }
+
+    /// The feature for this value of its tag.
+    pub fn read(&self, value: &TagValue) -> Option<f64> {
+        self.equals.as_ref().map_or_else(|| tag_as_f64(value), |expected| Some(f64::from(value == expected)))
+    }
 }
 
 impl ImportedModel {
     /// The score; `None` if all inputs are missing.
     pub fn predict<'a>(&self, tag: impl Fn(TagNumber) -> Option<&'a TagValue>) -> Option<f64> {
         let to_precision = |number: f64| if self.uses_f32 { f64::from(number as f32) } else { number };
-        let read = |input: &ModelInput| match (tag(input.tag)?, &input.equals) {
-            (value, Some(expected)) => Some(f64::from(value == expected)),
-            (value, None) => tag_as_f64(value).map(to_precision),
-        };
+        let read = |input: &ModelInput| input.read(tag(input.tag)?).map(to_precision);
         let inputs: SmallVec<Option<f64>, 32> = self.inputs.iter().map(read).collect();
         inputs.iter().flatten().next()?;
         let sum = self.trees.iter().fold(self.base, |sum, tree| to_precision(sum + tree.value(&inputs)));
@@ -158,7 +160,7 @@ impl ModelTree {
         depths.into_iter().max().unwrap_or_default()
     }
 
-    fn value(&self, inputs: &[Option<f64>]) -> f64 {
+    pub(crate) fn value(&self, inputs: &[Option<f64>]) -> f64 {
         let mut ix = 0;
         loop {
             match self.0[ix] {

@@ -212,6 +212,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::Clearance(_) => turns!("clearance"),
         Command::MoveJourney(_) => turns!("move_journey"),
         Command::MoveStage(_) => turns!("move_stage"),
+        Command::FreezeInputs(_) => turns!("freeze_inputs"),
         Command::EnterJourney(_) => turns!("enter_journey"),
         Command::LeaveJourney(_) => turns!("leave_journey"),
         Command::SendAgain(_) | Command::Revive(_) => turns!("send_anew"),

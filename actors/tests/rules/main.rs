@@ -129,6 +129,7 @@ mod refusals_for_ever;
 mod overrides;
 mod overtaken;
 mod plans;
+mod predictions;
 mod preflight;
 mod questions;
 mod responses;

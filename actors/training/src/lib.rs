@@ -2,7 +2,7 @@
 //!
 //! A [`round`] trains the tiers that learn from live outcomes, with two solvers: [`regression`] and [`boosting`]. [`history`] learns from
 //! imported purchases and responses, [`uplift`] from randomised trials, and [`central`] from sequences of contacts. [`lookalike`] finds
-//! audiences.
+//! audiences, and [`prediction`] learns any outcome.
 //!
 //! Lookalikes and audience discovery share one search: `lookalike.rs`.
 
@@ -21,3 +21,4 @@ pub mod history;
 pub mod uplift;
 pub mod central;
 pub mod lookalike;
+pub mod prediction;

@@ -41,6 +41,12 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/learning/history", "showHistoryRun", Report, learning::history::show)
         .summary("Get the progress and report of the latest run that learns from history.")
         .errors(&[404, 503]),
+    route!(Get, "/v1/learning/predictions", "listPredictions", Report, learning::predictions::list)
+        .summary("List the models that predict an outcome: their checks, their inputs and how their scores came true.")
+        .errors(&[503]),
+    route!(Post, "/v1/learning/predictions", "trainPredictions", Publish, learning::predictions::train)
+        .summary("Start training those models from the stored rows, and publish better trees. Returns immediately.")
+        .errors(&[400, 404, 413, 503]),
     route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::impressions::list)
         .summary("List impressions (top recommendations) with their features at decision time. Paginated.")
         .errors(&[400, 410, 503]),

@@ -8,12 +8,14 @@
 //!   `node/runtime/src/timer_progress.rs`.
 //! * A job learns from stored purchases and responses: `learner/history_runs.rs`,
 //!   `actors/training/src/history.rs`.
+//! * A job freezes the inputs of predictions, and trains them: `predictions.rs`, `actors/training/src/prediction.rs`.
 //! * Facts are aggregated into reports on all nodes, then merged (ADR 35): `counting.rs`.
 //! * A job finds falls and losses in the daily counts, and a task explains them: `attention.rs`, `diagnosis.rs`.
 
 pub mod counting;
 pub mod results;
 pub mod learner;
+pub mod predictions;
 mod attention;
 mod diagnosis;
 mod reconcile;
@@ -46,4 +48,5 @@ fn start_jobs(core: &Arc<Core>) {
     learner::start_jobs(core);
     learner::history_runs::start_job(core);
     learner::model_retention::start_job(core);
+    predictions::start_job(core);
 }

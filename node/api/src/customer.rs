@@ -10,6 +10,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::order::OrderAnswer;
 use crate::outbound::OutboxAnswer;
 use crate::overrides::OverrideAnswer;
+use crate::prediction::CustomerPrediction;
 use crate::purchase::{HoldingAnswer, PurchaseAnswer};
 use crate::response::{ByWord, ResponseWord};
 use crate::time::Time;
@@ -79,6 +80,9 @@ pub struct CustomerAnswer {
     pub outbox: OutboxAnswer,
     /// Orders to other systems without a result, and those of the last 90 days, oldest first.
     pub orders: Vec<OrderAnswer>,
+    /// The scores of the models that predict an outcome, if the customer consents to profiling.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub predictions: Vec<CustomerPrediction>,
 }
 
 /// A tag.
@@ -260,6 +264,7 @@ impl CustomerAnswer {
             links: view.links.iter().map(LinkAnswer::from_link).collect(),
             merges: view.merges.iter().map(MergedAnswer::from_view).collect(),
             products: view.products.clone(),
+            predictions: view.predictions.iter().map(CustomerPrediction::from_view).collect(),
             holdings: view.holdings.iter().map(HoldingAnswer::from).collect(),
             purchases: view.purchases.iter().map(PurchaseAnswer::from_view).collect(),
             audiences: view.audiences.clone(),

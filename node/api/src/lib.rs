@@ -74,6 +74,7 @@ pub mod journey;
 pub mod learning;
 pub mod learning_history;
 pub mod model;
+pub mod prediction;
 pub mod lookalike;
 pub mod discovery;
 pub mod impression;

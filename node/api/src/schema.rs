@@ -60,6 +60,7 @@ mod tests {
         }
         for section in [
             "models",
+            "trained_models",
             "tags",
             "aliases",
             "events",

@@ -8,6 +8,7 @@ mod pauses;
 mod ranking;
 mod channels;
 mod plans;
+mod predictions;
 mod why_not;
 mod history;
 mod status;
@@ -144,6 +145,7 @@ async fn render(
             }
             div {
                 (plans)
+                (predictions::card(context, customer))
                 @if let Ok(preview) = &preview { (attributes::telling(context, customer, preview)) }
                 (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer))
                 (identifiers::card(context, customer)) (data)

@@ -6,6 +6,7 @@ pub(crate) mod partner_view;
 pub mod approvals;
 pub(crate) mod schedule;
 pub(crate) mod succession;
+pub mod trained_models;
 pub(crate) mod activation;
 pub(crate) mod rollback;
 pub(crate) mod members;

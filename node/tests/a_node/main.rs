@@ -64,7 +64,8 @@ mod slow {
     pub mod playbook_storage;
     pub mod archive;
     pub mod breaks;
-    pub mod publishing;
+    pub mod predictions;
+    mod publishing;
     pub mod opt_outs;
     pub mod shared_state;
     pub mod imports;

@@ -64,6 +64,10 @@ impl TagMask {
             if let Some(tag_view) = view.tags.get_mut(&tag.id) {
                 (tag_view.value, tag_view.hidden) = (Json::Null, Some(true));
             }
+            view.predictions.retain(|prediction| prediction.id != tag.id);
+            for prediction in &mut view.predictions {
+                prediction.reasons.retain(|reason| reason.tag != tag.id);
+            }
         }
         view
     }

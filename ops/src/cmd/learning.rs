@@ -3,6 +3,7 @@
 mod cards;
 mod history;
 mod import;
+mod predict;
 mod ubjson;
 mod train;
 
@@ -11,6 +12,7 @@ use crate::error::Failure;
 use crate::output::{OutputFormat, Show, Table, format_percent, print, print_json};
 use clap::Subcommand;
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
+use node_api::prediction::PredictionsAnswer;
 
 /// `rapport learning`.
 #[derive(Debug, Subcommand)]
@@ -29,6 +31,9 @@ pub enum LearningCommand {
     },
     /// Learn from past purchases and imported responses, now and every week
     History(history::HistoryArgs),
+    /// Train the models that predict an outcome, such as lapse or spend: from history files, or from the node's stored rows
+    #[command(after_help = predict::PREDICT_HELP)]
+    Predict(predict::PredictArgs),
     /// Import a LightGBM or XGBoost model into the active playbook, as a tag or as an offer's propensity
     Import(import::ImportModelArgs),
     /// Train a policy offline from a log of steps (reinforcement learning), as the central policy does; needs
@@ -41,6 +46,7 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
     match command {
         LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),
         LearningCommand::History(args) => history::run(args),
+        LearningCommand::Predict(args) => predict::run(args),
         LearningCommand::Import(args) => import::run(args),
         LearningCommand::Train(args) => train::run(args),
     }
@@ -55,6 +61,10 @@ fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure>
         OutputFormat::Text => {
             print(&render(&learned));
             print(&cards::render(&*client.get("/v1/learning/models")?));
+            let predictions = client.get::<PredictionsAnswer>(predict::PATH)?;
+            if !predictions.predictions.is_empty() {
+                print(&predict::render(&predictions));
+            }
         }
     }
     Ok(())

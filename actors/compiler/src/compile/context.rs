@@ -181,8 +181,8 @@ impl<'a> CompileContext<'a> {
         if tag.has_formula {
             return self.fail(
                 id.at,
-                format!("{label}: tag {} is computed by its formula", tag.id),
-                "write a tag that the formula reads",
+                format!("{label}: tag {} is computed by its formula or model", tag.id),
+                "write a tag that it reads",
             );
         }
         Some(tag)

@@ -6,6 +6,7 @@ use crate::source::{Source, Text};
 use crate::text::FilePosition;
 use playbook::computed::{Computation, ComputedTags};
 use playbook::models::ImportedModel;
+use playbook::predictions::Prediction;
 use playbook::rules::expr::Expr;
 use playbook::{Derived, Formula, Name, Playbook, Tag, TagNumber};
 use std::collections::{BTreeSet, HashMap};
@@ -34,19 +35,18 @@ const READ_AFTER_REFRESH: [&str; 15] = [
 ];
 
 /// A computed tag that has no position yet.
-struct Unordered {
-    number: TagNumber,
+pub struct Unordered {
+    pub number: TagNumber,
     computation: Computation,
-    reads: Vec<TagNumber>,
+    pub reads: Vec<TagNumber>,
     at: FilePosition,
 }
 
-pub fn computed_tags(
+pub fn formulas(
     source: &Source,
-    models: &[ImportedModel],
     origins: &HashMap<TagNumber, TagOrigin>,
     cx: &mut CompileContext<'_>,
-) -> ComputedTags {
+) -> Vec<Unordered> {
     let mut unordered = Vec::new();
     for raw in &source.tags {
         let (Some(text), Some(tag)) = (&raw.formula, cx.find_tag(&raw.id.value)) else { continue };
@@ -63,11 +63,29 @@ pub fn computed_tags(
             at: text.at,
         });
     }
+    unordered
+}
 
+pub fn computed_tags(
+    mut unordered: Vec<Unordered>,
+    models: &[ImportedModel],
+    predictions: &[Prediction],
+    cx: &mut CompileContext<'_>,
+) -> ComputedTags {
+    let mut add = |number, computation, reads| {
+        unordered.push(Unordered { number, computation, reads, at: FilePosition::START });
+    };
     for (ix, model) in models.iter().enumerate() {
-        let reads = model.inputs.iter().map(|input| input.tag).collect();
-        let at = FilePosition::START;
-        unordered.push(Unordered { number: model.tag, computation: Computation::Model(ix), reads, at });
+        add(model.tag, Computation::Model(ix), model.inputs.iter().map(|input| input.tag).collect());
+    }
+
+    for (ix, prediction) in predictions.iter().enumerate() {
+        let inputs = prediction.trained.iter().flat_map(|trained| &trained.inputs).map(|input| input.tag);
+        let stage = prediction.reached.as_ref().map(|reached| reached.tag);
+        add(prediction.tag, Computation::Score(ix), inputs.chain(stage).chain(prediction.among).collect());
+        if let Some(tag) = prediction.decile_tag {
+            add(tag, Computation::Decile(ix), vec![prediction.tag]);
+        }
     }
     order(unordered, cx)
 }
@@ -157,7 +175,7 @@ fn formula(
 }
 
 /// A restriction of the input that the output lacks, and the keys that add it.
-fn lost_restriction(
+pub(super) fn lost_restriction(
     input: &Tag,
     derived: Option<&Derived>,
     output: &Tag,

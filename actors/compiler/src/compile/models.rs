@@ -6,19 +6,31 @@ use crate::source::{Model, Source, Text};
 use playbook::affinity::logit;
 use playbook::models::{ImportedModel, LEVELS_MAX, ModelInput, ModelTree};
 use playbook::offer::Offer;
+use playbook::predictions::Prediction;
 use playbook::{Affinity, Tag, TagKind};
 
-/// All models, sorted by id.
+/// The imported models, sorted by id.
 pub fn models(source: &Source, cx: &mut CompileContext<'_>) -> Vec<ImportedModel> {
     cx.check_unique(source.models.iter().map(|model| &model.id), "model");
     cx.check_unique(source.models.iter().filter_map(|model| model.offer.as_ref()), "a model for offer");
-    let models: Vec<_> = source.models.iter().filter_map(|raw| model(raw, source, cx)).collect();
-    let total_depth: usize = models.iter().flat_map(|model| &model.trees).map(|tree| tree.depth() + 1).sum();
+    let imported = source.models.iter().filter(|raw| raw.predicts.is_none());
+    imported.filter_map(|raw| model(raw, source, cx)).collect()
+}
+
+pub fn check_depth(
+    source: &Source,
+    models: &[ImportedModel],
+    predictions: &[Prediction],
+    cx: &mut CompileContext<'_>,
+) {
+    let trained =
+        predictions.iter().flat_map(|prediction| &prediction.trained).flat_map(|model| &model.trees);
+    let trees = models.iter().flat_map(|model| &model.trees).chain(trained);
+    let total_depth: usize = trees.map(|tree| tree.depth() + 1).sum();
     if let Some(last) = source.models.last().filter(|_| total_depth > LEVELS_MAX) {
         let message = format!("the models are too slow: the depths of their trees add up to {total_depth}");
         cx.error(last.id.at, message, format!("train fewer or shallower trees: {LEVELS_MAX} at most"));
     }
-    models
 }
 
 /// A model's score replaces its offer's priors and affinities. Without a score, the default prior applies.
@@ -47,7 +59,16 @@ fn model(raw: &Model, source: &Source, cx: &mut CompileContext<'_>) -> Option<Im
     let checks = [
         (tag.kind != TagKind::Number, "its tag is of another type", "give the tag type: number"),
         (updated_tags.any(|id| *id.value == *tag.id), "events write its tag", "give the model another tag"),
-        (raw.trees.is_empty() || raw.inputs.is_empty(), "it lacks trees or inputs", "import it again"),
+        (
+            raw.trees.is_empty() || raw.inputs.is_empty(),
+            "it lacks trees or inputs",
+            "import it again, or write predicts",
+        ),
+        (
+            raw.measure.is_some() || raw.decile.is_some() || raw.among.is_some(),
+            "measure, decile and among need predicts",
+            "leave them out",
+        ),
         (!matches!(bits, 32 | 64), "its bits value is not supported", "write bits: 32 or 64"),
         (since == Some(None), "since is not a time", "write one such as 2027-01-01T09:00:00Z"),
         (matches!(offer, Some(None)), "its offer does not exist", "name another, or remove the model"),

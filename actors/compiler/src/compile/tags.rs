@@ -129,7 +129,7 @@ pub fn declared(source: &Source, dictionary: &Dictionary, diagnostics: &mut Diag
             translations,
             derived: None,
             is_accumulated: false,
-            has_formula: raw.formula.is_some(),
+            has_formula: raw.formula.is_some() || super::predictions::is_predicted(source, &raw.id),
             coverage: None,
         });
     }

@@ -142,6 +142,7 @@ from_key! { fields, key;
     Located<bool> => fields.flag(key.name);
     bool => Some(fields.flag(key.name)?.value);
     Located<[f64; 2]> => fields.range(key.name);
+    Vec<Located<f64>> => Some(fields.number_list(key.name));
     Located<Value> => fields.value(key.name);
     TextMap => Some(fields.inner(key.name)?.into_texts());
     Box<OrderText> => OrderText::from_key(fields, key).map(Box::new);

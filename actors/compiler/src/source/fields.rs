@@ -254,6 +254,11 @@ impl<'a> Fields<'a> {
         items.iter().filter_map(|item| self.expression_of(key, item)).collect()
     }
 
+    pub fn number_list(&mut self, key: &'static str) -> Vec<Located<f64>> {
+        let items = self.list(key);
+        items.iter().filter_map(|item| self.number_of(key, item)).collect()
+    }
+
     /// Lists of texts by language. A plain list has the empty language.
     pub fn texts_by_language(&mut self, key: &'static str) -> BTreeMap<String, Vec<Text>> {
         let Some(node) = self.node(key) else { return BTreeMap::new() };

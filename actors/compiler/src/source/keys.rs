@@ -11,7 +11,6 @@ use super::declare::keys;
 use super::{
     catalogues, channels, event_sources, extras, journeys, measurement, offers, orders, policy, profile,
 };
-#[cfg(feature = "test-util")]
 use playbook::base::version::ClusterVersion;
 
 keys! {
@@ -86,8 +85,10 @@ keys! {
         "explore" = Object(&measurement::EXPLORE);
         /// How responses update the offers' priors.
         "learning" = Object(&measurement::LEARNING);
-        /// Models that were trained elsewhere, as `rapport learning import` writes them.
+        /// Models that [predict an outcome](../../how-to/predict-an-outcome.md), and those that `rapport learning import` has written.
         "models" = List(&Object(&measurement::MODEL));
+        /// The trees of the models with `predicts`, as `rapport learning predict` writes them. Do not edit them.
+        "trained_models" = List(&Object(&measurement::TRAINED_MODEL)), since(ClusterVersion::V7);
         /// Control groups: customers who get no marketing, to measure its incremental effect.
         "holdouts" = List(&Object(&measurement::HOLDOUT));
         /// A/B tests with two or more arms.

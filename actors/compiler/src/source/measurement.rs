@@ -24,8 +24,9 @@ maps! {
         offer("for"): Option<Text> = Text;
         /// The time of the import, shown on its model card.
         since: Option<Text> = Text;
-        /// What it reads: `TAG`, or `TAG=VALUE` for 1 where the tag has that value and 0 where it has another.
-        inputs: Vec<Text> = List(&Text), required_later;
+        /// What it reads: `TAG`, or `TAG=VALUE` for 1 where the tag has that value and 0 where it has another. With `predicts`: the tags to learn
+        /// from, by default [all that suit](../../how-to/predict-an-outcome.md#inputs).
+        inputs: Vec<Text> = List(&Text), names("tags");
         /// The base score that the trees are added to.
         base: Option<Located<f64>> = Number => 0;
         /// The sum times this gives the log-odds of the score. Default: the sum is the score.
@@ -35,7 +36,61 @@ maps! {
         /// Each a sequence of nodes: a leaf value that is added, or a split followed by its left and right subtrees. `3<=7.5:l` goes left
         /// when input 3, counted from 0, is at most 7.5 or missing; with `:r` a missing input goes right, and with `:lz` and `:rz` zero
         /// counts as missing. `3|4=1:l` goes left when input 3 or 4 is 1.
-        trees: Vec<Text> = List(&Text), required_later;
+        trees: Vec<Text> = List(&Text);
+        /// The outcome that Rapport learns to predict, for the length of its `within`. Such a model has none of `for`, `since` and the keys of trees.
+        predicts: Option<Text> as omitted = Text, title("outcome"), names("outcomes"), since(ClusterVersion::V7);
+        /// Whether the score is the probability of at least one outcome, or the expected sum of their amounts.
+        measure: Option<Text> as omitted = OneOf(&["rate", "amount"]), since(ClusterVersion::V7) => "rate";
+        /// A tag of type `int` for the score's decile: 10 is the tenth with the highest scores.
+        decile: Option<Text> as omitted = Text, title("tag"), names("tags"), since(ClusterVersion::V7);
+        /// A tag of type `bool`, such as a formula tag. Only customers for whom it is true have a score, and are learned from. Default: all.
+        among: Option<Text> as omitted = Text, title("tag"), names("tags"), since(ClusterVersion::V7);
+    }
+
+    /// The result of training a model. Since `ClusterVersion::V7`.
+    TRAINED_MODEL: TrainedModel, named("trained model") {
+        /// The model's id.
+        id: Text = Text, required;
+        /// What the model predicted when it was trained. The trees are not used once this, `measure` or `within` differs.
+        predicts: Text = Text, required, title("outcome");
+        /// As in the model.
+        measure: Option<Text> = OneOf(&["rate", "amount"]) => "rate";
+        /// As in the outcome.
+        within: Text = Text, required, title("duration");
+        /// The end of the last period that it has learned from.
+        until: Text = Text, required, title("time");
+        /// The tags that it was trained with, and the share of each in its scores.
+        importance: BTreeMap<String, Located<f64>> = Map(&Number), title("map by tag");
+        /// Its results on a later period.
+        check: Option<Check> = Object(&CHECK);
+        /// The lowest score of each decile but the first.
+        cuts: Vec<Located<f64>> = List(&Number);
+        /// What its trees read, as in an imported model.
+        inputs: Vec<Text> = List(&Text);
+        /// The median of each input, which a customer's reasons are compared with.
+        typical: Vec<Located<f64>> = List(&Number);
+        /// With the trees, it adds up to the log-odds of a rate, or to the logarithm of an amount.
+        base: Located<f64> = Number, required;
+        /// As in an imported model.
+        trees: Vec<Text> = List(&Text);
+    }
+
+    /// The check of a trained model. Since `ClusterVersion::V7`.
+    CHECK: Check, label("a check") {
+        /// The start of the period.
+        from: Text = Text, required, title("time");
+        /// The customers in it.
+        customers: Located<i64> = Int, required;
+        /// The AUC of a rate, or the share of an amount's deviance that is explained.
+        accuracy: Located<f64> = Number, required;
+        /// The input that did best by itself.
+        best_input: Text = Text, required, title("tag");
+        /// Its accuracy.
+        best_input_accuracy: Located<f64> = Number, required;
+        /// The mean score of each decile, from the lowest.
+        predicted: Vec<Located<f64>> = List(&Number);
+        /// The mean outcome of each decile.
+        observed: Vec<Located<f64>> = List(&Number);
     }
 
     /// A control group.

@@ -154,6 +154,7 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "segments" => read_list(&mut source.segments, node, diagnostics),
         "audiences" => read_list(&mut source.audiences, node, diagnostics),
         "models" => read_list(&mut source.models, node, diagnostics),
+        "trained_models" => read_list(&mut source.trained_models, node, diagnostics),
         "texts" => read_list(&mut source.texts, node, diagnostics),
         "layouts" => read_list(&mut source.layouts, node, diagnostics),
         "fit" => read_list(&mut source.fit, node, diagnostics),

@@ -9,6 +9,7 @@ pub(crate) mod attribution;
 mod covariates;
 pub mod results;
 pub mod own_control;
+pub mod predictions;
 mod purchases;
 mod stages;
 pub(crate) mod outcome_counting;
@@ -18,6 +19,7 @@ pub(crate) mod funnel;
 use crate::state::Section;
 use crate::state::area::area;
 use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::frozen_rows::FrozenRows;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
 
@@ -26,6 +28,7 @@ area! {
     changes {
         experiments_mut: experiments as Section<ExperimentsWithResults>,
         impressions_mut: impressions as Section<InboundImpressions>,
+        frozen_rows_mut: frozen_rows as Section<FrozenRows>,
         hours_mut: hours as Section<EngagementHours>,
     }
     calls {}

@@ -4,8 +4,9 @@
 use crate::profile::ProfileMut;
 use crate::profile::event::to_tag_value;
 use crate::state::{Customer, Section};
+use playbook::affinity::tag_as_f64;
 use playbook::computed::{Computation, ComputedTag};
-use playbook::{EventType, Formula, Playbook, RuleInputs, TagNumber, TagValue, Timestamp};
+use playbook::{EventType, Playbook, RuleInputs, TagNumber, TagValue, Timestamp};
 
 impl ProfileMut<'_> {
     /// Evaluates all models and formulas. The tags that change with time must be refreshed.
@@ -39,13 +40,7 @@ impl ProfileMut<'_> {
     /// Returns whether the tag changed.
     fn compute(&mut self, tag: &ComputedTag, playbook: &Playbook, now: Timestamp) -> bool {
         let read = |input| self.fresh_tag(input, playbook, now);
-        let value = match &tag.computation {
-            Computation::Model(ix) => playbook.models[*ix].predict(read).map(TagValue::Number),
-            Computation::Formula(formula) => {
-                FormulaInputs { customer: self, playbook, clock: now, read: &read }
-                    .evaluate(formula, tag.number)
-            }
-        };
+        let value = FormulaInputs { customer: self, playbook, clock: now, read: &read }.evaluate(tag);
         let value = value.filter(|_| self.may_write_tag(tag.number, playbook, now));
 
         let current = |customer: &Customer| customer.tags.get(tag.number).map(|entry| entry.value.clone());
@@ -56,7 +51,7 @@ impl ProfileMut<'_> {
             None => {
                 tags.clear_transient(tag.number);
                 // A value from before the tag had a formula must not show through.
-                if matches!(tag.computation, Computation::Formula(_)) && tags.get(tag.number).is_some() {
+                if tag.computation.is_on_demand() && tags.get(tag.number).is_some() {
                     self.tags_mut().remove(tag.number, Timestamp::MAX);
                 }
             }
@@ -65,7 +60,7 @@ impl ProfileMut<'_> {
     }
 }
 
-/// What the formula of a tag reads.
+/// What a computed tag reads.
 pub(super) struct FormulaInputs<'a, 'r> {
     pub customer: &'a Customer,
     pub playbook: &'a Playbook,
@@ -74,8 +69,19 @@ pub(super) struct FormulaInputs<'a, 'r> {
 }
 
 impl FormulaInputs<'_, '_> {
-    pub fn evaluate(&self, formula: &Formula, tag: TagNumber) -> Option<TagValue> {
-        to_tag_value(formula.scalar(self)?, self.playbook.tags.get(&tag)?, self.playbook)
+    pub fn evaluate(&self, tag: &ComputedTag) -> Option<TagValue> {
+        let FormulaInputs { playbook, read, .. } = *self;
+        match &tag.computation {
+            Computation::Formula(formula) => {
+                to_tag_value(formula.scalar(self)?, playbook.tags.get(&tag.number)?, playbook)
+            }
+            Computation::Model(ix) => playbook.models[*ix].predict(read).map(TagValue::Number),
+            Computation::Score(ix) => playbook.predictions[*ix].score(read).map(TagValue::Number),
+            Computation::Decile(ix) => {
+                let prediction = &playbook.predictions[*ix];
+                prediction.decile(tag_as_f64(read(prediction.tag)?)?).map(TagValue::Int)
+            }
+        }
     }
 }
 

@@ -6,7 +6,6 @@ use crate::state::profile::derived_tags::DerivedValue;
 use crate::state::profile::tags::DERIVED_SOURCE;
 use crate::state::{Customer, LocalNow, Section};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
-use playbook::computed::Computation;
 use playbook::{Derived, EventType, Playbook, Scalar, Tag, TagKind, TagNumber, TagValue, Update};
 use std::collections::HashSet;
 
@@ -137,9 +136,7 @@ impl Customer {
         let is_formula_input = |learned: &HashSet<TagNumber>| {
             let mut readers =
                 playbook.computed.all().iter().filter(|tag| tag.inputs.binary_search(&number).is_ok());
-            readers.any(|tag| {
-                matches!(tag.computation, Computation::Formula(_)) && learned.contains(&tag.number)
-            })
+            readers.any(|tag| tag.computation.is_on_demand() && learned.contains(&tag.number))
         };
         playbook.read_tags.contains(&number)
             || self.learned_tags.as_ref().is_some_and(|tags| tags.contains(&number) || is_formula_input(tags))

@@ -328,7 +328,8 @@ fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
 
 fn check_not_computed(tag: &Tag) -> Result<(), CommandError> {
     if tag.has_formula {
-        let detail = format!("tag {} is computed by its formula; change the tags that it reads", tag.id);
+        let detail =
+            format!("tag {} is computed by its formula or model; change the tags that it reads", tag.id);
         return Err(CommandError { code: "derived_tag", detail });
     }
     Ok(())

@@ -55,6 +55,7 @@ pub mod measurement {
     pub(crate) mod exposure;
     pub(crate) mod hours;
     pub mod experiments;
+    pub mod frozen_rows;
     pub mod results;
 }
 
@@ -125,6 +126,7 @@ pub use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
 
 use crate::state::encoding::log_chain;
 use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::frozen_rows::FrozenRows;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
 use crate::state::offers::promises::Promises;
@@ -224,6 +226,8 @@ pub struct Customer {
     pub round_moves: Section<RoundMoves>,
     /// The rewards of the targets. Since `ClusterVersion::V7`.
     pub promises: Section<Promises>,
+    /// The training rows of predictions, if the customer is in their sample. Since `ClusterVersion::V7`.
+    pub frozen_rows: Section<FrozenRows>,
     /// This turn's moves between stages, until they are reported. Not stored.
     pub(crate) stage_updates: Vec<StageUpdate>,
     /// Changes in this turn that may trigger journeys. Not stored.

@@ -115,6 +115,8 @@ sections! {
     54 => round_moves,
     // Since `ClusterVersion::V7`.
     56 => promises,
+    // Since `ClusterVersion::V7`.
+    60 => frozen_rows,
 }
 
 /// The only MessagePack section that grows with a customer's age: the orders.

@@ -5,6 +5,7 @@ use crate::inputs::event::EventHistory;
 use crate::inputs::{Event, Response, TextReply};
 use crate::journeys::change_version::JourneyMigration;
 use crate::journeys::entry::RunEntry;
+use crate::measurement::predictions::CutOff;
 use crate::offers::plans::PlanCancel;
 use crate::orders::OrderReport;
 use crate::policy::external_contact::ExternalContact;
@@ -106,6 +107,8 @@ pub enum Command {
     ImportHistory(Vec<Event>, EventHistory),
     /// Make the moves of the life cycle's daily round. Since `ClusterVersion::V7`.
     MoveStage(StageRound),
+    /// Store the inputs of a prediction as a training row. Creates no customer. Since `ClusterVersion::V7`.
+    FreezeInputs(CutOff),
 }
 
 impl Command {
@@ -152,6 +155,8 @@ impl Command {
             Command::EnterJourney(_) => true,
             // A retry finds the moves of its round.
             Command::MoveStage(_) => true,
+            // A retry finds the row of its cut-off.
+            Command::FreezeInputs(_) => true,
             // A retry would find no abandoned message.
             Command::SendAgain(_) | Command::Revive(_) => false,
             // A second claim is refused, and a second copy would be sent.

@@ -4,6 +4,7 @@ use crate::decision::ranking::propensity::{
     History, LearnedModel, PropensityInput, PropensityModel, affinities, history_features, probability,
 };
 use crate::effects::{Basis, Item, LoggedDecision};
+use crate::measurement::predictions::TEXT_BYTES_MAX;
 use crate::profile::context::DecisionInputs;
 use crate::state::profile::tags::TagEntry;
 use crate::state::{Customer, Revision};
@@ -17,9 +18,6 @@ use playbook::base::decision_request::Delivery;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Playbook, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
-
-/// Longer strings are unlikely to be categorical values.
-const TEXT_BYTES_MAX: usize = 64;
 
 /// A training example with each model tier's prediction.
 #[derive(Clone, Debug, PartialEq)]

@@ -142,6 +142,9 @@ impl Customer {
                 self.as_orders().unpark_orders(place, turn, effects);
                 Reply::TimerFired { next_at: None }
             }
+            Command::FreezeInputs(cut_off) => {
+                Reply::InputsFrozen { has_row: self.as_measurement().freeze_inputs(cut_off, turn, effects) }
+            }
             Command::Plans => Reply::Plans(Box::new(self.issued_plans())),
             Command::View => {
                 self.as_profile().convert_to_holdings();

@@ -6,6 +6,7 @@ use crate::rendering::large_content::expand;
 use crate::state::dedupe::RecentIds;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::frozen_rows::FrozenRow;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ReportMemberships;
 use crate::state::offers::promises::Promises;
@@ -140,6 +141,9 @@ pub struct ExportState {
     /// The rewards of the targets. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "Promises::is_empty")]
     pub promises: Promises,
+    /// The training rows of predictions. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub training_rows: Vec<ExportedRow>,
 }
 
 /// A tag that the active playbook does not declare.
@@ -159,6 +163,33 @@ pub struct ExportedMove {
     pub is_taken_back: bool,
     /// The tags that its rule has read, by id.
     pub tags: Vec<(Name, TagValue)>,
+}
+
+/// A training row of a prediction. Since `ClusterVersion::V7`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ExportedRow {
+    pub model: Name,
+    pub at: Timestamp,
+    /// The inputs at that time, by id.
+    pub tags: Vec<(Name, TagValue)>,
+    pub score: Option<f64>,
+    pub outcome: Name,
+    pub count: i32,
+    pub amount: f64,
+}
+
+fn export_row(row: &FrozenRow, playbook: &Playbook) -> ExportedRow {
+    let FrozenRow { model, at, score, outcome, count, amount, tags, .. } = row.clone();
+    let named = |(number, value)| Some((Name::clone(playbook.dictionary.id(number)?), value));
+    ExportedRow {
+        model,
+        at,
+        tags: tags.into_iter().filter_map(named).collect(),
+        score,
+        outcome,
+        count,
+        amount,
+    }
 }
 
 impl Customer {
@@ -192,6 +223,7 @@ impl Customer {
             feedback,
             lifecycle,
             round_moves,
+            frozen_rows,
             stage_updates: _,
             swept_on: _,
             identity,
@@ -250,6 +282,7 @@ impl Customer {
             decision_count: **decision_count,
             lifecycle: (**lifecycle).clone(),
             round_moves: round_moves.all().iter().map(|made| self.export_move(made, playbook)).collect(),
+            training_rows: frozen_rows.all().iter().map(|row| export_row(row, playbook)).collect(),
             identity: (**identity).clone(),
             impressions: (**impressions).clone(),
             plans: plans.0.clone(),

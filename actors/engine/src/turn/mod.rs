@@ -135,7 +135,13 @@ impl Customer {
             self.compact_consents(turn);
         }
 
-        // 11. The trace is for display only, so nothing depends on it.
+        // 11. Outcomes and consents are final now. Few customers have rows.
+        if effects.changed && !self.frozen_rows.is_empty() {
+            self.as_measurement().label_rows(effects);
+            self.as_measurement().prune_rows(&turn.active.playbook, turn.now);
+        }
+
+        // 12. The trace is for display only, so nothing depends on it.
         self.trace_messages(command, turn, outcome);
     }
 }

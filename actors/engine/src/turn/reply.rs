@@ -171,6 +171,11 @@ pub enum Reply {
     PurchasesCorrected(crate::profile::products::correction::Corrected),
     /// To [`Command::MoveStage`]. Since `ClusterVersion::V7`.
     StageMoved(crate::profile::stage_rounds::RoundEffect),
+    /// To [`Command::FreezeInputs`]. Since `ClusterVersion::V7`.
+    InputsFrozen {
+        /// False for a customer whom the prediction may not learn from.
+        has_row: bool,
+    },
 }
 
 /// Proof of an erasure that does not identify the customer.

@@ -2,6 +2,7 @@
 
 use crate::decision::script::external_value;
 use crate::effects::CapUse;
+use crate::measurement::predictions::ScoreView;
 use crate::policy::caps::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::totals::is_quota;
 use crate::state::journey::MissedJourney;
@@ -77,6 +78,9 @@ pub struct CustomerView {
     pub purchases: Vec<PurchaseView>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holdings: Vec<Holding>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub predictions: Vec<ScoreView>,
 }
 
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -225,6 +229,7 @@ impl Customer {
         let merge =
             |(id, from, at)| MergeView { merge_id: Name::clone(id), from: CustomerId::clone(from), at };
         CustomerView {
+            predictions: self.scores(playbook, now),
             customer: self.id.clone(),
             tags,
             is_known: self.is_known(),

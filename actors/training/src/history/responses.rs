@@ -11,7 +11,6 @@ use learning::offer_weights::OfferWeights;
 use learning::supplement::TableSupplement;
 use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::{logit, tag_as_f64};
-use playbook::base::sort::SharedSort;
 use playbook::base::splitmix::SplitMix64;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,15 +155,10 @@ fn tag_auc(examples: &[&TrainingExample], tag: TagNumber) -> Option<f64> {
 }
 
 /// The share of pairs of an acceptance and a rejection that the scores put in the right order; `None`: too few of either.
-fn auc(mut scored: Vec<(f64, bool)>) -> Option<f64> {
-    scored.shared_sort_by(|a, b| a.0.total_cmp(&b.0));
-    let (mut rejections, mut acceptances, mut doubled_pairs) = (0, 0, 0);
-    for tied in scored.chunk_by(|a, b| a.0 == b.0) {
-        let accepted = tied.iter().filter(|(_, label)| *label).count();
-        let rejected = tied.len() - accepted;
-        doubled_pairs += accepted * (2 * rejections + rejected);
-        (rejections, acceptances) = (rejections + rejected, acceptances + accepted);
-    }
-    (rejections.min(acceptances) >= CUSTOMERS_MIN)
-        .then(|| doubled_pairs as f64 / (2 * rejections * acceptances) as f64)
+fn auc(scored: Vec<(f64, bool)>) -> Option<f64> {
+    let acceptances = scored.iter().filter(|(_, label)| *label).count();
+    let (scores, labels): (Vec<f64>, Vec<f64>) =
+        scored.into_iter().map(|(score, label)| (score, f64::from(label))).unzip();
+    (acceptances.min(labels.len() - acceptances) >= CUSTOMERS_MIN)
+        .then(|| crate::prediction::quality::auc(&scores, &labels))
 }

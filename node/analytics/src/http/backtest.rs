@@ -8,6 +8,7 @@ use node_api::backtest::{
 };
 use node_playbooks::Playbooks;
 use node_playbooks::review::not_evaluated;
+use node_playbooks::versions::active_files::keep_trees;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
@@ -71,6 +72,7 @@ pub async fn start(
     }
     let span = DecisionSpan { from, to, decisions_max: usize::try_from(decisions_max).unwrap_or(usize::MAX) };
     let files = params.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let files = keep_trees(&core, files, None).await?;
     let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&node_playbooks::draft_hidden_tag_usage(&core, &mask, &accepted).await?)?;

@@ -7,6 +7,7 @@ pub mod import;
 pub mod impressions;
 pub mod lookalikes;
 pub mod discoveries;
+pub mod predictions;
 
 use crate::counting::progress::Progress;
 use actix_web::web;

@@ -24,7 +24,7 @@ const IDS_MAX: usize = 50;
 /// The most publications that one update compares. After an upgrade, older ones are left out.
 const COMPARISONS_MAX: usize = 20;
 /// The sections that decide which offers anybody gets. Those of offers and journeys concern only their own items.
-const RANKING_SECTIONS: [&str; 11] = [
+const RANKING_SECTIONS: [&str; 12] = [
     "kpi",
     "context_weights",
     "family_max",
@@ -36,6 +36,7 @@ const RANKING_SECTIONS: [&str; 11] = [
     "use_cases",
     "learning",
     "models",
+    "trained_models",
 ];
 
 /// Since `ClusterVersion::V6`.

@@ -4,6 +4,7 @@
 
 pub(super) mod history;
 mod model_card;
+mod predictions;
 mod summary;
 
 use super::activity::buckets;
@@ -19,6 +20,7 @@ use actix_web::HttpResponse;
 use maud::{Html, html};
 use node_api::learning::LearningAnswer;
 use node_api::model::ModelsAnswer;
+use node_api::prediction::PredictionsAnswer;
 use node_api::report::{KpisAnswer, ShareAnswer};
 
 /// How often the page is refreshed while a model is trained from history.
@@ -30,6 +32,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let run = history::latest_run(&context).await?;
     let learning: LearningAnswer = context.api.get("/v1/learning?limit=1").await?;
     let ModelsAnswer { mut models } = context.api.get("/v1/learning/models").await?;
+    let PredictionsAnswer { predictions } = context.api.get("/v1/learning/predictions").await?;
     let period = Period::from_key("last-91-days", context.formatter.now().date());
     let days = load_kpis(&context, &period, "day").await?;
     let offers = load_kpis(&context, &period, "offer").await?;
@@ -59,6 +62,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
                 @if learning.enabled { (history::card(&context, learning.history.as_ref(), run.as_ref())) }
                 (weekly_rate_chart(&days))
             }
+            @for prediction in &predictions { (predictions::card(&context, prediction)) }
             @for card in &models { (model_card::render(&context, card)) }
         }
     };

@@ -1,5 +1,6 @@
 //! Compares two playbooks section by section, and finds which of the differences a third playbook would revert.
 
+use crate::files::edits::TRAINED_MODELS;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,13 +52,14 @@ pub enum UndoCriterion {
     Overwritten,
 }
 
-/// The sections in which `next` undoes a change made between `base` and `newer`, each with the affected ids.
+/// The sections in which `next` undoes a change made between `base` and `newer`, each with the affected ids. Trees are no
+/// such change, since a publication keeps the newest.
 pub fn undone_changes(base: &Json, newer: &Json, next: &Json, criterion: UndoCriterion) -> Vec<String> {
     let describe = |key: &str| {
         let versions = [base, newer, next].map(|document| &document[key]);
         is_undone(versions, criterion).then(|| format_section(key, &items_undone(versions, criterion)))
     };
-    keys([base, newer]).into_iter().filter_map(describe).collect()
+    keys([base, newer]).into_iter().filter(|key| *key != TRAINED_MODELS).filter_map(describe).collect()
 }
 
 fn is_undone([base, newer, next]: [&Json; 3], criterion: UndoCriterion) -> bool {

@@ -52,6 +52,8 @@ const MULTI_FILE_SECTIONS: [&str; 3] = ["quiet_hours", "suppress", "context_weig
 const EVENTS: &str = "events";
 /// The section whose items may be rows of a table.
 const OFFERS: &str = "offers";
+/// The section whose items are generated, and get a file each.
+pub const TRAINED_MODELS: &str = "trained_models";
 
 /// The editable sections: the ones above, and every list of items with an id in the playbook schema.
 static SECTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -303,11 +305,15 @@ fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
         return Ok(());
     }
 
-    let Some(index) = existing.map(|(index, _)| index).or_else(|| file_for_new_item(files, section)) else {
-        files.push((
-            format!("{section}.yaml"),
-            new_file(section, &items_to_section(section, Vec::from_iter(desired))),
-        ));
+    let (new_name, shared_file) = if section == TRAINED_MODELS {
+        let name = format!("model-{}.yaml", id.replace(|ch: char| !ch.is_ascii_alphanumeric(), "_"));
+        let index = files.iter().position(|(other, _)| *other == name);
+        (name, index)
+    } else {
+        (format!("{section}.yaml"), existing.is_none().then(|| file_for_new_item(files, section)).flatten())
+    };
+    let Some(index) = existing.map(|(index, _)| index).or(shared_file) else {
+        files.push((new_name, new_file(section, &items_to_section(section, Vec::from_iter(desired)))));
         return Ok(());
     };
     if MULTI_FILE_SECTIONS.contains(&section.as_str()) {

@@ -1,10 +1,11 @@
 //! Routes that store, activate, list and show playbooks.
 
+use crate::publishing::activation::Activated;
 use crate::publishing::approvals::{Approval, Approvals, Person, Submission};
 use crate::publishing::normalized_aliases;
 use crate::review::activation_preflight;
 use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
-use crate::versions::active_files::{active_id, check_base, uploaded_files};
+use crate::versions::active_files::{active_id, check_base, keep_trees, uploaded_files};
 use crate::versions::catalogue_versions::authored_id;
 use crate::versions::destinations::new_addresses;
 use crate::versions::uploaded_files::UploadedFiles;
@@ -61,6 +62,7 @@ pub async fn post(
         check_base(&core, base_id).await?;
     }
     let files: PlaybookFiles = upload.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let files = keep_trees(&core, files, upload.began_from.as_deref()).await?;
     let uploaded = UploadedFiles { files, base_id: upload.began_from };
     let upload = Upload {
         uploaded,
@@ -128,8 +130,9 @@ pub async fn store(
         playbooks.schedule(id, None, at, &core.node).await?;
         response.scheduled = others_scheduled(core, id).await;
     } else if upload.activate {
-        let ActivationReport { preflight, scheduled, late_members, .. } = activate_playbook(core, id).await?;
-        return Ok(PlaybookAnswer { active: true, preflight, scheduled, late_members, ..response });
+        let (id, ActivationReport { preflight, scheduled, late_members, .. }) =
+            activate_playbook(core, id).await?;
+        return Ok(PlaybookAnswer { id, active: true, preflight, scheduled, late_members, ..response });
     }
     let approvals_missing = approvals(core).await?.missing(id);
     Ok(PlaybookAnswer { scheduled_at: scheduled_at.map(Time), approvals_missing, ..response })
@@ -212,16 +215,17 @@ pub async fn activate(
     if !query.accept_breaks {
         refuse_lost_protections(&core, authored_id(&id), &breaks).await?;
     }
-    let activated = match scheduled_at {
+    let (id, activated) = match scheduled_at {
         Some(at) => {
             core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
-            ActivationReport { scheduled: others_scheduled(&core, &id).await, ..ActivationReport::default() }
+            let scheduled = others_scheduled(&core, &id).await;
+            (id, ActivationReport { scheduled, ..ActivationReport::default() })
         }
         None => {
             let before = active_id(&core);
-            let activated = activate_playbook(&core, &id).await?;
+            let (id, activated) = activate_playbook(&core, &id).await?;
             audit_change(&request, before, Some(id.clone()));
-            activated
+            (id, activated)
         }
     };
     playbook_summary(&core, &id, ActivationReport { breaks, ..activated }).await
@@ -239,19 +243,19 @@ pub struct ActivationReport {
     pub late_members: Vec<String>,
 }
 
-/// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
-pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<ActivationReport, Problem> {
+/// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps. Also returns the active id.
+pub async fn activate_playbook(
+    core: &web::Data<Core>,
+    id: &str,
+) -> Result<(String, ActivationReport), Problem> {
     let core = core.clone();
     let id = id.to_string();
     let task = rt::spawn(async move {
-        let late_members = core.state::<Playbooks>().activate(&id, &core.router, None).await?;
+        let Activated { id, late_members } =
+            core.state::<Playbooks>().activate(&id, &core.router, None).await?;
         let preflight = after_activation(&core, &id).await;
-        Ok::<_, Problem>(ActivationReport {
-            preflight,
-            scheduled: others_scheduled(&core, &id).await,
-            breaks: Vec::new(),
-            late_members,
-        })
+        let scheduled = others_scheduled(&core, &id).await;
+        Ok::<_, Problem>((id, ActivationReport { preflight, scheduled, breaks: Vec::new(), late_members }))
     });
     let report = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
     node_runtime::effects::record();

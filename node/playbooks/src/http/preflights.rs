@@ -5,6 +5,7 @@ use crate::review::preflight::{
     self, CUSTOMERS_PER_SECOND, FailureThresholds, PREFLIGHTS, PreflightOutput, ReportTags, ScanBudget,
     as_if_active,
 };
+use crate::versions::active_files::keep_trees;
 use crate::{Playbooks, draft_hidden_tag_usage};
 use actix_web::{HttpRequest, web};
 use engine::forecast::preflight::PreflightLimits;
@@ -44,6 +45,7 @@ pub async fn start(
         decision_us_max: params.decision_us_max,
     };
     let files = params.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let files = keep_trees(&core, files, None).await?;
     let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_draft(

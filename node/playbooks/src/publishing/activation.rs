@@ -26,9 +26,16 @@ use tracing::warn;
 /// Maximum attempts under concurrent changes.
 const ATTEMPTS_MAX: usize = 10;
 
+/// The playbook that has become active.
+pub struct Activated {
+    pub id: String,
+    /// The members that had not compiled it when it was committed.
+    pub late_members: Vec<String>,
+}
+
 impl Playbooks {
     /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one. `scheduled` is its
-    /// schedule entry, if any. Returns the members that had not compiled it when it was committed.
+    /// schedule entry, if any. Unless it is a rollback, it gets the active playbook's trees where those are newer, and then has another id.
     ///
     /// # Errors
     /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
@@ -38,22 +45,23 @@ impl Playbooks {
         id: &str,
         router: &Router,
         scheduled: Option<&ScheduledPlaybook>,
-    ) -> Result<Vec<String>, PlaybookError> {
+    ) -> Result<Activated, PlaybookError> {
         let id = authored_id(id);
         let cluster = router.node().ownership();
         let history = self.store.activations().await?;
         let was_active = history.iter().any(|earlier| earlier.playbook_id == id)
             || cluster.view().state.playbook.as_deref() == Some(id);
-        let intent = if was_active && scheduled.is_none() {
-            Intent::Rollback
+        let authored = self.by_id(id).await?;
+        let (intent, next) = if was_active && scheduled.is_none() {
+            (Intent::Rollback, Arc::clone(&authored))
         } else {
-            Intent::Publication {
-                scheduled,
-                rollback_count: self.rollback_count(&*member_state(cluster).await?),
-            }
+            let rollback_count = self.rollback_count(&*member_state(cluster).await?);
+            let active = router.node().playbook().map(|active| active.playbook);
+            let next = Box::pin(self.with_kept_trees(&authored, was_active, active.as_deref())).await?;
+            (Intent::Publication { scheduled, rollback_count, authored: &authored }, next)
         };
 
-        let next = self.by_id(id).await?;
+        let id = &*next.id;
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;
         if self.store.playbook(id).await?.is_none() {
@@ -77,7 +85,7 @@ impl Playbooks {
             warn!(playbook = id, ?late_members, "activated a playbook that some members have not compiled");
         }
         members::wait_until_known(router).await;
-        Ok(late_members)
+        Ok(Activated { id: id.to_owned(), late_members })
     }
 
     async fn commit_and_switch(
@@ -100,7 +108,7 @@ impl Playbooks {
             let phases = self.checkpoint_phases(active.as_deref()).await?;
             let check_and_choose = async |history: &[Activation]| {
                 let last = history.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, next, history, intent.scheduled())
+                self.check_succession(last, intent.checked(next, last), history, intent.scheduled())
                     .await
                     .map(|()| Some(id.to_owned()))
             };
@@ -237,7 +245,8 @@ impl Playbooks {
             let state = member_state(cluster).await?;
             self.check_not_cancelled(&next.id, intent, &state)?;
             let history = self.store.activations().await?;
-            self.check_succession(state.playbook.as_deref(), next, &history, intent.scheduled()).await?;
+            let active = state.playbook.as_deref();
+            self.check_succession(active, intent.checked(next, active), &history, intent.scheduled()).await?;
 
             // Nothing that has changed meanwhile could forbid a rollback.
             let is_rollback = matches!(intent, Intent::Rollback);

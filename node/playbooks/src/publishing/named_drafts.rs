@@ -184,7 +184,7 @@ impl Playbooks {
                 Err(PlaybookError::NotApproved { missing, .. }) => {
                     return Err(PlaybookError::NotApproved { id: draft.version.clone(), missing });
                 }
-                activated => break activated.map(|_| version)?,
+                activated => break activated?.id,
             }
         };
         self.unschedule(&draft.version).await?;

@@ -6,6 +6,7 @@
 use crate::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::OperatorRequest;
 use cluster::state::State;
+use playbook::Playbook;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -22,6 +23,8 @@ pub(super) enum Intent<'a> {
         scheduled: Option<&'a ScheduledPlaybook>,
         /// The rollbacks before it began.
         rollback_count: u64,
+        /// The version that was approved or scheduled, which may have older trees than the one that is activated.
+        authored: &'a Playbook,
     },
 }
 
@@ -30,6 +33,14 @@ impl<'a> Intent<'a> {
         match self {
             Intent::Rollback => None,
             Intent::Publication { scheduled, .. } => scheduled,
+        }
+    }
+
+    /// The playbook that must be allowed to succeed the active one, for `next` to be activated.
+    pub fn checked(self, next: &'a Playbook, active: Option<&str>) -> &'a Playbook {
+        match self {
+            Intent::Publication { authored, .. } if active != Some(&next.id) => authored,
+            _ => next,
         }
     }
 

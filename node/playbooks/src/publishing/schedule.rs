@@ -146,7 +146,7 @@ impl Playbooks {
                     info!(playbook = id, at = %due.at, "activated a scheduled playbook");
                     return Ok(Some(id));
                 }
-                Err(error) if is_transient(&error) => {
+                Err(error) if error.is_transient() => {
                     warn!(playbook = due.id, why = %error, "a scheduled activation will be retried");
                 }
                 Err(error) => {
@@ -181,15 +181,15 @@ impl Playbooks {
                 _ => to_rebase.push(other),
             }
         }
-        self.activate(&due.id, router, Some(due)).await?;
+        let id = self.activate(&due.id, router, Some(due)).await?.id;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|entry| entry.id != due.id);
             list.iter_mut()
                 .filter(|entry| to_rebase.contains(entry))
-                .for_each(|entry| entry.base = Some(due.id.clone()));
+                .for_each(|entry| entry.base = Some(id.clone()));
         };
         self.schedule_document().update(change).await?;
-        Ok(due.id.clone())
+        Ok(id)
     }
 
     /// Keeps the selected entries in the list with an error, so that they are not tried again.
@@ -211,13 +211,16 @@ impl Playbooks {
     }
 }
 
-fn is_transient(error: &PlaybookError) -> bool {
-    matches!(
-        error,
-        PlaybookError::Refused(_)
-            | PlaybookError::MembersLate(_)
-            | PlaybookError::NotAdmitted
-            | PlaybookError::Unconfirmed(_)
-            | PlaybookError::Store(_)
-    )
+impl PlaybookError {
+    /// Whether the same activation may succeed later.
+    pub fn is_transient(&self) -> bool {
+        matches!(
+            self,
+            PlaybookError::Refused(_)
+                | PlaybookError::MembersLate(_)
+                | PlaybookError::NotAdmitted
+                | PlaybookError::Unconfirmed(_)
+                | PlaybookError::Store(_)
+        )
+    }
 }

@@ -21,6 +21,16 @@ pub async fn try_edits(core: &Core, edits: &[ItemEdit]) -> Result<AcceptedPlaybo
     Ok(core.state::<Playbooks>().check_with_catalogue(files).await?)
 }
 
+/// Uploaded files as they would be published: with the active trees where those are newer.
+pub async fn keep_trees(
+    core: &Core,
+    files: PlaybookFiles,
+    base: Option<&str>,
+) -> Result<PlaybookFiles, Problem> {
+    let active = core.node.playbook().map(|active| active.playbook);
+    Ok(Box::pin(core.state::<Playbooks>().keep_trees(files, base, active.as_deref())).await?)
+}
+
 /// Applies edits to the files of the active playbook. `base_id` is the version that the edits were made against.
 pub(crate) async fn edit_files(
     core: &Core,

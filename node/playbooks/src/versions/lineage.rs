@@ -3,7 +3,7 @@
 //! A console draft names its base. Files from a directory name none, so they may lack changes made in drafts meanwhile.
 
 use crate::files::difference::{UndoCriterion, changed_items, difference, undone_changes};
-use crate::files::edits::item_changes;
+use crate::files::edits::{TRAINED_MODELS, item_changes};
 use crate::files::patch::patch;
 use crate::{AcceptedPlaybook, PlaybookError, Playbooks, run_blocking};
 use compiler::source::Source;
@@ -61,6 +61,9 @@ impl Playbooks {
             Some(base) if base == active => Ok(()),
             Some(base) => {
                 let changed = self.difference(&active, &base).await?;
+                if matches!(&changed[..], [only] if only.starts_with(TRAINED_MODELS)) {
+                    return Ok(());
+                }
                 Err(PlaybookError::OutdatedBase { active, base, changed: changed.join("; ") })
             }
             None => {

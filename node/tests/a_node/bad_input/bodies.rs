@@ -15,11 +15,14 @@ tags:
   - {id: city, type: string}
   - {id: since, type: time}
   - {id: old, type: int}
+  - {id: will_be_seen, type: number}
 events:
   - type: test.seen
     data: {mb: number, n: int, roaming: bool, note: string, at: time}
     updates: [{tag: usage, sum: data.mb, window: 30d}]
 call_reasons: [{id: cancel, title: Cancel}]
+outcomes: [{id: seen, on: test.seen}]
+models: [{id: will_be_seen, predicts: seen}]
 offers:
   - id: data-xl
     owner: own
@@ -584,6 +587,13 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/learning/history".into(),
             json!({"dry_run": true, "keep_tags": ["age"]}),
             &["dry_run", "keep_tags"],
+        ),
+        object(
+            "trainPredictions",
+            "POST",
+            "/v1/learning/predictions".into(),
+            json!({"model": "will_be_seen"}),
+            &["model"],
         ),
         object(
             "findAlike",

@@ -5,6 +5,7 @@
 use crate::error::Failure;
 use compiler::source::Source;
 use node_api::playbook::PlaybookSummary;
+use node_playbooks::files::edits::TRAINED_MODELS;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -38,8 +39,30 @@ pub fn source_document(canonical: &[u8]) -> Result<Value, Failure> {
 /// The changes from the active playbook (`GET /v1/playbooks/active`) to the local one.
 pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, local: &Value) -> Changes {
     match active {
-        Some(active) => changes_between(Some(&active.id), &active.document, to, local),
+        Some(active) => {
+            let mut changes = changes_between(Some(&active.id), &active.document, to, local);
+            changes.omit_kept_trees(&active.document, local);
+            changes
+        }
         None => changes_between(None, &Value::Null, to, local),
+    }
+}
+
+impl Changes {
+    /// The node keeps its trees of a model that stays, unless the files have newer ones.
+    fn omit_kept_trees(&mut self, active: &Value, local: &Value) {
+        let Some(trees) = self.sections.get_mut(TRAINED_MODELS) else { return };
+        let field = |document: &Value, section: &str, id: &str, key: &str| {
+            let item = document[section].as_array()?.iter().find(|item| item["id"] == id)?;
+            item[key].as_str().map(str::to_owned)
+        };
+        let is_replaced = |id: &String| {
+            field(local, "models", id, "predicts").is_none()
+                || field(local, TRAINED_MODELS, id, "until") >= field(active, TRAINED_MODELS, id, "until")
+        };
+        trees.removed.retain(is_replaced);
+        trees.changed.retain(is_replaced);
+        self.sections.retain(|_, section| !section.is_empty());
     }
 }
 

@@ -101,6 +101,14 @@ lifecycle: {tag: drill_stage, stages: [active, dormant], daily: '05:00'}";
         },
     },
     Feature {
+        since: ClusterVersion::V7,
+        keyword: "predicts",
+        request: |client| {
+            let text = "tags: [{id: drill_risk, type: number}]\nmodels: [{id: drill_risk, predicts: lapsed}]";
+            publish_file(client, "prediction.yaml", text)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

@@ -3,7 +3,6 @@
 use crate::profile::computed::FormulaInputs;
 use crate::state::Customer;
 use playbook::base::day::Day;
-use playbook::computed::Computation;
 use playbook::{Derived, Playbook, TagKind, TagNumber, TagValue, Timestamp};
 use std::cell::OnceCell;
 
@@ -63,11 +62,12 @@ impl<'a> TagsAtEvent<'a> {
     pub fn get(&self, tag: TagNumber) -> Option<&TagValue> {
         let TagsAtEvent { customer, playbook, clock, .. } = *self;
         if let Some(position) = playbook.computed.position(tag)
-            && let Computation::Formula(formula) = &playbook.computed.all()[position].computation
+            && let computed = &playbook.computed.all()[position]
+            && computed.computation.is_on_demand()
         {
             let values = self.formulas.get_or_init(|| vec![OnceCell::new(); playbook.computed.all().len()]);
             let inputs = FormulaInputs { customer, playbook, clock, read: &|input| self.get(input) };
-            let value = values[position].get_or_init(|| inputs.evaluate(formula, tag));
+            let value = values[position].get_or_init(|| inputs.evaluate(computed));
             return value.as_ref().filter(|_| customer.may_write_tag(tag, playbook, self.now));
         }
 

@@ -10,7 +10,7 @@ use crate::state::journey::UNMERGED;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::feedback::Feedback;
-use crate::state::{Customer, LocalNow, Plans};
+use crate::state::{Customer, LocalNow, Plans, Section};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -22,6 +22,8 @@ impl Customer {
     /// Merges another customer into this one, except for its journeys.
     pub(crate) fn merge_from(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
         self.absorb_protective_state(other);
+        // Their inputs are of one customer, and their labels would be of both.
+        self.frozen_rows = Section::default();
         let grants = self.consents.absorb(other.consents.history().iter());
         self.merge_plans(other);
         if !other.outbox.is_empty() {
@@ -100,6 +102,7 @@ impl Customer {
     ) -> Vec<Name> {
         self.as_offers().invalidate_recommendations();
         self.consents.deactivate(&undo.grants);
+        self.frozen_rows = Section::default();
         let (Some(merged), Some(replaced)) = (undo.merged(&self.id), undo.replaced(&self.id)) else {
             return Vec::new();
         };

@@ -37,6 +37,7 @@ const STATELESS: &[&str] = &[
     "replies",
     "suppress",
     "texts",
+    "trained_models",
     "web",
 ];
 
