@@ -54,11 +54,10 @@ fn a_what_if_names_the_changes_that_it_cannot_evaluate() {
         {"section": "journeys", "id": "welcome", "action": "create", "item": journey},
     ]);
     let started = clients[0].json("POST", "/v1/what-ifs", &json!({"edits": edits})).json();
-    let named = started["not_evaluated"].as_array().unwrap();
-    for change in ["journeys: welcome", "cost of offers: data-xl", "content of offers: data-xl"] {
-        assert!(named.contains(&json!(change)), "{change}: {started}");
-    }
-    assert!(!named.iter().any(|change| change.to_string().contains("accepted_by")), "{started}");
+    assert_eq!(
+        started["not_evaluated"],
+        json!(["journeys: welcome", "cost of offers: data-xl", "content of offers: data-xl"])
+    );
 
     let id = started["what_if"].as_str().unwrap();
     results(&clients[0], &format!("/v1/what-ifs/{id}"));

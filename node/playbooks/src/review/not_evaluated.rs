@@ -42,12 +42,17 @@ fn describe(before: &Json, after: &Json) -> Vec<String> {
 
     let [offers_before, offers_after] = [before, after].map(|document| by_id(&document["offers"]));
     let offer_keys = OFFER_KEYS.into_iter().filter_map(|key| {
-        let value = |offer: &Json| offer.get(key).unwrap_or(&offer["extras"][key]).clone();
         let is_changed = |id: &&str| {
-            offers_before.get(id).map(|offer| value(offer)).unwrap_or_default() != value(offers_after[id])
+            offers_before.get(id).and_then(|offer| value_of(offer, key)) != value_of(offers_after[id], key)
         };
         let ids = Vec::from_iter(offers_after.keys().copied().filter(is_changed));
         (!ids.is_empty()).then(|| format_section(&format!("{key} of offers"), &ids))
     });
     sections.chain(offer_keys).collect()
+}
+
+/// An empty list counts as absent, because an offer's first extra key stores the others as empty.
+fn value_of<'a>(offer: &'a Json, key: &str) -> Option<&'a Json> {
+    let value = offer.get(key).unwrap_or(&offer["extras"][key]);
+    (!value.is_null() && !value.as_array().is_some_and(Vec::is_empty)).then_some(value)
 }
