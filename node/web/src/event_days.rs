@@ -1,6 +1,6 @@
 //! How many events of each type are dated on each day, which shows where a type's data ends. It holds nothing about customers.
 //!
-//! Every node counts what it accepts, and adds that to one record while the playbook has a life cycle.
+//! Every node counts what it accepts, and adds that to one record while the playbook has a life cycle or a prediction.
 
 mod data_end;
 mod files;
@@ -9,13 +9,13 @@ pub use data_end::data_end;
 pub use files::{has_open_file, while_loading};
 
 use crate::Core;
-use node_runtime::jobs::Job;
+use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::store::kv::Document;
 use parking_lot::Mutex;
-use playbook::Timestamp;
 use playbook::base::day::Day;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::version::ClusterVersion;
+use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,14 +89,25 @@ pub async fn read(core: &Core) -> Result<EventDays, StoreError> {
 }
 
 pub fn start_job(core: &Arc<Core>) {
-    core.on_every_node(Job::periodic("event_days", SAVE_INTERVAL), async |core, _| Ok(save(core).await?));
+    // Counts that a stop loses would make the last file look missing.
+    let job = Job::periodic("event_days", SAVE_INTERVAL).stops(StopPhase::AfterRequests).draining();
+    core.on_every_node(job, async |core, job| {
+        loop {
+            save(core).await?;
+            tokio::select! {
+                () = job.idle() => {}
+                () = job.stopping() => return Ok(save(core).await?),
+            }
+        }
+    });
 }
 
 /// Adds this node's counts to the record. A failed write is not repeated, because it may have been applied.
 pub async fn save(core: &Core) -> Result<(), StoreError> {
     let playbook = core.node.playbook().map(|active| active.playbook);
-    let Some(playbook) =
-        playbook.filter(|playbook| playbook.life_cycle.is_some() && ClusterVersion::V7.is_active())
+    let is_read =
+        |playbook: &Arc<Playbook>| playbook.life_cycle.is_some() || !playbook.predictions.is_empty();
+    let Some(playbook) = playbook.filter(|playbook| is_read(playbook) && ClusterVersion::V7.is_active())
     else {
         return Ok(());
     };

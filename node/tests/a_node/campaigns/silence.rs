@@ -1,7 +1,8 @@
 //! The life cycle's daily round on a node: daily files, missing and loading ones, and the report of stages.
 
 use super::tenant::Tenant;
-use crate::{Json, json};
+use crate::fixture::Setup;
+use crate::{Json, RawClient, json};
 use playbook::Timestamp;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use std::collections::BTreeSet;
@@ -168,6 +169,22 @@ fn missing_files_make_nobody_dormant_and_need_attention() {
     (0..=12).for_each(|day| send_file(&tenant, day, SUBSCRIBERS));
     run_round(&tenant, 13);
     assert_eq!((dormant(&tenant), late_events(&tenant)), (recount(13), vec![]));
+    tenant.stop();
+}
+
+#[test]
+fn a_file_that_arrives_just_before_a_restart_is_not_missing() {
+    let mut tenant = start();
+    let day = (1..28).find(|day| !recount(*day).is_subset(&recount(day - 1))).unwrap();
+    tenant.advance_to(&time(day, 2).to_string());
+    (0..day).for_each(|day| send_file(&tenant, day, SUBSCRIBERS));
+
+    let Setup { cluster, site, clients } = &mut tenant.nodes;
+    site.restart(cluster, 0);
+    clients[0] = RawClient(cluster.nodes[0].address());
+    tenant.nodes.wait_for_shards();
+    run_round(&tenant, day);
+    assert_eq!(dormant(&tenant), recount(day));
     tenant.stop();
 }
 
