@@ -184,7 +184,7 @@ fn check(key: &str) -> Vec<String> {
         result(condition).as_ref() == Ok(&expected[0])
             && result(&format!("!({condition})")).as_ref() == Ok(&expected[1])
     };
-    // Offers share orders, so an order omits what its offer or journey lacks. `orders::` tests these fields where they exist.
+    // Offers share orders, so an order omits what its offer or journey lacks.
     let is_optional =
         |name: &str| key.starts_with("orders.") && ["c.unit", "c.valid_to", "c.journey"].contains(&name);
     let conditions =

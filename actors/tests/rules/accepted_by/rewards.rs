@@ -1,4 +1,4 @@
-//! A reward is frozen and reserved with its target, and whoever meets the target gets it.
+//! A reward is frozen and reserved with its target, and every customer who meets the target gets it.
 
 use super::{contact, event, report_dispatch, send};
 use crate::fixture::{Subject, at, playbook_of, request};

@@ -169,11 +169,7 @@ pub fn request_field<'a>(
             .and_then(|purpose| identifier(purpose)),
         "line" => request.line.as_deref().and_then(text),
         "provider" => identifier(playbook.provider(&request.channel).unwrap_or(&request.channel)),
-        "owner" => offer.and_then(|offer| identifier(&offer.owner)),
-        "offer" => offer.and_then(|offer| identifier(&offer.id)),
-        "family" => offer.and_then(|offer| identifier(&offer.family)),
-        "group" => offer.and_then(|offer| identifier(&offer.group)),
-        "kind" => offer.and_then(|offer| identifier(offer.kind.as_str())),
+        "owner" | "offer" | "family" | "group" | "kind" => offer?.field(path).and_then(identifier),
         _ => request.context.at(path).and_then(Scalar::from_value),
     }
 }
