@@ -13,10 +13,12 @@ use node_playbooks::publishing::trained_models::TreesPublication;
 use node_playbooks::{PlaybookError, Playbooks};
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
+use node_web::event_days::{self, data_end};
+use playbook::base::day::Day;
 use playbook::predictions::Prediction;
 use playbook::{Playbook, Timestamp};
 use report::{Findings, trees_edit};
-use runs::{JOB, LastTraining, ModelRuns, PredictionRuns};
+use runs::{JOB, LATE_MS, LastTraining, ModelRuns, PredictionRuns};
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
@@ -47,8 +49,11 @@ async fn do_what_is_due(core: &Core, prediction: &Prediction, playbook: &Arc<Pla
     }
 
     // A new row replaces the oldest, so training comes first.
-    if runs.is_requested || runs.has_new_period(now) {
-        train_and_publish(core, prediction, playbook, &runs.closed_cut_offs(now)).await?;
+    if runs.is_requested || runs.has_new_period(now.plus_ms(-LATE_MS)) {
+        let until = labelled_until(core, prediction, playbook, now).await?;
+        if runs.is_requested || runs.has_new_period(until) {
+            train_and_publish(core, prediction, playbook, &runs.closed_cut_offs(until)).await?;
+        }
     }
     if let Some(cut_off) = runs.unfinished_cut_off() {
         let customers = rows::freeze(core, prediction, playbook, cut_off).await?;
@@ -56,6 +61,27 @@ async fn do_what_is_due(core: &Core, prediction: &Prediction, playbook: &Arc<Pla
         update(core, prediction, |runs| runs.finish_cut_off(cut_off, customers, (core.clock)())).await?;
     }
     Ok(())
+}
+
+/// The time before which all outcomes are known. A missing file would otherwise teach that everybody falls silent, or that nobody does.
+async fn labelled_until(
+    core: &Core,
+    prediction: &Prediction,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> JobResult<Timestamp> {
+    let own_type =
+        playbook.results.outcome(&prediction.target.outcome).and_then(|outcome| outcome.event_type());
+    let rounds = playbook.stage_rounds().filter(|_| prediction.reached.is_some());
+    let decides_outcome = |kind: &str| {
+        own_type.is_some_and(|own| **own == *kind) || rounds.is_some_and(|(_, inputs)| inputs.has_event(kind))
+    };
+
+    let zone = &playbook.tenant.zone;
+    let mut types = event_days::read(core).await?;
+    types.retain(|kind, _| decides_outcome(kind));
+    let ends = types.values().filter_map(|days| data_end(days, Day::from_timestamp(now, zone)));
+    Ok(ends.map(|end| end.start(zone)).fold(now.plus_ms(-LATE_MS), Timestamp::min))
 }
 
 async fn train_and_publish(

@@ -65,7 +65,7 @@ mod slow {
     pub mod archive;
     pub mod breaks;
     pub mod predictions;
-    mod publishing;
+    pub mod publishing;
     pub mod opt_outs;
     pub mod shared_state;
     pub mod imports;

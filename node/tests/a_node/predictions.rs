@@ -3,9 +3,11 @@
 use crate::fixture::{Setup, site};
 use crate::opt_outs::site::ok;
 use crate::{Json, json};
-use playbook::Timestamp;
+use playbook::arms::is_in_holdout;
 use playbook::base::timestamp::DAY_MS;
+use playbook::{Dictionary, Timestamp};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::ops::Range;
 use std::time::Duration;
 use tests::harness::until;
 
@@ -189,6 +191,53 @@ fn trees_block_no_other_change_and_stay_away_after_a_rollback() {
     assert_eq!(operator.train()["training"]["result"], "known");
     operator.pass(2);
     until("the schedule", || (operator.title_and_trees() == (json!("Later"), false)).then_some(()));
+}
+
+#[test]
+fn a_period_stays_open_while_the_files_of_its_outcome_are_missing() {
+    let operator = Operator::start(1, PLAYBOOK);
+    let send_days = |days_ago: Range<i64>| {
+        for at in days_ago.map(|days| operator.in_days(-days).to_string()) {
+            operator.send("/v1/events", 0..20, |number| {
+                json!({"specversion": "1.0", "id": at, "source": "/crm", "type": "port_out", "time": at, "subject": format!("c{number}")})
+            });
+        }
+        // The first pass saves the counts of the days.
+        operator.pass(0);
+        operator.pass(0);
+    };
+
+    operator.pass(6);
+    send_days(1..6);
+    operator.pass(9);
+    assert_eq!(operator.prediction()["training"], Json::Null);
+    send_days(1..10);
+    assert_eq!(operator.prediction()["training"]["result"], "too_short");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_large_control_group_is_learned_from_alone() {
+    let text = format!("{PLAYBOOK}holdouts: [{{id: universal, share: 0.5, salt: s}}]");
+    let operator = Operator { nodes: Setup::start(site(&text), 1), period: 0 };
+    let customer = |number: usize| format!("c{number}");
+    operator.send(
+        "/v1/imports/tags",
+        0..11_000,
+        |number| json!({"customer": customer(number), "source": "crm", "set": {"tenure": 1}}),
+    );
+    operator.send("/v1/imports/consents", 0..11_000, |number| {
+        json!({"customer": customer(number), "purpose": "profiling", "channel": "any", "state": "granted"})
+    });
+    operator.pass(0);
+    operator.pass(1);
+
+    let files = [("all.yaml".to_owned(), text)];
+    let playbook = compiler::compile::compile(&files, &Dictionary::default()).unwrap().playbook;
+    for id in (0..100).map(customer) {
+        let export = operator.nodes.client().get(&format!("/v1/customers/{id}/export")).to_string();
+        assert_eq!(export.contains("training_rows"), is_in_holdout(&playbook.holdouts[0], &id), "{export}");
+    }
 }
 
 #[test]

@@ -21,7 +21,8 @@ use xxhash_rust::xxh3::xxh3_64;
 const TREES: usize = 100;
 /// Shallow trees suit few customers and smooth effects, and deep ones suit habits. The held-out period chooses.
 /// `child_weight_min` is in examples of average curvature here, or a rare outcome would allow no split.
-pub const SHAPES: [TreeParams; 2] = [
+pub const SHAPES: [TreeParams; 3] = [
+    TreeParams { depth: 1, learning_rate: 0.08, ridge: 2.0, child_weight_min: 60.0, gain_min: 0.0 },
     TreeParams { depth: 2, learning_rate: 0.08, ridge: 2.0, child_weight_min: 60.0, gain_min: 0.0 },
     TreeParams { depth: 4, learning_rate: 0.08, ridge: 2.0, child_weight_min: 30.0, gain_min: 2.0 },
 ];
@@ -51,7 +52,7 @@ struct Boosted {
 
 /// The inputs that matter most in a fit with few thresholds, sorted.
 pub fn screen(examples: &[&Example], inputs: &[TagNumber], measure: Measure) -> Vec<TagNumber> {
-    let boosted = (inputs.len() > INPUTS_MAX).then(|| boost(examples, inputs, SHAPES[1], measure));
+    let boosted = (inputs.len() > INPUTS_MAX).then(|| boost(examples, inputs, SHAPES[2], measure));
     let Some(Some(Boosted { importance, .. })) = boosted else { return inputs.to_vec() };
 
     let mut chosen = Vec::from_iter(importance.into_iter().map(|(tag, _)| tag).take(INPUTS_MAX));

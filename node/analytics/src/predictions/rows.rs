@@ -12,7 +12,9 @@ use node_api::scan::ScanPage;
 use node_runtime::jobs::JobResult;
 use node_web::Core;
 use node_web::scan::scan_page;
+use playbook::arms::is_in_holdout;
 use playbook::base::customer_id::CustomerId;
+use playbook::experiments::Holdout;
 use playbook::predictions::Prediction;
 use playbook::{Name, Playbook, Timestamp};
 use std::future::ready;
@@ -26,6 +28,8 @@ const VALUES_MAX: usize = 8_000_000;
 /// Bounds a scan in which few customers consent.
 const SCANNED_MAX: usize = 5_000_000;
 const PAGE_ROWS: usize = 10_000;
+/// A smaller control group would lose more accuracy than the effects of campaigns cost.
+const UNTREATED_MIN: usize = 5_000;
 /// Kept low to leave write capacity for other work.
 const CONCURRENCY: usize = 16;
 
@@ -37,6 +41,14 @@ pub(super) struct StoredRows {
     newest: Vec<FrozenRow>,
 }
 
+/// A customer who has a row of the cut-off, or can get one.
+#[derive(Clone)]
+struct Candidate {
+    id: CustomerId,
+    has_row: bool,
+    is_held_out: bool,
+}
+
 /// Returns the number of customers who have a row of this cut-off.
 pub(super) async fn freeze(
     core: &Core,
@@ -44,19 +56,30 @@ pub(super) async fn freeze(
     playbook: &Arc<Playbook>,
     cut_off: Timestamp,
 ) -> JobResult<usize> {
-    let wanted = CUSTOMERS_MAX.min(VALUES_MAX / ROWS_KEPT / row_tags(prediction, playbook).len().max(1));
     let command = Command::FreezeInputs(CutOff { model: Name::clone(&prediction.id), at: cut_off });
-    let freeze_one = async |(customer, has_row): (CustomerId, bool)| {
-        if has_row {
+    let freeze_one = async |customer: Candidate| {
+        if customer.has_row {
             return Ok(true);
         }
-        match core.router.call_scanned(&customer, command.clone()).await {
+        match core.router.call_scanned(&customer.id, command.clone()).await {
             Ok(response) => Ok(matches!(response.reply, Reply::InputsFrozen { has_row: true })),
             Err(error) if error.needs_operator() => Ok(false),
             Err(error) => Err(error),
         }
     };
 
+    let turns = stream::iter(choose_sample(core, prediction, playbook, cut_off).await?).map(freeze_one);
+    let count = |count, has_row| ready(Ok(count + usize::from(has_row)));
+    Ok(turns.buffer_unordered(CONCURRENCY).try_fold(0, count).await?)
+}
+
+/// Prefers the universal control group. A win-back that works would otherwise teach that those who get it are not at risk.
+async fn choose_sample(
+    core: &Core,
+    prediction: &Prediction,
+    playbook: &Arc<Playbook>,
+    cut_off: Timestamp,
+) -> JobResult<Vec<Candidate>> {
     let now = (core.clock)();
     let select = move |mut customer: Customer, prediction: &Prediction, playbook: &Playbook| {
         let rows = customer.frozen_rows.all();
@@ -64,19 +87,28 @@ pub(super) async fn freeze(
         customer.refresh_tags(playbook, now);
         let is_wanted = customer.may_learn(prediction, playbook, now)
             && customer.new_row(prediction, playbook, now).is_some();
-        (has_row || is_wanted).then(|| (customer.customer_id().clone(), has_row))
+
+        let id = customer.customer_id();
+        let is_held_out = universal_holdouts(playbook).any(|holdout| is_in_holdout(holdout, id.as_str()));
+        (has_row || is_wanted).then(|| Candidate { id: id.clone(), has_row, is_held_out })
     };
 
-    let mut frozen = 0;
+    let wanted = CUSTOMERS_MAX.min(VALUES_MAX / ROWS_KEPT / row_tags(prediction, playbook).len().max(1));
+    let untreated_wanted = if universal_holdouts(playbook).next().is_some() { wanted } else { 0 };
+    let (mut any, mut untreated) = (Vec::new(), Vec::new());
     let mut pages = Pages::new(core, prediction, playbook);
-    while frozen < wanted
-        && let Some(customers) = pages.next(select).await?
+    while (any.len() < wanted || untreated.len() < untreated_wanted)
+        && let Some(page) = pages.next(select).await?
     {
-        let turns = stream::iter(customers.into_iter().take(wanted - frozen)).map(&freeze_one);
-        let count = |count, has_row| ready(Ok(count + usize::from(has_row)));
-        frozen += turns.buffer_unordered(CONCURRENCY).try_fold(0, count).await?;
+        let held_out = page.iter().filter(|customer| customer.is_held_out);
+        untreated.extend(held_out.take(wanted - untreated.len()).cloned());
+        any.extend(page.into_iter().take(wanted - any.len()));
     }
-    Ok(frozen)
+    Ok(if untreated.len() >= UNTREATED_MIN { untreated } else { any })
+}
+
+fn universal_holdouts(playbook: &Playbook) -> impl Iterator<Item = &Holdout> {
+    playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none())
 }
 
 pub(super) async fn collect(

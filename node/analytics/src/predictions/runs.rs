@@ -14,7 +14,7 @@ use training::prediction::EXAMPLES_MIN;
 /// The name of the job and of its record. Since `ClusterVersion::V7`.
 pub(crate) const JOB: &str = "predictions";
 /// Late events still label a row for this long after its window.
-const LATE_MS: i64 = 3 * DAY_MS;
+pub(super) const LATE_MS: i64 = 3 * DAY_MS;
 /// The wait for the first cut-off, and after one with too few customers. A new system is still loading its customers and their history.
 const FIRST_WAIT_MS: i64 = DAY_MS;
 const PERIODS_MAX: usize = 12;
@@ -126,17 +126,13 @@ impl ModelRuns {
         }
     }
 
-    /// Those whose labels are complete, oldest first.
-    pub fn closed_cut_offs(&self, now: Timestamp) -> Vec<Timestamp> {
-        self.samples
-            .iter()
-            .filter(|sample| self.is_closed(sample, now))
-            .map(|sample| sample.cut_off)
-            .collect()
+    /// Those whose windows had ended by this time, oldest first.
+    pub fn closed_cut_offs(&self, until: Timestamp) -> Vec<Timestamp> {
+        self.closed_samples(until).map(|sample| sample.cut_off).collect()
     }
 
-    pub fn has_new_period(&self, now: Timestamp) -> bool {
-        self.samples.iter().any(|sample| !sample.is_used && self.is_closed(sample, now))
+    pub fn has_new_period(&self, until: Timestamp) -> bool {
+        self.closed_samples(until).any(|sample| !sample.is_used)
     }
 
     /// When a new period will have closed that has an earlier one.
@@ -157,8 +153,9 @@ impl ModelRuns {
         (self.is_requested, self.last) = (false, Some(last));
     }
 
-    fn is_closed(&self, sample: &FrozenSample, now: Timestamp) -> bool {
-        sample.ended_at.is_some_and(|at| at.plus_ms(self.horizon_ms + LATE_MS) <= now)
+    fn closed_samples(&self, until: Timestamp) -> impl Iterator<Item = &FrozenSample> {
+        let has_ended = move |frozen_at: Timestamp| frozen_at.plus_ms(self.horizon_ms) <= until;
+        self.samples.iter().filter(move |sample| sample.ended_at.is_some_and(has_ended))
     }
 
     fn interval_ms(&self) -> i64 {
