@@ -1,12 +1,17 @@
 # Prepaid life cycle
 # Follows who is active, late or dormant. Asks regulars for a larger top-up and wins back the dormant, each for a personal bonus from a budget.
-# Needs: topup.completed, and 90 days of its history; topup.reversed for refunds and chargebacks.
+# Needs: topup.completed, and 90 days of its history; topup.reversed for refunds and chargebacks. data.used improves the predictions.
 tags:
   - {id: prepaid_stage, type: enum, values: [not_prepaid, active, late, dormant], text: prepaid stage}
   - {id: days_since_topup, type: number, text: days since the last top-up, formula: "days_since(t.last_topup_at)"}
   # Twice the customer's own rhythm, so that a monthly payer is not late after a fortnight.
   - {id: topup_is_late, type: bool, text: top-up is late, formula: "t.days_since_topup >= (has(t.usual_topup_gap) ? max(7, 2 * t.usual_topup_gap) : 14)"}
   - {id: is_prepaid, type: bool, text: is on prepaid, formula: "!has(t.contract) || t.contract != 'postpaid'"}
+  - {id: tops_up, type: bool, text: is on prepaid and has topped up, formula: "t.is_prepaid && has(t.last_topup_at)"}
+  - {id: days_since_usage, type: number, text: days since the last usage, formula: "days_since(t.last_used_at)"}
+  - {id: dormancy_risk, type: number, text: risk of falling dormant}
+  - {id: dormancy_decile, type: int, text: decile of the risk of falling dormant}
+  - {id: expected_topups, type: number, money: true, text: expected top-ups in 30 days}
 
 lifecycle:
   tag: prepaid_stage
@@ -23,6 +28,22 @@ lifecycle:
 outcomes:
   - {id: went-dormant, on_stage: dormant, better: less, within: 30d}
   - {id: topped-up, on: topup.completed, amount: data.amount, within: 30d}
+
+# `rapport learning predict` trains these from history files, and the node then does so every month.
+models:
+  - id: dormancy_risk
+    predicts: went-dormant
+    decile: dormancy_decile
+    among: tops_up
+    inputs: [days_since_topup, usual_topup_gap, topups_30d, topped_up_30d, days_since_usage]
+  - id: expected_topups
+    predicts: topped-up
+    measure: amount
+    among: tops_up
+    inputs: [days_since_topup, usual_topup_gap, topups_30d, topped_up_30d, usual_topup, days_since_usage]
+
+audiences:
+  - {id: highest-dormancy-risk, title: The tenth at the highest risk of falling dormant, match: "t.dormancy_decile == 10"}
 
 offers:
   - id: stretch-bonus

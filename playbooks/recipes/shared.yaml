@@ -18,6 +18,7 @@ tags:
   - {id: usual_topup_gap, type: number, text: usual days between top-ups}
   - {id: topups_30d, type: int, text: top-ups in 30 days}
   - {id: topped_up_30d, type: number, money: true, text: amount topped up in 30 days}
+  - {id: last_used_at, type: time, text: last usage}
   - {id: bundle_ends_at, type: time, text: end of the bundle}
   - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} a month"}
   - {id: data_allowance_mb, type: number, text: monthly data allowance (MB)}
@@ -66,6 +67,7 @@ events:
       - {tag: usage_mb_month_1, sum: data.mb, month: 1}
       - {tag: usage_mb_month_2, sum: data.mb, month: 2}
       - {tag: usage_mb_month_3, sum: data.mb, month: 3}
+      - {tag: last_used_at, set: event.time}
   - {type: roaming.started, data: {trip: string, country: string, price_per_minute: number, price_per_mb: number}}
   - {type: roaming.ended}
   - type: contract.renewed

@@ -6,6 +6,7 @@
 
 mod world;
 mod playbook;
+mod trees;
 mod interests;
 mod partners;
 mod subscribers;

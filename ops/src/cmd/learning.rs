@@ -3,7 +3,7 @@
 mod cards;
 mod history;
 mod import;
-mod predict;
+pub mod predict;
 mod ubjson;
 mod train;
 

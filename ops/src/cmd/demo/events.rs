@@ -34,8 +34,13 @@ pub enum Occasion {
 impl Occasion {
     /// Whether it can happen to this customer.
     pub fn suits(self, subscriber: &Subscriber, day: u32) -> bool {
-        let has_balance = subscriber.persona == Persona::Prepaid && day < subscriber.dormant_from;
-        has_balance || !matches!(self, Occasion::TopUp | Occasion::LowBalance)
+        match self {
+            Occasion::TopUp | Occasion::LowBalance => {
+                subscriber.persona == Persona::Prepaid && !subscriber.is_dormant(day)
+            }
+            Occasion::DataSession => !subscriber.is_dormant(day),
+            Occasion::DroppedCall | Occasion::Cart => true,
+        }
     }
 
     /// Its events. `id` is unique for the customer.
@@ -66,7 +71,7 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
         events.push(("app.signed_in", json!({})));
     }
     // The history reports usage every ten days, which keeps it short. Afterwards, usage comes in sessions.
-    if day <= world.days && (day + subscriber.number).is_multiple_of(10) {
+    if day <= world.days && (day + subscriber.number).is_multiple_of(10) && !subscriber.is_dormant(day) {
         let mb = (subscriber.month_mb / 3.0 * rng.between(0.7, 1.3)).round();
         events.push(("data.used", json!({"mb": mb})));
     }
@@ -96,7 +101,7 @@ pub fn bundle(ends_at: Timestamp) -> Event {
 
 fn prepaid(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> Vec<Event> {
     let mut events = Vec::new();
-    if day >= subscriber.dormant_from {
+    if subscriber.is_dormant(day) {
         return events;
     }
     if subscriber.days_since_top_up(day) == 0 {

@@ -88,11 +88,14 @@ pub fn submit_price_change(client: &Client) -> Result<(), CallError> {
 
 /// The playbook as a node compiles it, apart from the dates of its experiments.
 pub fn compiled(catalogue: &Catalogue) -> Result<Playbook, Failure> {
-    let files = files(render_demo_yaml(["2026-01-01"; 2].map(String::from)), catalogue);
-    match compile(&files, &Dictionary::default()) {
+    match compile(&undated_files(catalogue), &Dictionary::default()) {
         Ok(compiled) => Ok(compiled.playbook),
         Err(errors) => Err(Failure::Failed(format!("the demo's playbook is invalid: {errors:#?}"))),
     }
+}
+
+pub fn undated_files(catalogue: &Catalogue) -> Vec<(String, String)> {
+    files(render_demo_yaml(["2026-01-01"; 2].map(String::from)), catalogue)
 }
 
 /// `playbook.yaml` with the last days of its two experiments.
@@ -117,6 +120,7 @@ fn files(demo_yaml: String, catalogue: &Catalogue) -> Vec<(String, String)> {
         RECIPES.iter().filter(|recipe| recipe.main_item().0 == "journeys" && !is_replaced(recipe.name));
     let recipes = recipes.map(|recipe| (format!("recipes/{}.yaml", recipe.name), adapt_recipe(recipe.text)));
     own.into_iter()
+        .chain(super::trees::FILES.map(|(name, text)| (name, text.to_owned())))
         .map(|(name, text)| (format!("{name}.yaml"), text))
         .chain(recipes)
         .chain(catalogue.files())

@@ -53,8 +53,8 @@ pub struct Subscriber {
     pub trips_per_year: u32,
     /// The usual top-up of a prepaid customer (EUR).
     pub top_up_amount: f64,
-    /// The day from which a prepaid customer no longer tops up.
-    pub dormant_from: u32,
+    /// The day from which a prepaid customer no longer tops up or uses data.
+    dormant_from: u32,
     pub phone_age_months: u32,
     /// Months as a customer.
     pub tenure: u32,
@@ -155,6 +155,10 @@ impl Subscriber {
     /// Whether the line is activated during the simulation.
     pub fn is_new(&self) -> bool {
         self.joins_on > 0
+    }
+
+    pub fn is_dormant(&self, day: u32) -> bool {
+        self.persona == Persona::Prepaid && day >= self.dormant_from
     }
 
     /// The days since a prepaid customer's last regular top-up.
