@@ -275,7 +275,10 @@ fn a_stop_under_load_is_quick_and_forgets_nothing_it_acknowledged() {
     let address = client.0;
     let writers: Vec<_> =
         (0..4).map(|writer| std::thread::spawn(move || write_until_refused(address, writer))).collect();
-    std::thread::sleep(Duration::from_millis(300));
+    for writer in 0..4 {
+        let sum = || client.get(&format!("/v1/customers/w{writer}")).json()["tags"]["usage_mb_30d"].take();
+        tests::harness::wait_until("an event is acknowledged", || sum()["value"].as_f64() > Some(1.0));
+    }
     let (stopped, stopping) = std::sync::mpsc::channel();
     std::thread::spawn(move || stopped.send(node.stop()));
     stopping.recv_timeout(Duration::from_secs(10)).expect("no client holds up a stop").unwrap();
