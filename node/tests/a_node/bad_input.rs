@@ -65,6 +65,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("replacePurchases", "amount", Kind::Small, "as in an import"),
     ("beginJourneyMigration", "steps", Kind::EmptyMap, "steps are matched by name"),
     ("learnFromHistory", "", Kind::EmptyMap, "no option is required"),
+    ("trainPredictions", "", Kind::EmptyMap, "every model is trained"),
     ("learnFromHistory", "keep_tags", Kind::EmptyList, "no tag is kept"),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
     ("importModel", "categories", Kind::EmptyMap, "the file names all categories"),
