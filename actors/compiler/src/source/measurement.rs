@@ -75,7 +75,7 @@ maps! {
         trees: Vec<Text> = List(&Text);
     }
 
-    /// The check of a trained model. Since `ClusterVersion::V7`.
+    /// Since `ClusterVersion::V7`.
     CHECK: Check, label("a check") {
         /// The start of the period.
         from: Text = Text, required, title("time");
