@@ -25,6 +25,18 @@ pub struct DraftEdit {
     pub began_from: Option<String>,
 }
 
+/// How to resolve a draft's conflicts. Fields that only one side has changed keep that change.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DraftResolution {
+    /// The active playbook, whose changes the caller has seen.
+    #[schemars(length(min = 1, max = 256))]
+    pub began_from: String,
+    /// The items, as `SECTION/ID`, in which the draft's values win. In the others, the published ones do.
+    #[serde(default)]
+    pub keep: Vec<String>,
+}
+
 /// Options for publishing a draft.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -84,7 +96,7 @@ pub struct DraftAnswer {
     pub scheduled_at: Option<Time>,
     /// The reason that scheduled publishing failed.
     pub error: Option<String>,
-    /// Only from `GET /v1/drafts/{id}`: the edits whose items were changed by a later version, as `SECTION/ID`.
+    /// Only from `GET /v1/drafts/{id}`: the items in which a later version has changed a field differently, as `SECTION/ID`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<String>,
     /// The campaigns and journeys that the draft breaks. Returned by publishing, and by `GET /v1/drafts/{id}` with the right `report`.

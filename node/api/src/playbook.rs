@@ -155,7 +155,7 @@ pub struct PlaybookAnswer {
 }
 
 /// When to activate a playbook.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ActivateQuery {
     /// RFC 3339, or without an offset as local time in the playbook's zone; default: now.
@@ -163,6 +163,19 @@ pub struct ActivateQuery {
     /// Proceed even if a protection is lost, which is otherwise refused with `loses_protection`.
     #[serde(default)]
     pub accept_breaks: bool,
+    /// For an immediate rollback: the playbook that the caller has seen as active. If another is, the call is refused with `newer_playbook`.
+    pub replaces: Option<String>,
+    /// Publish the upload that waits with this content, under its approvals, even if the playbook was active before.
+    #[serde(default)]
+    pub submitted: bool,
+}
+
+/// Selects the change to approve or reject, if several lead to one playbook.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReviewQuery {
+    /// The draft's id; empty for the upload.
+    pub draft: Option<String>,
 }
 
 /// Playbooks that are to be activated.
@@ -249,11 +262,11 @@ pub struct PlaybooksAnswer {
     pub approvals: usize,
     /// Oldest first.
     pub playbooks: Vec<PlaybookEntry>,
-    /// The activation history, oldest first.
+    /// The publications and rollbacks, oldest first.
     pub activations: Vec<ActivationEntry>,
 }
 
-/// A stored playbook.
+/// A stored playbook, described by the change that waits with this content, or else by its last publication.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookEntry {
     /// SHA-256 of its canonical form.
@@ -262,6 +275,9 @@ pub struct PlaybookEntry {
     pub stored_at: Time,
     /// Whether it is active.
     pub active: bool,
+    /// Whether a change with this content is submitted and not published.
+    #[serde(default)]
+    pub is_waiting: bool,
     /// The submitter; omitted if no token was used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub handed_in_by: Option<Name>,
@@ -270,13 +286,13 @@ pub struct PlaybookEntry {
     pub approved_by: Vec<ApprovalEntry>,
     /// How many more people have to approve it before it can be activated.
     pub approvals_missing: usize,
-    /// When it was last submitted. Undoing a change submits an earlier version again.
+    /// When the change that waits was last submitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_at: Option<Time>,
     /// The author's summary of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
-    /// The version on which it is based, if known. It can replace only that version.
+    /// The version on which the change that waits is based, if known. It can replace only that version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began_from: Option<String>,
     /// Omitted unless it was rejected since it was last submitted or approved.
@@ -296,13 +312,36 @@ pub struct ApprovalEntry {
     pub at: Time,
 }
 
-/// An activation of a playbook.
+/// A publication or a rollback. Names are omitted if no token was used, or if an earlier release did not record them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ActivationEntry {
+    /// Its position in the history, from 1.
+    #[serde(default)]
+    pub number: usize,
     /// The playbook's id.
     pub id: String,
     /// When it was activated.
     pub at: Time,
+    /// The playbook that was active before; null for the first.
+    pub replaced: Option<String>,
+    /// Whether it returned to an earlier playbook without a review.
+    #[serde(default)]
+    pub is_rollback: bool,
+    /// Who published it, scheduled it or rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub published_by: Option<Name>,
+    /// Who wrote the change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub authors: Vec<Name>,
+    /// Who approved that change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub approved_by: Vec<ApprovalEntry>,
+    /// The authors' summary of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+    /// The id that its draft had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub draft: Option<String>,
 }
 
 /// A stored playbook, summarised.

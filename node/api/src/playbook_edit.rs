@@ -133,6 +133,11 @@ impl ItemChange {
 }
 
 impl ItemEdit {
+    /// `SECTION/ID`
+    pub fn item_path(&self) -> String {
+        format!("{}/{}", self.section, self.id)
+    }
+
     /// Adds an item.
     pub fn create(section: &str, id: &str, item: Json) -> Self {
         ItemEdit { action: EditAction::Create, ..ItemEdit::replace(section, id, item) }

@@ -23,9 +23,12 @@ mod flow;
 mod limits;
 mod setting;
 mod versions;
+mod publications;
+mod comparison;
 mod undo;
 mod approvals;
 mod drafts;
+mod conflicts;
 pub(crate) mod working_draft;
 pub(crate) mod partner;
 mod proposal;
@@ -63,7 +66,9 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/drafts/id/{id}", web::post().to(drafts::handle_action))
         .route("/offers/withdraw", web::post().to(partner::withdraw))
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
-        .route("/settings/versions", web::get().to(versions::list))
+        .route("/settings/versions", web::get().to(publications::list))
+        .route("/settings/versions/{number}", web::get().to(publications::show))
+        .route("/settings/versions/{number}", web::post().to(publications::act))
         .route("/settings/versions/id/{id}/impact", web::get().to(impact::fragment))
         .route(
             "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies|lifecycle}",
@@ -85,7 +90,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
             .route(path, web::get().to(approvals::show))
             .route(path, web::post().to(approvals::decide))
             .route(&format!("{path}/update"), web::post().to(approvals::update))
-            .route(&format!("{path}/patch"), web::get().to(versions::download));
+            .route(&format!("{path}/patch"), web::get().to(comparison::download));
     }
 }
 

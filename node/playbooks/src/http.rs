@@ -4,6 +4,7 @@ mod drafts;
 pub(crate) mod edits;
 pub(crate) mod impact;
 pub mod playbooks;
+mod history;
 pub(crate) mod preflights;
 pub(crate) mod proposals;
 mod partner_offers;
@@ -74,15 +75,19 @@ pub(crate) const ROUTES: &[Route] = &[
         .partial()
         .summary("Take the edit of one item out of a draft.")
         .errors(&[400, 404, 409, 422, 503]),
+    route!(Post, "/v1/drafts/{id}/resolve", "resolveDraft", Draft, drafts::resolve)
+        .partial()
+        .summary("Resolve a draft's conflicts with the active playbook. It then needs new approvals.")
+        .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/drafts/{id}/submit", "submitDraft", Draft, drafts::submit)
         .summary("Submit a draft for review.")
         .errors(&[404, 409, 503]),
     route!(Post, "/v1/drafts/{id}/publish", "publishDraft", Publish, drafts::publish)
         .summary("Apply a draft's edits to the active playbook, now or at a set time.")
         .errors(&[400, 404, 409, 422, 503]),
-    route!(Get, "/v1/playbooks", "listPlaybooks", SeePlaybooks, playbooks::list)
+    route!(Get, "/v1/playbooks", "listPlaybooks", SeePlaybooks, history::list)
         .partial()
-        .summary("List all stored playbooks and the activation history.")
+        .summary("List all stored playbooks and the history of publications.")
         .errors(&[503]),
     route!(Post, "/v1/playbooks", "postPlaybook", Draft, playbooks::post)
         .limits(Limits::PLAYBOOK)
@@ -148,15 +153,15 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/playbooks/{id}/items/{section}/{item}", "getPlaybookItem", SeePlaybooks, edits::show)
         .summary("Get one item, such as an offer, as written in its file. The playbook's id may be `active`.")
         .errors(&[404, 503]),
-    route!(Post, "/v1/playbooks/{id}/reject", "rejectPlaybook", Publish, playbooks::reject)
+    route!(Post, "/v1/playbooks/{id}/reject", "rejectPlaybook", Publish, history::reject)
         .summary(
             "Reject a submitted playbook: this clears its approvals and cancels any scheduled activation.",
         )
-        .errors(&[400, 404, 413, 503]),
+        .errors(&[400, 404, 409, 413, 503]),
     route!(Post, "/v1/playbooks/{id}/activate", "activatePlaybook", Publish, playbooks::activate)
-        .summary("Activate a stored playbook, immediately or at a set time.")
+        .summary("Activate a stored playbook, immediately or at a set time. For one that is or was active, this is a rollback.")
         .errors(&[404, 409, 422, 503]),
-    route!(Post, "/v1/playbooks/{id}/approve", "approvePlaybook", Publish, playbooks::approve)
+    route!(Post, "/v1/playbooks/{id}/approve", "approvePlaybook", Publish, history::approve)
         .summary("Approve a playbook that somebody else submitted.")
         .errors(&[404, 409, 503]),
 ];

@@ -66,6 +66,7 @@ mod slow {
     pub mod breaks;
     pub mod predictions;
     pub mod publishing;
+    pub mod publications;
     pub mod opt_outs;
     pub mod shared_state;
     pub mod imports;

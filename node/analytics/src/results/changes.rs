@@ -96,26 +96,23 @@ impl Changes {
         let activations = core.store.activations().await?;
         let first = self.activations.max(activations.len().saturating_sub(COMPARISONS_MAX)).max(1);
         self.activations = activations.len();
-        let Some(pairs) = activations.get(first - 1..).filter(|pairs| pairs.len() > 1) else { return Ok(()) };
+        if first >= activations.len() {
+            return Ok(());
+        }
 
         let playbooks = core.state::<Playbooks>();
-        let approvals = playbooks.approvals(None, &activations).await?;
-        for (previous, next) in pairs.iter().zip(&pairs[1..]) {
-            let ids = [&*previous.playbook_id, &*next.playbook_id];
+        for entry in playbooks.publications(&activations).await?.into_iter().skip(first) {
+            let previous = entry.replaced.unwrap_or_default();
             // One unreadable playbook must not keep all later ones out of the log.
-            let mut sections = playbooks.changed_sections(ids).await.unwrap_or_default();
+            let mut sections = playbooks.changed_sections([&previous, &entry.id]).await.unwrap_or_default();
             sections.values_mut().filter(|ids| ids.len() > IDS_MAX).for_each(Vec::clear);
 
-            // A rollback is not the work of those who once submitted that playbook.
-            let is_rollback =
-                activations.iter().any(|old| old.playbook_id == next.playbook_id && old.at_ms < next.at_ms);
-            let submission = approvals.submission(&next.playbook_id).filter(|_| !is_rollback);
             self.publications.push(Publication {
-                id: next.playbook_id.clone(),
-                previous: previous.playbook_id.clone(),
-                at: Timestamp::from_ms(next.at_ms),
-                by: submission.and_then(|submission| Some(submission.by.as_ref()?.name.to_string())),
-                summary: submission.and_then(|submission| submission.summary.clone()),
+                id: entry.id,
+                previous,
+                at: entry.at.0,
+                by: entry.authors.last().or(entry.published_by.as_ref()).map(ToString::to_string),
+                summary: entry.summary.or_else(|| entry.is_rollback.then(|| "Rollback".to_owned())),
                 sections,
             });
         }

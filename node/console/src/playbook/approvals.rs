@@ -1,13 +1,13 @@
-//! The list of all unpublished work, and a version's page, where it is approved, rejected, published, restored or undone.
+//! The list of all unpublished work, and the page of a version that waits, where it is approved, rejected or published.
 
 use super::change::{self, Change};
+use super::comparison::Comparison;
 use super::versions::{self, State, Version};
-use super::{drafts, impact, partner, proposal, review, undo};
+use super::{drafts, impact, partner, proposal, publications, review};
 use crate::api_client::ApiError;
 use crate::campaigns;
 use crate::form::Form;
-use crate::formatting::id_label;
-use crate::layout::{MenuItem, error_notice};
+use crate::layout::{MenuItem, error_notice, redirect_to};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -16,8 +16,8 @@ use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
 use node_api::draft::{DraftAnswer, DraftState};
-use node_api::playbook::{ChangesAnswer, ChangesQuery};
-use node_api::playbook_edit::{EDITS_MAX, ItemEdit};
+use node_api::playbook::{ActivateQuery, ChangesAnswer, ChangesQuery, PlaybooksAnswer, ReviewQuery};
+use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::{ProposalState, ProposalsAnswer, RefusalBody};
 use node_api::time::Time;
 use node_api::url::{encode, with_query};
@@ -106,18 +106,19 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         title: draft.name,
     }));
 
-    let is_open =
-        |version: &Version| !matches!(version.state, State::Active | State::Earlier | State::Scheduled);
-    entries.extend(versions::load(context).await?.into_iter().filter(is_open).map(|version| Entry {
-        title: version.title(),
-        kind: "Version",
-        is_submitted: true,
-        scheduled_at: None,
-        path: format!("{CONSOLE_PREFIX}/approvals/id/{}", version.entry.id),
-        status: version.state.badge(),
-        author: version.entry.handed_in_by.as_deref().unwrap_or_default().to_owned(),
-        at: version.entry.submitted_at.or(Some(version.entry.stored_at)),
-        rejection: version.entry.rejection.map(|rejection| rejection.reason),
+    let (waiting, _) = versions::load(context).await?;
+    entries.extend(waiting.into_iter().filter(|version| version.state != State::Scheduled).map(|version| {
+        Entry {
+            title: version.title(),
+            kind: "Version",
+            is_submitted: true,
+            scheduled_at: None,
+            path: version.path(),
+            status: version.state.badge(),
+            author: version.entry.handed_in_by.as_deref().unwrap_or_default().to_owned(),
+            at: version.entry.submitted_at.or(Some(version.entry.stored_at)),
+            rejection: version.entry.rejection.map(|rejection| rejection.reason),
+        }
     }));
 
     let unlaunched = campaigns::drafts::load(context).await?.into_iter();
@@ -173,9 +174,17 @@ async fn proposal_entries(context: &PageContext, drafts: &[DraftAnswer]) -> Resu
     Ok(entries)
 }
 
-async fn find(context: &PageContext, id: &str) -> Result<Version, ApiError> {
-    let version = versions::load(context).await?.into_iter().find(|version| version.entry.id == id);
-    version.ok_or_else(|| Problem::not_found("unknown_playbook", "there is no such version").into())
+async fn find(context: &PageContext, id: &str) -> Result<(Option<Version>, PlaybooksAnswer), ApiError> {
+    let (waiting, stored) = versions::load(context).await?;
+    Ok((waiting.into_iter().find(|version| version.entry.id == id), stored))
+}
+
+/// The page of a version's last publication, for an id under which nothing waits.
+fn to_publication(stored: &PlaybooksAnswer, id: &str) -> Result<HttpResponse, ApiError> {
+    match stored.activations.iter().rfind(|entry| entry.id == id) {
+        Some(entry) => Ok(redirect_to(&publications::path(entry))),
+        None => Err(Problem::not_found("unknown_playbook", "there is no such version").into()),
+    }
 }
 
 /// `GET /console/approvals/id/{id}`, `GET /console/settings/versions/id/{id}`
@@ -190,31 +199,36 @@ pub(super) async fn decide(
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
-    if form.text("do") == "undo" {
-        match Box::pin(undo::save_draft(&context, &find(&context, &id).await?, &form)).await {
-            Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
-                form.add_api_error(&error, &[]);
-                return Box::pin(page(&context, &id, &form)).await;
-            }
-            result => return result,
-        }
-    }
-
-    let (calls, message): (&[&str], _) = match form.text("do") {
-        "approve" => (&["approve"], "Approved."),
-        "approve-publish" => (&["approve", "activate"], "Approved and published."),
-        "publish" => (&["activate"], "Published."),
-        _ => (&["reject"], "Rejected."),
+    let version = match find(&context, &id).await? {
+        (Some(version), _) => version,
+        (None, stored) => return to_publication(&stored, &id),
     };
-    let reason = (calls == ["reject"]).then(|| RefusalBody { reason: form.required("reason").into() });
+
+    let call = |verb: &str| format!("/v1/playbooks/{}/{verb}", encode(&id));
+    let review = |verb: &str| with_query(&call(verb), &ReviewQuery { draft: Some(String::new()) });
+    let query = ActivateQuery {
+        accept_breaks: form.has(review::ACCEPT_BREAKS),
+        submitted: version.entry.is_waiting,
+        ..ActivateQuery::default()
+    };
+    let activate = with_query(&call("activate"), &query);
+
+    let own_path = context.request.path().to_owned();
+    let mut reason = None;
+    let (calls, message, next_page) = match form.text("do") {
+        "approve" => (vec![review("approve")], "Approved.", own_path),
+        "approve-publish" => {
+            (vec![review("approve"), activate], "Approved and published.", publications::list_path())
+        }
+        "publish" => (vec![activate], "Published.", publications::list_path()),
+        _ => {
+            reason = Some(RefusalBody { reason: form.required("reason").into() });
+            (vec![review("reject")], "Rejected.", own_path)
+        }
+    };
+
     for call in calls.iter().take_while(|_| form.is_valid()) {
-        let accepts_breaks = *call == "activate" && form.has(review::ACCEPT_BREAKS);
-        let query = if accepts_breaks { "?accept_breaks=true" } else { "" };
-        match context
-            .api
-            .send(Method::POST, &format!("/v1/playbooks/{}/{call}{query}", encode(&id)), &reason)
-            .await
-        {
+        match context.api.send(Method::POST, call, &reason).await {
             Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
                 form.add_api_error(&error, &[("reason", "reason")]);
             }
@@ -222,7 +236,7 @@ pub(super) async fn decide(
         }
     }
     if form.is_valid() {
-        Ok(context.redirect_with_notice(context.request.path(), message))
+        Ok(context.redirect_with_notice(&next_page, message))
     } else {
         Box::pin(page(&context, &id, &form)).await
     }
@@ -235,7 +249,10 @@ pub(super) async fn update(
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
     let mut form = context.read_form(payload).await?;
-    let version = find(&context, &id).await?;
+    let version = match find(&context, &id).await? {
+        (Some(version), _) => version,
+        (None, stored) => return to_publication(&stored, &id),
+    };
     let from = ChangesQuery { from: version.entry.began_from.clone() };
     let changes: ChangesAnswer =
         context.api.query(&format!("/v1/playbooks/{}/changes", encode(&id)), &from).await?;
@@ -249,31 +266,25 @@ pub(super) async fn update(
     let response = change::submit_or_fail(&context, &form, change).await?;
     if matches!(form.text("do"), "publish" | "submit" | "draft") && context.may(Right::Publish) {
         let body = RefusalBody { reason: "Replaced by an updated version".into() };
-        context.api.send(Method::POST, &format!("/v1/playbooks/{}/reject", encode(&id)), &body).await?;
+        context
+            .api
+            .send(Method::POST, &format!("/v1/playbooks/{}/reject?draft=", encode(&id)), &body)
+            .await?;
     }
     Ok(response)
 }
 
 async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
-    let version = find(context, id).await?;
+    let (version, active) = match find(context, id).await? {
+        (Some(version), stored) => (version, stored.active),
+        (None, stored) => return to_publication(&stored, id),
+    };
     let entry = &version.entry;
     let state = version.state;
     let path = context.request.path();
+    let comparison = Comparison::load(context, entry.began_from.clone().or(active), id).await;
 
-    let active = context
-        .formatter
-        .playbook()
-        .map(|playbook| node_playbooks::versions::catalogue_versions::authored_id(&playbook.id).to_owned());
-    let (from, heading) = match state {
-        State::Active => (None, "Changes since the files were last uploaded"),
-        State::Earlier => (active, "What rolling back to it would change"),
-        _ => (entry.began_from.clone().or(active), "What it changes"),
-    };
-    let query = with_query("", &ChangesQuery { from });
-    let changes =
-        context.api.get::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes{query}", encode(id))).await;
-
-    let is_candidate = !matches!(state, State::Active | State::Outdated | State::Rejected);
+    let is_candidate = !matches!(state, State::Outdated | State::Rejected);
     let impact_card = if is_candidate && context.may(Right::Draft) {
         impact::of_version(context, id).await
     } else {
@@ -284,35 +295,23 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     } else {
         None
     };
-    let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
+    let items = comparison.items();
     let to_accept = match &breaks {
-        Some(Ok(response)) if state != State::Earlier => &response.breaks[..],
+        Some(Ok(response)) => &response.breaks[..],
         _ => &[],
     };
 
-    let (menu_item, list, list_path) = if path.contains("/approvals/") {
-        (MenuItem::Drafts, "Drafts", "drafts")
-    } else {
-        (MenuItem::Settings, "Versions", "settings/versions")
-    };
     let description = html! {
         "Version " (versions::short_id(id)) ", submitted "
         (context.formatter.timestamp(entry.submitted_at.unwrap_or(entry.stored_at)))
         @if let Some(author) = &entry.handed_in_by { " by " bdi { (author) } }
         @for approval in &entry.approved_by { ", approved by " bdi { (approval.who) } }
-        @if let Some(at) = version.published_at { ", published " (context.formatter.timestamp(at)) }
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
-    let has_patch =
-        changes.as_ref().is_ok_and(|changes| changes.patch.as_ref().is_some_and(|patch| !patch.is_empty()));
-    let more = html! {
-        @if version.replaced.is_some() && context.may(Right::Draft) { (context.button(path, "Undo this change", "", &[("do", "undo")])) }
-        @if has_patch { (ui::menu("More", html! { a href={ (path) "/patch" (query) } download { "Download patch" } })) }
-    };
 
     let rejection = if state == State::Rejected { entry.rejection.as_ref() } else { None };
     let body = html! {
-        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).description(description).actions(more))
+        (Header::new(version.title()).back_to(MenuItem::Drafts).badge(badge).description(description).actions(comparison.patch_menu()))
         (form.errors())
         (version.schedule_notice(context))
         @if let Some(rejection) = rejection {
@@ -331,33 +330,12 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         @if let Some(Ok(response)) = &breaks { (used_by::breakage_warnings(&response.breaks)) }
         @if let Some(Err(error)) = &breaks { (error_notice("The effect on campaigns and journeys", error)) }
         @if is_candidate { (review::warnings(context, items, "")) }
-        h2 { (heading) }
-        @match &changes {
-            Ok(changes) => {
-                @if changes.changed.is_empty() { (ui::card("", ui::empty("No differences", "", ""))) }
-                @if items.len() > EDITS_MAX {
-                    p.quiet { "A long change is shown in part, with a table's largest price changes. Its patch has all of it." }
-                }
-                (review::changes(context, items))
-                @let others = Vec::from_iter(changes.changed.iter().filter(|section| !items.iter()
-                    .any(|item| section.starts_with(&format!("{}:", item.section)))));
-                @if !others.is_empty() {
-                    (ui::card("Other changes", html! {
-                        ul { @for section in &others { li { (id_label(section)) } } }
-                    }))
-                }
-                (impact_card)
-                @if let Some(patch) = changes.patch.as_deref().filter(|patch| !patch.is_empty()) {
-                    (review::patch(patch))
-                }
-            }
-            Err(error) => { (error_notice("The changes", error)) }
-        }
-        @if context.may(Right::Publish) && !matches!(state, State::Active | State::Rejected) {
+        (comparison.render(context, "What it changes", &impact_card))
+        @if context.may(Right::Publish) && state != State::Rejected {
             (ui::card("Decision", decision(context, &version, form, &review::acknowledgement(items, to_accept))))
         }
     };
-    Ok(context.form_page(&version.title(), menu_item, &body, form))
+    Ok(context.form_page(&version.title(), MenuItem::Drafts, &body, form))
 }
 
 fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Html) -> Html {
@@ -367,7 +345,6 @@ fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgeme
         || entry.approved_by.iter().any(|approval| *approval.who == *user);
     let next = match (version.state, entry.approvals_missing) {
         (State::Outdated, _) => None,
-        (State::Earlier, _) => Some(("publish", "Roll back to this version")),
         (State::Scheduled, _) => Some(("publish", "Publish now")),
         (_, 0) => Some(("publish", "Publish")),
         _ if has_agreed => None,
@@ -381,12 +358,10 @@ fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgeme
                 p { button.primary name="do" value=(action) { (label) } }
             }
         } @else if version.state != State::Outdated { p { "Somebody else has to approve it." } }
-        @if version.state != State::Earlier {
-            form.with-button.narrow method="post" action=(context.request.path()) {
-                (context.form_fields())
-                (form.field("reason", "Reason for rejecting").required().text())
-                button.danger name="do" value="reject" { "Reject" }
-            }
+        form.with-button.narrow method="post" action=(context.request.path()) {
+            (context.form_fields())
+            (form.field("reason", "Reason for rejecting").required().text())
+            button.danger name="do" value="reject" { "Reject" }
         }
     }
 }

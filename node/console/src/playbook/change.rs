@@ -4,7 +4,7 @@
 //! The review page keeps no state. Its buttons post the page's own form again, with another value in the field `do`.
 
 use super::launch_check::{self, Checked};
-use super::{advice, drafts, impact, review, versions, working_draft};
+use super::{advice, comparison, drafts, impact, review, working_draft};
 use crate::api_client::ApiError;
 use crate::form::{Form, describe_error};
 use crate::formatting::capitalize;
@@ -196,12 +196,16 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
         let id = if form.has("draft_id") { form.text("draft_id").to_owned() } else { new_draft_id(form)? };
         let name = form.optional("draft_name").unwrap_or(summary);
         let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from: base_id };
-        context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
+        let is_submitted = |draft: &DraftAnswer| draft.id == id && draft.state == DraftState::Submitted;
+        let was_submitted = form.has("draft_id") && drafts::load(context).await?.iter().any(is_submitted);
+        let saved: DraftAnswer = context.api.post(&drafts::api_path(&id, "/edits"), &edit).await?;
         if action == "draft" {
-            return Ok(context.redirect_with_notice(
-                &drafts::path(&id),
-                "Saved. Nothing changes until the draft is published.",
-            ));
+            let notice = if was_submitted && !is_submitted(&saved) {
+                "Saved. This took the draft out of review and voided its approvals, so submit it again."
+            } else {
+                "Saved. Nothing changes until the draft is published."
+            };
+            return Ok(context.redirect_with_notice(&drafts::path(&id), notice));
         }
         context.api.send(Method::POST, &drafts::api_path(&id, "/submit"), &()).await?;
         return Ok(context.redirect_with_notice(
@@ -229,7 +233,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
         context.api.post(&with_query("/v1/playbooks/edits/check", &query), &edit).await?;
     checked.items.retain(|item| working_draft::touches(&edit.edits, &item.section, &item.id));
     if action == "patch" {
-        return Ok(versions::patch_response("playbook-change", &checked.patch));
+        return Ok(comparison::patch_response("playbook-change", &checked.patch));
     }
     if checked.items.is_empty() {
         return Err(ApiError::bad_request("nothing has been changed yet"));

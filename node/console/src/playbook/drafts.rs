@@ -1,7 +1,7 @@
 //! A draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
 use super::launch_check::{self, Checked};
-use super::{impact, review, working_draft};
+use super::{conflicts, impact, review, working_draft};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
@@ -14,7 +14,7 @@ use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
 use node_api::draft::{DraftAnswer, DraftState, DraftsAnswer, PublishQuery};
-use node_api::playbook::ChangesAnswer;
+use node_api::playbook::{ChangesAnswer, ReviewQuery};
 use node_api::playbook_edit::{ItemChange, ItemEdit};
 use node_api::proposal::RefusalBody;
 use node_api::url::{encode, with_query};
@@ -67,9 +67,13 @@ pub(super) async fn handle_action(
     let section = form.text("section");
     let item = form.text("item");
 
+    let review = |verb: &str| {
+        let query = ReviewQuery { draft: Some(id.to_string()) };
+        (Method::POST, with_query(&format!("/v1/playbooks/{version}/{verb}"), &query))
+    };
     let mut calls = Vec::new();
     if form.has("approve") {
-        calls.push((Method::POST, format!("/v1/playbooks/{version}/approve")));
+        calls.push(review("approve"));
     }
     let publish = |publish_at: Option<&str>| {
         let query = PublishQuery {
@@ -115,8 +119,12 @@ pub(super) async fn handle_action(
             Some((Method::DELETE, format!("/v1/playbooks/scheduled/{version}"))),
             "The schedule was cancelled.",
         ),
-        "reject" => (Some((Method::POST, format!("/v1/playbooks/{version}/reject"))), "Rejected."),
+        "reject" => (Some(review("reject")), "Rejected."),
         "approve" => (None, "Approved."),
+        conflicts::ACTION => {
+            conflicts::resolve(&context, &id, &form).await?;
+            (None, "The conflicts are resolved. Review the draft again before it is published.")
+        }
         _ => return Ok(redirect_to(&draft_path)),
     };
     calls.extend(call);
@@ -178,6 +186,11 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let launch = Checked::run(context, to_check).await;
     let may_edit =
         context.may(Right::Draft) && (draft.state != DraftState::Scheduled || draft.error.is_some());
+    let conflicts = if may_edit {
+        conflicts::card(context, &draft, form).await?
+    } else {
+        html! {}
+    };
     let button =
         |label: &str, class: &str, action: &str| context.button(&path(id), label, class, &[("do", action)]);
     let actions = html! {
@@ -200,6 +213,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         (header.description(description).actions(actions))
         (form.errors())
         (notices(context, &draft))
+        (conflicts)
         (used_by::breakage_warnings(&draft.breaks))
         (review::warnings(context, &items, ""))
         (launch.render(context))
@@ -230,8 +244,7 @@ fn notices(context: &PageContext, draft: &DraftAnswer) -> Html {
         @if !draft.conflicts.is_empty() {
             (ui::notice(Tone::Warn, html! {
                 strong { "This draft can't be published. " }
-                "The items marked “Conflict” were also changed by something that has been published since. "
-                "Remove them or discard the draft, and make those changes again."
+                "Something that has been published since has changed the same fields of the items marked “Conflict”."
             }))
         }
         @if let Some(rejection) = &draft.rejection {
@@ -258,7 +271,7 @@ fn entry(context: &PageContext, draft: &DraftAnswer, edit: &ItemEdit, may_edit: 
             &[("do", action), ("section", section), ("item", id)],
         )
     };
-    let is_conflict = draft.conflicts.contains(&format!("{section}/{id}"));
+    let is_conflict = draft.conflicts.contains(&edit.item_path());
     html! {
         li.row {
             div {

@@ -1,6 +1,6 @@
 //! Undoes one publication: saves its reverse edits as a draft, which is reviewed like any other.
 
-use super::versions::Version;
+use super::publications::Publication;
 use super::{change, drafts};
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -18,19 +18,20 @@ const NAMES_MAX: usize = 8;
 
 pub(super) async fn save_draft(
     context: &PageContext,
-    version: &Version,
+    publication: &Publication,
     form: &Form,
 ) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let refusal = |reason: String| {
         Problem::conflict("newer_playbook", format!("this change can't be undone: {reason}"))
     };
-    let replaced = version.replaced.as_deref().ok_or_else(|| refusal("it replaced no version".to_owned()))?;
+    let entry = &publication.entry;
+    let replaced = entry.replaced.as_deref().ok_or_else(|| refusal("it replaced no version".to_owned()))?;
 
     let active_id = change::active_id(context);
     let history = History {
         before: change::files_of(context, replaced).await?,
-        published: change::files_of(context, &version.entry.id).await?,
+        published: change::files_of(context, &entry.id).await?,
         active: change::files_of(context, &active_id).await?,
     };
     let active = context.core.node.require_playbook().map_err(Problem::from)?.playbook;
@@ -38,7 +39,7 @@ pub(super) async fn save_draft(
     let Reversal { edits, kept, other_sections } = reversal.map_err(|error| refusal(error.to_string()))?;
 
     let id = change::new_draft_id(form)?;
-    let name = change::clean_summary(&format!("Undo: {}", version.title()));
+    let name = change::clean_summary(&format!("Undo: {}", publication.title));
     let edit = DraftEdit { name: Some(name), edits, began_from: Some(active_id) };
     context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
 

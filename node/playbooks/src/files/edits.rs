@@ -4,7 +4,7 @@
 //! result is stored and activated like an upload.
 
 use crate::PlaybookFiles;
-use crate::files::merge::{Versions, is_same_item, merge};
+use crate::files::merge::{Versions, Winner, is_same_item, merge};
 use crate::files::price_check::{find_price, is_large_change};
 use crate::files::product_tables;
 use crate::files::product_tables::rows::{self, Rows};
@@ -92,17 +92,6 @@ pub(crate) fn check_sections(edits: &[ItemEdit]) -> Result<(), Problem> {
         ));
     }
     Ok(())
-}
-
-/// The edits whose items were changed differently since `base`, as `SECTION/ID`. They are not merged, because approvals cover an item as
-/// its approvers saw it.
-pub(crate) fn conflicts(edits: &[ItemEdit], base: &PlaybookFiles, active: &PlaybookFiles) -> Vec<String> {
-    let conflicting = edits.iter().filter(|edit| {
-        let [base, active] = [base, active].map(|files| find_target_item(edit, files));
-        !is_same_item(base.as_ref(), active.as_ref())
-            && !is_same_item(desired_item(edit).as_ref(), active.as_ref())
-    });
-    conflicting.map(|edit| format!("{}/{}", edit.section, edit.id)).collect()
 }
 
 /// Applies edits to files, without compiling them.
@@ -260,10 +249,12 @@ fn find_target_item(edit: &ItemEdit, files: &PlaybookFiles) -> Option<Json> {
     Some(find_item(files, &edit.section, &edit.id)?.1)
 }
 
+/// An edit of `base_files` as one of `current`, with the changes of both. The error describes a conflict.
 pub(crate) fn rebase_edit(
     edit: ItemEdit,
     base_files: &PlaybookFiles,
     current: &PlaybookFiles,
+    winner: Option<Winner>,
 ) -> Result<ItemEdit, String> {
     let base = find_target_item(&edit, base_files);
     let edited = desired_item(&edit);
@@ -272,14 +263,14 @@ pub(crate) fn rebase_edit(
         return Ok(edit);
     }
     let versions = Versions { base: base.as_ref(), edited: edited.as_ref(), current: current.as_ref() };
-    let item = merge(versions, &format!("{}.{}", edit.section, edit.id)).map_err(|field| {
+    let item = merge(versions, &format!("{}.{}", edit.section, edit.id), winner).map_err(|field| {
         elide_middle(format!(
             "somebody else has changed {field} meanwhile; open it again and repeat your change"
         ))
     })?;
     let action = match (&item, edit.action) {
         (None, _) => EditAction::Remove,
-        (Some(_), EditAction::Create) => EditAction::Create,
+        (Some(_), EditAction::Create) if current.is_none() => EditAction::Create,
         (Some(_), _) => EditAction::Replace,
     };
     Ok(ItemEdit { action, item, ..edit })

@@ -19,11 +19,30 @@ pub(crate) struct Versions<'a> {
     pub(crate) current: Option<&'a Json>,
 }
 
+/// The side whose value is taken where both have changed a field differently.
+#[derive(Clone, Copy)]
+pub(crate) enum Winner {
+    Edited,
+    Current,
+}
+
 /// The value at `path` with the changes of both sides.
 ///
 /// # Errors
-/// The path of the first field that they have changed differently.
-pub(crate) fn merge(versions: Versions<'_>, path: &str) -> Result<Option<Json>, String> {
+/// Without a `winner`, the path of the first field that they have changed differently.
+pub(crate) fn merge(
+    versions: Versions<'_>,
+    path: &str,
+    winner: Option<Winner>,
+) -> Result<Option<Json>, String> {
+    combine(versions, path, winner).or_else(|conflict| match winner {
+        Some(Winner::Edited) => Ok(versions.edited.cloned()),
+        Some(Winner::Current) => Ok(versions.current.cloned()),
+        None => Err(conflict),
+    })
+}
+
+fn combine(versions: Versions<'_>, path: &str, winner: Option<Winner>) -> Result<Option<Json>, String> {
     let Versions { base, edited, current } = versions;
     if is_same_item(base, current) {
         return Ok(edited.cloned());
@@ -33,14 +52,14 @@ pub(crate) fn merge(versions: Versions<'_>, path: &str) -> Result<Option<Json>, 
     }
     let merged = match (base, edited, current) {
         (Some(Json::Object(base)), Some(Json::Object(edited)), Some(Json::Object(current))) => {
-            merge_fields([base, edited, current], path)?.into()
+            merge_fields([base, edited, current], path, winner)?.into()
         }
         // Both have added a group of fields, such as `valid`. Two new items with one id are not the same item.
         (None, Some(Json::Object(edited)), Some(Json::Object(current))) if !edited.contains_key("id") => {
-            merge_fields([&Map::new(), edited, current], path)?.into()
+            merge_fields([&Map::new(), edited, current], path, winner)?.into()
         }
         (Some(Json::Array(base)), Some(Json::Array(edited)), Some(Json::Array(current))) => {
-            merge_entries([base, edited, current].map(Vec::as_slice), path)?
+            merge_entries([base, edited, current].map(Vec::as_slice), path, winner)?
         }
         _ => return Err(path.to_owned()),
     };
@@ -54,24 +73,25 @@ pub(crate) fn is_same_item(left: Option<&Json>, right: Option<&Json>) -> bool {
 fn merge_fields(
     [base, edited, current]: [&Map<String, Json>; 3],
     path: &str,
+    winner: Option<Winner>,
 ) -> Result<Map<String, Json>, String> {
     let mut merged = Map::new();
     for key in edited.keys().chain(current.keys()).collect::<BTreeSet<_>>() {
         let versions = Versions { base: base.get(key), edited: edited.get(key), current: current.get(key) };
-        merged.extend(merge(versions, &format!("{path}.{key}"))?.map(|value| (key.clone(), value)));
+        merged.extend(merge(versions, &format!("{path}.{key}"), winner)?.map(|value| (key.clone(), value)));
     }
     Ok(merged)
 }
 
 /// Order matters, so only one side may add, remove or move entries.
-fn merge_entries(lists: [&[Json]; 3], path: &str) -> Result<Json, String> {
+fn merge_entries(lists: [&[Json]; 3], path: &str, winner: Option<Winner>) -> Result<Json, String> {
     let [Some(base), Some(edited), Some(current)] = lists.map(by_name) else { return Err(path.to_owned()) };
     let order = match lists.map(|list| Vec::from_iter(list.iter().filter_map(name))) {
         [base, edited, current] if base == edited || edited == current => current,
         [base, edited, current] if base == current => edited,
         _ => return Err(path.to_owned()),
     };
-    let mut merged = merge_fields([&base, &edited, &current], path)?;
+    let mut merged = merge_fields([&base, &edited, &current], path, winner)?;
     Ok(order.iter().filter_map(|name| merged.remove(name)).collect())
 }
 
@@ -115,7 +135,7 @@ mod tests {
             let [base, edited, other] =
                 [0, 1, 2].map(|index: usize| Some(&case[index]).filter(|version| !version.is_null()));
             for (edited, current) in [(edited, other), (other, edited)] {
-                let merged = merge(Versions { base, edited, current }, "x");
+                let merged = merge(Versions { base, edited, current }, "x", None);
                 assert_eq!(merged.map_or_else(Json::from, Json::from), case[3], "{case}");
             }
         }

@@ -2,9 +2,11 @@
 
 use super::edits::{ItemPath, SectionPath};
 use super::playbooks::{
-    after_activation, approvals, audit_new_addresses, future_activation_time, require_import_rights,
+    after_activation, approvals, audit_new_addresses, future_activation_time, publisher,
+    require_import_rights,
 };
 use crate::files::edits::check_sections;
+use crate::publishing::activation::{ActivationRequest, Change};
 use crate::publishing::approvals::{Approvals, Person};
 use crate::publishing::named_drafts::Draft;
 use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
@@ -13,9 +15,9 @@ use crate::versions::catalogue_versions::authored_id;
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{Playbooks, ScheduledPlaybook};
 use actix_web::{HttpRequest, rt, web};
-use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};
-use node_api::limits::check_optional_name;
-use node_api::playbook_edit::{EDITS_MAX, ItemEdit, Rejection, SUMMARY_BYTES_MAX};
+use node_api::draft::{DraftAnswer, DraftEdit, DraftResolution, DraftState, DraftsAnswer, PublishQuery};
+use node_api::limits::{check_name, check_optional_name};
+use node_api::playbook_edit::{EDITS_MAX, ItemEdit, SUMMARY_BYTES_MAX};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -121,6 +123,8 @@ pub(super) async fn with_edits(
             is_submitted: false,
         },
     };
+    draft.edits = core.state::<Playbooks>().rebased_edits(&draft, &active, None).await?;
+    draft.base.clone_from(&active);
     let current = core.state::<Playbooks>().draft_files(&draft, &active).await?;
     let is_in_draft = |edit: &ItemEdit| {
         draft.edits.iter().any(|existing| existing.section == edit.section && existing.id == edit.id)
@@ -141,7 +145,6 @@ pub(super) async fn with_edits(
         },
         None => edits.to_vec(),
     };
-    draft.base = active;
     edits.into_iter().try_for_each(|edit| draft.add(edit))?;
     let bytes = serde_json::to_vec(&draft.edits).map_or(0, |json| json.len());
     if draft.edits.len() > EDITS_MAX || bytes > EDITS_BYTES_MAX {
@@ -193,6 +196,35 @@ pub async fn remove_item(
     Ok(reply::json(&saved))
 }
 
+/// `POST /v1/drafts/{id}/resolve`
+pub async fn resolve(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    DraftPath(id): DraftPath,
+    body: Body<DraftResolution>,
+) -> ApiResult<DraftAnswer> {
+    let DraftResolution { began_from: seen, keep } = body.read(&core).await?;
+    check_name("began_from", &seen, SUMMARY_BYTES_MAX)?;
+    let playbooks = core.state::<Playbooks>();
+    let mut draft = playbooks.draft(&id).await?;
+    let active = active_id(&core).unwrap_or_default();
+    if authored_id(&seen) != active {
+        let detail = "another version has been published meanwhile; look at the conflicts again";
+        return Err(Problem::conflict("newer_playbook", detail));
+    }
+    if let Some(ix) = keep.iter().position(|item| !draft.edits.iter().any(|edit| *item == edit.item_path())) {
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("keep[{ix}] names no item of the draft; write SECTION/ID"),
+        ));
+    }
+
+    draft.edits = playbooks.rebased_edits(&draft, &active, Some(keep)).await?;
+    draft.base = active;
+    Ok(reply::json(&Box::pin(rebuild(&request, &core, &caller, draft)).await??))
+}
+
 /// Applies a changed draft to its base, and stores the resulting version and then the draft.
 async fn rebuild(
     request: &HttpRequest,
@@ -226,7 +258,7 @@ async fn save(
     let playbooks = core.state::<Playbooks>();
     draft.updated_at = (core.clock)();
     if draft.version != draft.base {
-        playbooks.record_submission(&draft.submission()).await?;
+        playbooks.record_submission(&draft.submission(), core.node.ownership()).await?;
     }
     if !playbooks.swap_draft(&draft.id, expected_version.as_deref(), Some(&draft)).await? {
         return Ok(Err(ConcurrentChange));
@@ -250,24 +282,14 @@ pub async fn submit(
 pub async fn discard(
     request: HttpRequest,
     core: web::Data<Core>,
-    caller: Caller,
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftsAnswer> {
     let draft = core.state::<Playbooks>().draft(&id).await?;
     let playbooks = core.state::<Playbooks>();
     audit_summary(&request, Some(&draft.name));
     ensure_not_scheduled(&core, &draft).await?;
-    if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
+    if !playbooks.remove_draft(&draft, core.node.ownership()).await? {
         return Err(ConcurrentChange.into());
-    }
-    // The version stays in the store, so clear its approvals unless it is still in use.
-    let is_in_use = draft.version == draft.base
-        || active_id(&core).as_ref() == Some(&draft.version)
-        || playbooks.scheduled().await?.iter().any(|scheduled| scheduled.id == draft.version)
-        || playbooks.drafts().await?.iter().any(|other| other.version == draft.version);
-    if !is_in_use {
-        let rejection = Rejection { who: caller.name().into(), reason: "The draft was discarded".into() };
-        playbooks.reject(&draft.version, &rejection).await?;
     }
     list(core).await
 }
@@ -292,11 +314,13 @@ pub async fn publish(
     require_import_rights(&caller, &core, &playbook)?;
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
     if !query.accept_breaks {
-        refuse_lost_protections(&core, &draft.version, &breaks).await?;
+        refuse_lost_protections(&breaks)?;
     }
+    let by = publisher(&caller);
     if let Some(at) = future_activation_time(&core, &playbook, query.at.as_deref())? {
         playbooks.draft_files(&draft, &context.active).await?;
-        playbooks.schedule(&draft.version, Some(&draft.id), at, &core.node).await?;
+        let activation = ActivationRequest { change: Change::Submitted(draft.change()), by, scheduled: None };
+        playbooks.schedule(&draft.version, &activation, at, &core.node).await?;
         return Ok(reply::json(&DraftAnswer {
             breaks,
             ..DraftContext::read(&core).await?.to_response(draft)
@@ -306,7 +330,7 @@ pub async fn publish(
     let core = core.clone();
     let published = draft.clone();
     let task = rt::spawn(node_runtime::effects::track(async move {
-        let result = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.router)).await;
+        let result = Box::pin(core.state::<Playbooks>().publish_draft(&published, by, &core.router)).await;
         let version = result.map_err(|error| Problem::from(error).after_effects())?;
         after_activation(&core, &version).await;
         Ok::<_, Problem>(version)
@@ -350,7 +374,9 @@ impl DraftContext {
     }
 
     fn to_response(&self, draft: Draft) -> DraftAnswer {
-        let submission = self.approvals.submission(&draft.version);
+        let submission = self.approvals.submission(draft.change());
+        let approvals_missing =
+            if draft.version == draft.base { 0 } else { self.approvals.missing(draft.change()) };
         let rejection = submission.and_then(|submission| submission.rejection.clone());
         let schedule = self.scheduled.iter().find(|scheduled| scheduled.draft.as_ref() == Some(&draft.id));
         DraftAnswer {
@@ -367,11 +393,7 @@ impl DraftContext {
                 .flat_map(|submission| &submission.approvals)
                 .map(|approval| approval.by.name.clone())
                 .collect(),
-            approvals_missing: if draft.base == self.active {
-                self.approvals.missing(&draft.version)
-            } else {
-                self.approvals.missing_if_new(&draft.version)
-            },
+            approvals_missing,
             rejection,
             scheduled_at: schedule.map(|scheduled| Time(scheduled.at)),
             error: schedule.and_then(|scheduled| scheduled.error.clone()),

@@ -3,6 +3,7 @@
 use super::playbooks::{PlaybookPath, Upload, approvals, store};
 use crate::files::edits::{find_item, item_changes};
 use crate::files::patch::patch;
+use crate::publishing::approvals::ChangeId;
 use crate::versions::active_files::{EditedFiles, active_id, edit_files, load_files};
 use crate::versions::uploaded_files::UploadedFiles;
 use actix_web::{HttpRequest, web};
@@ -112,7 +113,8 @@ async fn edit(
     playbook.active |= playbook.id == active;
     if mode == EditMode::DryRun {
         let approvals = approvals(&core).await?;
-        playbook.approvals_missing = approvals.missing(&playbook.id).min(approvals.needed);
+        let missing = approvals.missing(ChangeId::upload(&playbook.id)).min(approvals.needed);
+        playbook.approvals_missing = if playbook.active { 0 } else { missing };
     }
     let describe = move || {
         let items = item_changes(&before, &after);

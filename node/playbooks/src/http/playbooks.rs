@@ -1,7 +1,8 @@
-//! Routes that store, activate, list and show playbooks.
+//! Routes that store, activate and show playbooks.
 
-use crate::publishing::activation::Activated;
-use crate::publishing::approvals::{Approval, Approvals, Person, Submission};
+use super::history::audit_version_summary;
+use crate::publishing::activation::{Activated, ActivationRequest, Change};
+use crate::publishing::approvals::{Approvals, ChangeId, Person, Submission};
 use crate::publishing::normalized_aliases;
 use crate::review::activation_preflight;
 use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
@@ -12,14 +13,13 @@ use crate::versions::uploaded_files::UploadedFiles;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use bytes::Bytes;
-use node_api::limits::{check_name, check_optional_name};
+use node_api::limits::check_optional_name;
 use node_api::playbook::{
-    ActivateQuery, ActivationEntry, ApprovalEntry, ChangesAnswer, ChangesQuery, MistakeAnswer,
-    PlaybookAnswer, PlaybookEntry, PlaybookFile, PlaybookFilesAnswer, PlaybookSummary, PlaybookUpload,
-    PlaybooksAnswer, ScheduledAnswer, ScheduledEntry, SentFileAnswer, UploadQuery,
+    ActivateQuery, ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile,
+    PlaybookFilesAnswer, PlaybookSummary, PlaybookUpload, ScheduledAnswer, ScheduledEntry, SentFileAnswer,
+    UploadQuery,
 };
-use node_api::playbook_edit::{Rejection, SUMMARY_BYTES_MAX};
-use node_api::proposal::RefusalBody;
+use node_api::playbook_edit::SUMMARY_BYTES_MAX;
 use node_api::time::Time;
 use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
@@ -31,7 +31,7 @@ use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::day::TimeZone;
 use playbook::sources::SourceRows;
-use playbook::{Playbook, Timestamp};
+use playbook::{Name, Playbook, Timestamp};
 use serde::de::IgnoredAny;
 use std::collections::{HashMap, HashSet};
 use tracing::{info, warn};
@@ -112,30 +112,46 @@ pub async fn store(
     let mut response = playbook_response(&accepted, true);
     info!(playbook = %id, "stored a playbook");
     response.breaks = report_breakages(core, Candidate::Stored(id)).await;
-    let by = caller.token().map(|token| Person::from_token(token));
-    let at = Some((core.clock)());
-    let submission =
-        Submission { id: id.to_string(), by, at, summary: upload.summary, base_id, ..Submission::default() };
-    playbooks.record_submission(&submission).await?;
     audit_new_addresses(request, core, &accepted.playbook);
     audit_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
     let scheduled_at = future_activation_time(core, &accepted.playbook, upload.at.as_deref())?;
-    if (upload.activate || scheduled_at.is_some()) && !upload.accept_breaks {
-        refuse_lost_protections(core, id, &response.breaks).await?;
+
+    let is_change = scheduled_at.is_some() || active_id(core).as_deref() != Some(&**id);
+    if is_change {
+        let by = caller.token().map(|token| Person::from_token(token));
+        let at = Some((core.clock)());
+        let submission = Submission {
+            id: id.to_string(),
+            by,
+            at,
+            summary: upload.summary,
+            base_id,
+            ..Submission::default()
+        };
+        playbooks.record_submission(&submission, core.node.ownership()).await?;
     }
     if upload.activate || scheduled_at.is_some() {
+        if !upload.accept_breaks {
+            refuse_lost_protections(&response.breaks)?;
+        }
         require_import_rights(caller, core, &accepted.playbook)?;
     }
+
+    let order = ActivationOrder { id: id.to_string(), kind: OrderKind::Upload, by: publisher(caller) };
     if let Some(at) = scheduled_at {
-        playbooks.schedule(id, None, at, &core.node).await?;
+        playbooks.schedule(id, &order.to_request(), at, &core.node).await?;
         response.scheduled = others_scheduled(core, id).await;
     } else if upload.activate {
         let (id, ActivationReport { preflight, scheduled, late_members, .. }) =
-            activate_playbook(core, id).await?;
+            activate_playbook(core, order).await?;
         return Ok(PlaybookAnswer { id, active: true, preflight, scheduled, late_members, ..response });
     }
-    let approvals_missing = approvals(core).await?.missing(id);
+    let approvals_missing = if is_change { approvals(core).await?.missing(ChangeId::upload(id)) } else { 0 };
     Ok(PlaybookAnswer { scheduled_at: scheduled_at.map(Time), approvals_missing, ..response })
+}
+
+pub(super) fn publisher(caller: &Caller) -> Option<Name> {
+    caller.token().map(|token| Person::from_token(token).name)
 }
 
 /// Records in the audit log the destinations that a playbook adds to the active one's.
@@ -162,15 +178,6 @@ pub(super) fn require_import_rights(caller: &Caller, core: &Core, next: &Playboo
             SourceRows::Tags | SourceRows::Aliases | SourceRows::Purchases => require(caller, Right::Ingest)?,
         }
     }
-    Ok(())
-}
-
-async fn audit_version_summary(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
-    let approvals = core.state::<Playbooks>().approvals(None, &[]).await?;
-    audit_summary(
-        request,
-        approvals.submission(authored_id(id)).and_then(|version| version.summary.as_deref()),
-    );
     Ok(())
 }
 
@@ -209,26 +216,78 @@ pub async fn activate(
     let playbook = core.state::<Playbooks>().by_id(&id).await?;
     audit_new_addresses(&request, &core, &playbook);
     require_import_rights(&caller, &core, &playbook)?;
-    audit_version_summary(&request, &core, &id).await?;
+    audit_version_summary(&request, &core, &id).await;
     let scheduled_at = future_activation_time(&core, &playbook, query.at.as_deref())?;
+    let order = ActivationOrder::from_query(&core, &id, &query, publisher(&caller)).await?;
     let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
-    if !query.accept_breaks {
-        refuse_lost_protections(&core, authored_id(&id), &breaks).await?;
+    if !query.accept_breaks && !matches!(order.kind, OrderKind::Rollback { .. }) {
+        refuse_lost_protections(&breaks)?;
     }
+
     let (id, activated) = match scheduled_at {
         Some(at) => {
-            core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
+            core.state::<Playbooks>().schedule(&id, &order.to_request(), at, &core.node).await?;
             let scheduled = others_scheduled(&core, &id).await;
             (id, ActivationReport { scheduled, ..ActivationReport::default() })
         }
         None => {
             let before = active_id(&core);
-            let (id, activated) = activate_playbook(&core, &id).await?;
+            let (id, activated) = activate_playbook(&core, order).await?;
             audit_change(&request, before, Some(id.clone()));
             (id, activated)
         }
     };
     playbook_summary(&core, &id, ActivationReport { breaks, ..activated }).await
+}
+
+/// An [`ActivationRequest`] that can outlive its HTTP request.
+struct ActivationOrder {
+    id: String,
+    kind: OrderKind,
+    by: Option<Name>,
+}
+
+enum OrderKind {
+    Rollback {
+        replaces: Option<String>,
+    },
+    Upload,
+    /// The present version of the draft with this id.
+    Draft(String),
+}
+
+impl ActivationOrder {
+    async fn from_query(
+        core: &Core,
+        id: &str,
+        query: &ActivateQuery,
+        by: Option<Name>,
+    ) -> Result<ActivationOrder, PlaybookError> {
+        let playbooks = core.state::<Playbooks>();
+        let id = authored_id(id).to_owned();
+        let kind = if query.submitted {
+            OrderKind::Upload
+        } else if playbooks.was_active(&id, core.node.ownership()).await? {
+            OrderKind::Rollback {
+                replaces: query.replaces.as_deref().map(|seen| authored_id(seen).to_owned()),
+            }
+        } else if approvals(core).await?.submission(ChangeId::upload(&id)).is_some() {
+            OrderKind::Upload
+        } else {
+            let draft = playbooks.drafts().await?.into_iter().find(|draft| draft.version == id);
+            draft.map_or(OrderKind::Upload, |draft| OrderKind::Draft(draft.id))
+        };
+        Ok(ActivationOrder { id, kind, by })
+    }
+
+    fn to_request(&self) -> ActivationRequest<'_> {
+        let change = match &self.kind {
+            OrderKind::Rollback { replaces } => Change::Rollback { replaces: replaces.as_deref() },
+            OrderKind::Upload => Change::Submitted(ChangeId::upload(&self.id)),
+            OrderKind::Draft(draft) => Change::Submitted(ChangeId { version: &self.id, draft: Some(draft) }),
+        };
+        ActivationRequest { change, by: self.by.clone(), scheduled: None }
+    }
 }
 
 /// The results of an activation that are reported to the caller.
@@ -244,15 +303,14 @@ pub struct ActivationReport {
 }
 
 /// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps. Also returns the active id.
-pub async fn activate_playbook(
+async fn activate_playbook(
     core: &web::Data<Core>,
-    id: &str,
+    order: ActivationOrder,
 ) -> Result<(String, ActivationReport), Problem> {
     let core = core.clone();
-    let id = id.to_string();
     let task = rt::spawn(async move {
         let Activated { id, late_members } =
-            core.state::<Playbooks>().activate(&id, &core.router, None).await?;
+            core.state::<Playbooks>().activate(&order.id, &core.router, &order.to_request()).await?;
         let preflight = after_activation(&core, &id).await;
         let scheduled = others_scheduled(&core, &id).await;
         Ok::<_, Problem>((id, ActivationReport { preflight, scheduled, breaks: Vec::new(), late_members }))
@@ -289,7 +347,10 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
             Some(active) => playbooks.overwritten_by(&entry, &active).await?,
             None => Vec::new(),
         };
-        let approvals_missing = approvals.missing(&entry.id);
+        let approvals_missing = match entry.change(approvals.was_active(&entry.id)) {
+            Change::Submitted(change) => approvals.missing(change),
+            Change::Rollback { .. } => 0,
+        };
         entries.push(ScheduledEntry {
             id: entry.id,
             at: Time(entry.at),
@@ -301,96 +362,10 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
     Ok(entries)
 }
 
-/// `POST /v1/playbooks/{id}/approve`
-pub async fn approve(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-    PlaybookPath(id): PlaybookPath,
-) -> ApiResult<PlaybooksAnswer> {
-    let Some(token) = caller.token() else {
-        let detail = "the caller is anonymous: an approval needs a token, which `rapport access token \
-            create` creates";
-        return Err(Problem::conflict("needs_token", detail));
-    };
-    audit_version_summary(&request, &core, &id).await?;
-    core.state::<Playbooks>().approve(&id, &Person::from_token(token)).await?;
-    list(core).await
-}
-
-/// `POST /v1/playbooks/{id}/reject`
-///
-/// # Errors
-/// 400 `bad_request` for the active playbook, 404 `unknown_playbook`, and request and store errors.
-pub async fn reject(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-    PlaybookPath(id): PlaybookPath,
-    body: Body<RefusalBody>,
-) -> ApiResult<PlaybooksAnswer> {
-    let RefusalBody { reason } = body.read(&core).await?;
-    check_name("reason", &reason, 256)?;
-    if active_id(&core).as_deref() == Some(authored_id(&id)) {
-        return Err(Problem::bad_request(
-            "bad_request",
-            "this playbook is active; activate an earlier one to undo it",
-        ));
-    }
-    audit_version_summary(&request, &core, &id).await?;
-    core.state::<Playbooks>().reject(&id, &Rejection { who: caller.name().into(), reason }).await?;
-    list(core).await
-}
-
-fn approval_entry(approval: &Approval) -> ApprovalEntry {
-    ApprovalEntry { who: approval.by.name.clone(), at: Time(approval.at) }
-}
-
 /// The currently required and granted approvals.
 pub async fn approvals(core: &Core) -> Result<Approvals, PlaybookError> {
     let active = active_id(core);
     core.state::<Playbooks>().approvals(active.as_deref(), &core.store.activations().await?).await
-}
-
-/// `GET /v1/playbooks`
-pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
-    let activations = core.store.activations().await?;
-    let active = active_id(&core);
-    let approvals = core.state::<Playbooks>().approvals(active.as_deref(), &activations).await?;
-    let entry = |(id, stored_at_ms): (String, i64)| {
-        let submission = approvals.submission(&id);
-        PlaybookEntry {
-            active: active.as_ref() == Some(&id),
-            stored_at: Time(Timestamp::from_ms(stored_at_ms)),
-            handed_in_by: submission.and_then(|submission| Some(submission.by.as_ref()?.name.clone())),
-            approved_by: submission.map_or_else(Vec::new, |submission| {
-                submission.approvals.iter().map(approval_entry).collect()
-            }),
-            approvals_missing: approvals.missing(&id),
-            submitted_at: submission.and_then(|submission| submission.at).map(Time),
-            summary: submission.and_then(|submission| submission.summary.clone()),
-            began_from: submission.and_then(|submission| submission.base_id.clone()),
-            rejection: submission.and_then(|submission| submission.rejection.clone()),
-            draft: submission.and_then(|submission| submission.draft.clone()),
-            id,
-        }
-    };
-    let mut stored = core.store.playbooks().await?;
-    for draft in core.state::<Playbooks>().drafts().await? {
-        if !stored.iter().any(|(id, _)| *id == draft.version) {
-            stored.push((draft.version, draft.updated_at.ms()));
-        }
-    }
-    stored.sort_by_key(|(_, stored_at_ms)| *stored_at_ms);
-    let playbooks = stored.into_iter().map(entry).collect();
-    let activations = activations
-        .into_iter()
-        .map(|activation| ActivationEntry {
-            id: activation.playbook_id,
-            at: Time(Timestamp::from_ms(activation.at_ms)),
-        })
-        .collect();
-    Ok(reply::json(&PlaybooksAnswer { active, approvals: approvals.needed, playbooks, activations }))
 }
 
 /// `GET /v1/playbooks/scheduled`

@@ -4,8 +4,10 @@
 //! members use its record only until the cluster has named its first playbook. A rejected activation is therefore recorded
 //! nowhere and can't take effect later.
 
+use crate::publishing::approvals::ChangeId;
 use crate::publishing::members;
 use crate::publishing::phases::with_playbook;
+use crate::publishing::publications::PublicationRecord;
 use crate::publishing::rollback::Intent;
 use crate::versions::build_features::check_build;
 use crate::versions::catalogue_versions::authored_id;
@@ -17,7 +19,7 @@ use learning::OutcomeCountsTable;
 use learning::active::PlaybookState;
 use node_runtime::routing::cluster_change::change_cluster;
 use node_runtime::routing::{NodeState, Router};
-use playbook::{Playbook, Timestamp};
+use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::{Activation, StoreError};
@@ -25,6 +27,25 @@ use tracing::warn;
 
 /// Maximum attempts under concurrent changes.
 const ATTEMPTS_MAX: usize = 10;
+
+/// Why a playbook is activated, and by whom.
+pub struct ActivationRequest<'a> {
+    pub change: Change<'a>,
+    /// `None` for an anonymous caller, and for the node itself.
+    pub by: Option<Name>,
+    /// The schedule's entry, unless it is that of a draft.
+    pub scheduled: Option<&'a ScheduledPlaybook>,
+}
+
+#[derive(Clone, Copy)]
+pub enum Change<'a> {
+    /// A return to a version that is or was active. It needs no approval.
+    Rollback {
+        /// It is refused if another version than this is active.
+        replaces: Option<&'a str>,
+    },
+    Submitted(ChangeId<'a>),
+}
 
 /// The playbook that has become active.
 pub struct Activated {
@@ -34,8 +55,8 @@ pub struct Activated {
 }
 
 impl Playbooks {
-    /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one. `scheduled` is its
-    /// schedule entry, if any. Unless it is a rollback, it gets the active playbook's trees where those are newer, and then has another id.
+    /// Activates a stored playbook across the cluster. On return, no ready node serves calls with the previous one.
+    /// Unless it is an immediate rollback, it gets the active playbook's trees where those are newer, and then has another id.
     ///
     /// # Errors
     /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
@@ -44,21 +65,19 @@ impl Playbooks {
         &self,
         id: &str,
         router: &Router,
-        scheduled: Option<&ScheduledPlaybook>,
+        request: &ActivationRequest<'_>,
     ) -> Result<Activated, PlaybookError> {
-        let id = authored_id(id);
         let cluster = router.node().ownership();
-        let history = self.store.activations().await?;
-        let was_active = history.iter().any(|earlier| earlier.playbook_id == id)
-            || cluster.view().state.playbook.as_deref() == Some(id);
-        let authored = self.by_id(id).await?;
-        let (intent, next) = if was_active && scheduled.is_none() {
+        let previous = self.last_committed(cluster).await?;
+        let authored = self.by_id(authored_id(id)).await?;
+        let is_rollback = matches!(request.change, Change::Rollback { .. });
+        let (intent, next) = if is_rollback && request.scheduled.is_none() {
             (Intent::Rollback, Arc::clone(&authored))
         } else {
             let rollback_count = self.rollback_count(&*member_state(cluster).await?);
             let active = router.node().playbook().map(|active| active.playbook);
-            let next = Box::pin(self.with_kept_trees(&authored, was_active, active.as_deref())).await?;
-            (Intent::Publication { scheduled, rollback_count, authored: &authored }, next)
+            let next = Box::pin(self.with_kept_trees(&authored, request.change, active.as_deref())).await?;
+            (Intent::Publication { rollback_count, authored: &authored }, next)
         };
 
         let id = &*next.id;
@@ -70,15 +89,23 @@ impl Playbooks {
 
         let mut late_members = Vec::new();
         // A rollback waits for nobody. Nor does the first playbook, without which no node serves.
-        if router.peers().is_some() && !history.is_empty() && !was_active {
+        let is_change = previous.as_deref() != Some(id);
+        if router.peers().is_some() && previous.is_some() && is_change && !is_rollback {
             late_members = tokio::select! {
                 compiled = members::compile_everywhere(router, id) => compiled?,
                 cancelled = self.cancellation(id, intent, cluster) => return Err(cancelled),
             };
         }
-        self.commit_and_switch(&next, router.node(), intent).await?;
+        Box::pin(self.commit_and_switch(&next, router.node(), intent, request)).await?;
         if matches!(intent, Intent::Rollback) {
             self.cancel_due_entries(id).await;
+        }
+        // The active playbook may be scheduled to return, as after a promotion. Applying it again leaves that approval alone.
+        if let Change::Submitted(change) = request.change
+            && (is_change || request.scheduled.is_some())
+            && let Err(error) = Box::pin(self.remove_submissions(cluster, |other| other == change)).await
+        {
+            warn!(playbook = id, %error, "could not remove the submission of a published playbook");
         }
 
         if !late_members.is_empty() {
@@ -93,6 +120,7 @@ impl Playbooks {
         next: &Playbook,
         node: &NodeState,
         intent: Intent<'_>,
+        request: &ActivationRequest<'_>,
     ) -> Result<(), PlaybookError> {
         let _guard = self.change_lock.lock().await;
         let id = &*next.id;
@@ -108,9 +136,7 @@ impl Playbooks {
             let phases = self.checkpoint_phases(active.as_deref()).await?;
             let check_and_choose = async |history: &[Activation]| {
                 let last = history.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, intent.checked(next, last), history, intent.scheduled())
-                    .await
-                    .map(|()| Some(id.to_owned()))
+                self.admit(last, next, history, intent, request).await.map(|()| Some(id.to_owned()))
             };
             let history = self.record_activation(check_and_choose).await?;
             self.own_rollback_count
@@ -125,13 +151,39 @@ impl Playbooks {
         }
         self.archive.record_change(active.as_ref(), &with_catalogue).await?;
         self.checkpoint_phases(active.as_deref()).await?;
-        self.commit_in_cluster(next, node.ownership(), intent).await?;
+        self.commit_in_cluster(next, node.ownership(), intent, request).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
         if let Err(error) = self.record_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not record the playbook's activation yet");
         }
         if let Err(error) = self.activate_agreed(node).await {
             warn!(playbook = id, %error, "could not activate the playbook of the cluster yet");
+        }
+        Ok(())
+    }
+
+    /// Checks that `next` may succeed the active playbook, and records who publishes it.
+    async fn admit(
+        &self,
+        active: Option<&str>,
+        next: &Playbook,
+        history: &[Activation],
+        intent: Intent<'_>,
+        request: &ActivationRequest<'_>,
+    ) -> Result<(), PlaybookError> {
+        let submission =
+            self.check_succession(active, intent.checked(next, active), history, request).await?;
+        if active == Some(&*next.id) {
+            return Ok(());
+        }
+
+        let is_rollback = matches!(request.change, Change::Rollback { .. });
+        let record = PublicationRecord { by: request.by.clone(), is_rollback, submission };
+        match self.record_publication(&next.id, active, history, &record).await {
+            Ok(()) => {}
+            Err(error) if is_rollback => warn!(%error, "could not record who rolls back"),
+            // Whatever has become of the record, nothing is activated.
+            Err(error) => return Err(StoreError::Unavailable(error.to_string()).into()),
         }
         Ok(())
     }
@@ -178,6 +230,13 @@ impl Playbooks {
             Some(agreed) => Ok(Some(agreed)),
             None => Ok(self.store.activations().await?.pop().map(|last| last.playbook_id)),
         }
+    }
+
+    /// Whether a playbook is or was active.
+    pub async fn was_active(&self, id: &str, cluster: &cluster::Handle) -> Result<bool, PlaybookError> {
+        let id = authored_id(id);
+        Ok(cluster.view().state.playbook.as_deref() == Some(id)
+            || self.store.activations().await?.iter().any(|earlier| earlier.playbook_id == id))
     }
 
     /// Restores the last committed playbook and its outcome counts at startup. Returns its id, or `None` if there never was one.
@@ -239,19 +298,20 @@ impl Playbooks {
         next: &Playbook,
         cluster: &cluster::Handle,
         intent: Intent<'_>,
+        request: &ActivationRequest<'_>,
     ) -> Result<(), PlaybookError> {
         for _ in 0..ATTEMPTS_MAX {
             // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
             let state = member_state(cluster).await?;
             self.check_not_cancelled(&next.id, intent, &state)?;
             let history = self.store.activations().await?;
-            let active = state.playbook.as_deref();
-            self.check_succession(active, intent.checked(next, active), &history, intent.scheduled()).await?;
+            self.admit(state.playbook.as_deref(), next, &history, intent, request).await?;
 
-            // Nothing that has changed meanwhile could forbid a rollback.
-            let is_rollback = matches!(intent, Intent::Rollback);
+            // Nothing that has changed meanwhile could forbid such a rollback.
+            let is_unconditional =
+                matches!((intent, request.change), (Intent::Rollback, Change::Rollback { replaces: None }));
             let change = intent.to_request(&next.id);
-            match change_cluster(cluster, change, (!is_rollback).then_some(state.version)).await {
+            match change_cluster(cluster, change, (!is_unconditional).then_some(state.version)).await {
                 Ok(_) => return Ok(()),
                 Err(Refusal::Outdated { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),

@@ -1,11 +1,13 @@
 //! Named drafts: edits that are collected, reviewed and published together.
 //!
 //! Each change of a draft stores a version: the active playbook with the draft's edits. Approvals, rejections and the schedule name that
-//! version, so they never cover a later change. If another version was published meanwhile, publishing applies the edits to that one and
-//! carries the approvals over, unless it changed one of the same items.
+//! version, so they never cover a later change. If another version was published meanwhile, publishing merges the edits into that one
+//! under the same approvals, unless it changed one of the same fields.
 
-use crate::files::edits::{apply_all, conflicts, find_item};
-use crate::publishing::approvals::{Person, Submission};
+use crate::files::edits::{apply_all, find_item, rebase_edit};
+use crate::files::merge::Winner;
+use crate::publishing::activation::{ActivationRequest, Change};
+use crate::publishing::approvals::{ChangeId, Person, Submission};
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks, run_blocking};
 use compiler::edition::Edition;
@@ -14,7 +16,7 @@ use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_runtime::routing::Router;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
-use playbook::Timestamp;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// A draft's key is this prefix followed by its id.
@@ -58,6 +60,10 @@ impl Draft {
         }
         *existing = edit;
         Ok(())
+    }
+
+    pub(crate) fn change(&self) -> ChangeId<'_> {
+        ChangeId { version: &self.version, draft: Some(&self.id) }
     }
 
     /// The submission record for the draft's current version.
@@ -126,28 +132,55 @@ impl Playbooks {
         self.draft_document(id).update_option(swap).await
     }
 
-    /// The draft's items that the active playbook has changed differently, as `SECTION/ID`.
+    /// The draft's items in which the active playbook has changed a field differently, as `SECTION/ID`.
     pub(crate) async fn conflicts(&self, draft: &Draft, active: &str) -> Result<Vec<String>, PlaybookError> {
-        if draft.base == active {
-            return Ok(Vec::new());
-        }
-        let base = self.require_files(&draft.base).await?;
-        let active = self.require_files(active).await?;
-        let edits = draft.edits.clone();
-        run_blocking(move || conflicts(&edits, &base, &active)).await
+        Ok(self.merge_edits(draft, active, None).await?.into_iter().filter_map(Result::err).collect())
     }
 
-    /// Fails if the draft conflicts with `base`.
-    async fn check_conflicts(&self, draft: &Draft, base: &str) -> Result<(), PlaybookError> {
-        let conflicts = self.conflicts(draft, base).await?;
+    /// The draft's edits as edits of another version. With `kept`, conflicts are resolved: for the draft in those items, and otherwise
+    /// against it.
+    ///
+    /// # Errors
+    /// 409 `draft_conflict`, and store errors.
+    pub(crate) async fn rebased_edits(
+        &self,
+        draft: &Draft,
+        onto: &str,
+        kept: Option<Vec<String>>,
+    ) -> Result<Vec<ItemEdit>, PlaybookError> {
+        let merged = self.merge_edits(draft, onto, kept).await?;
+        let conflicts = Vec::from_iter(merged.iter().filter_map(|edit| edit.as_ref().err()).cloned());
         if !conflicts.is_empty() {
             let detail = format!(
-                "another published change has modified {} since; remove that from the draft and edit it again",
+                "another published change has modified the same fields of {} since; resolve that in the draft",
                 conflicts.join(", ")
             );
             return Err(Problem::conflict("draft_conflict", elide_middle(detail)).into());
         }
-        Ok(())
+        Ok(merged.into_iter().flatten().collect())
+    }
+
+    /// Each edit, or the `SECTION/ID` of its conflict.
+    async fn merge_edits(
+        &self,
+        draft: &Draft,
+        onto: &str,
+        kept: Option<Vec<String>>,
+    ) -> Result<Vec<Result<ItemEdit, String>>, PlaybookError> {
+        let edits = draft.edits.clone().into_iter();
+        if draft.base == onto {
+            return Ok(edits.map(Ok).collect());
+        }
+
+        let base = self.require_files(&draft.base).await?;
+        let current = self.require_files(onto).await?;
+        let merge = move |edit: ItemEdit| {
+            let item = edit.item_path();
+            let winner =
+                kept.as_ref().map(|kept| if kept.contains(&item) { Winner::Edited } else { Winner::Current });
+            rebase_edit(edit, &base, &current, winner).map_err(|_| item)
+        };
+        run_blocking(move || edits.map(merge).collect()).await
     }
 
     /// The files of a version with the draft's edits.
@@ -156,9 +189,8 @@ impl Playbooks {
         draft: &Draft,
         base: &str,
     ) -> Result<PlaybookFiles, PlaybookError> {
-        self.check_conflicts(draft, base).await?;
+        let edits = self.rebased_edits(draft, base, None).await?;
         let files = self.require_files(base).await?;
-        let edits = draft.edits.clone();
         Ok(run_blocking(move || apply_all(files, &edits)).await??)
     }
 
@@ -166,32 +198,43 @@ impl Playbooks {
     pub(crate) async fn publish_draft(
         &self,
         draft: &Draft,
+        by: Option<Name>,
         router: &Router,
     ) -> Result<String, PlaybookError> {
+        let cluster = router.node().ownership();
+        let request = ActivationRequest { change: Change::Submitted(draft.change()), by, scheduled: None };
         let mut attempts = 1;
         let version = loop {
-            let base = self.last_committed(router.node().ownership()).await?.unwrap_or_default();
+            let base = self.last_committed(cluster).await?.unwrap_or_default();
             let uploaded =
                 UploadedFiles { files: self.draft_files(draft, &base).await?, base_id: Some(base.clone()) };
             if uploaded.files == self.require_files(&base).await? {
                 break base;
             }
             let version = self.accept(uploaded).await?.playbook.id.to_string();
-            self.carry_over(&draft.version, &version, &base).await?;
-            match self.activate(&version, router, None).await {
+            match self.activate(&version, router, &request).await {
                 Err(PlaybookError::OutdatedBase { .. }) if attempts < ATTEMPTS_MAX => attempts += 1,
-                // Only approvals of the draft's own version count, so the error names that one.
-                Err(PlaybookError::NotApproved { missing, .. }) => {
-                    return Err(PlaybookError::NotApproved { id: draft.version.clone(), missing });
-                }
                 activated => break activated?.id,
             }
         };
         self.unschedule(&draft.version).await?;
         self.remove_approved_proposals(&draft.edits).await?;
         // A draft that was edited concurrently is kept, with its unpublished edits.
-        self.swap_draft(&draft.id, Some(&draft.version), None).await?;
+        self.remove_draft(draft, cluster).await?;
         Ok(version)
+    }
+
+    /// Deletes a draft with its approvals. Returns false if it has another version now.
+    pub(crate) async fn remove_draft(
+        &self,
+        draft: &Draft,
+        cluster: &cluster::Handle,
+    ) -> Result<bool, PlaybookError> {
+        let is_removed = self.swap_draft(&draft.id, Some(&draft.version), None).await?;
+        if is_removed {
+            self.remove_submissions(cluster, |change| change.draft == Some(&*draft.id)).await?;
+        }
+        Ok(is_removed)
     }
 
     /// Like [`Playbooks::uploaded_files`], but missing files are an error.

@@ -20,7 +20,6 @@ pub(super) enum Intent<'a> {
     /// A return to a playbook that is or was active, at once.
     Rollback,
     Publication {
-        scheduled: Option<&'a ScheduledPlaybook>,
         /// The rollbacks before it began.
         rollback_count: u64,
         /// The version that was approved or scheduled, which may have older trees than the one that is activated.
@@ -29,13 +28,6 @@ pub(super) enum Intent<'a> {
 }
 
 impl<'a> Intent<'a> {
-    pub fn scheduled(self) -> Option<&'a ScheduledPlaybook> {
-        match self {
-            Intent::Rollback => None,
-            Intent::Publication { scheduled, .. } => scheduled,
-        }
-    }
-
     /// The playbook that must be allowed to succeed the active one, for `next` to be activated.
     pub fn checked(self, next: &'a Playbook, active: Option<&str>) -> &'a Playbook {
         match self {

@@ -7,6 +7,8 @@
 //! activated. Scheduling it again confirms it.
 
 use crate::files::difference::{UndoCriterion, undone_changes};
+use crate::publishing::activation::{ActivationRequest, Change};
+use crate::publishing::approvals::ChangeId;
 use crate::versions::build_features::check_build;
 use crate::versions::catalogue_versions::authored_id;
 use crate::{PlaybookError, Playbooks, run_blocking};
@@ -14,8 +16,9 @@ use node_runtime::jobs;
 use node_runtime::routing::{NodeState, Router};
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
-use playbook::Timestamp;
 use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::version::ClusterVersion;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tracing::{error, info, warn};
@@ -43,6 +46,23 @@ pub struct ScheduledPlaybook {
     /// The draft that produced this version. Its edits are applied to whichever playbook is active when it is due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<String>,
+    /// Who has scheduled it. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<Name>,
+    /// Without this, a version that was active is a rollback. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_submitted: bool,
+}
+
+impl ScheduledPlaybook {
+    /// `was_active` tells whether its version is or was active.
+    pub fn change(&self, was_active: bool) -> Change<'_> {
+        if was_active && !self.is_submitted && self.draft.is_none() {
+            Change::Rollback { replaces: None }
+        } else {
+            Change::Submitted(ChangeId { version: &self.id, draft: self.draft.as_deref() })
+        }
+    }
 }
 
 impl Playbooks {
@@ -55,20 +75,38 @@ impl Playbooks {
     pub async fn schedule(
         &self,
         id: &str,
-        draft: Option<&str>,
+        request: &ActivationRequest<'_>,
         at: Timestamp,
         node: &NodeState,
     ) -> Result<(), PlaybookError> {
         let id = authored_id(id);
         let base = self.last_committed(node.ownership()).await?;
         check_build(&*self.by_id(id).await?)?;
+        let submitted = match request.change {
+            Change::Submitted(change) => Some(change),
+            Change::Rollback { .. } => None,
+        };
+        // Approvals that the earlier entry has lost must not return with the new one.
+        if let Some(change) = submitted {
+            self.renew_submission(change, node.ownership()).await?;
+        }
+
+        let has_origin = ClusterVersion::V7.is_active();
+        let entry = ScheduledPlaybook {
+            id: id.to_owned(),
+            at,
+            error: None,
+            base,
+            draft: submitted.and_then(|change| change.draft).map(str::to_owned),
+            by: request.by.clone().filter(|_| has_origin),
+            is_submitted: submitted.is_some() && has_origin,
+        };
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|entry| entry.id != id);
             if list.len() >= SCHEDULED_MAX {
                 return Err(PlaybookError::TooManyScheduled(SCHEDULED_MAX));
             }
-            let draft = draft.map(str::to_owned);
-            list.push(ScheduledPlaybook { id: id.to_owned(), at, error: None, base: base.clone(), draft });
+            list.push(entry.clone());
             list.sort_by_key(|entry| entry.at);
             Ok(())
         };
@@ -171,7 +209,7 @@ impl Playbooks {
                 let detail = "the draft was changed after it was scheduled";
                 return Err(Problem::conflict("draft_conflict", detail).into());
             }
-            return Box::pin(self.publish_draft(&draft, router)).await;
+            return Box::pin(self.publish_draft(&draft, due.by.clone(), router)).await;
         }
         let active = self.last_committed(router.node().ownership()).await?;
         let mut to_rebase = Vec::new();
@@ -181,7 +219,9 @@ impl Playbooks {
                 _ => to_rebase.push(other),
             }
         }
-        let id = self.activate(&due.id, router, Some(due)).await?.id;
+        let change = due.change(self.was_active(&due.id, router.node().ownership()).await?);
+        let request = ActivationRequest { change, by: due.by.clone(), scheduled: Some(due) };
+        let id = self.activate(&due.id, router, &request).await?.id;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|entry| entry.id != due.id);
             list.iter_mut()

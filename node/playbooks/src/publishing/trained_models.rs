@@ -4,6 +4,7 @@
 //! returns to older ones.
 
 use crate::files::edits::{TRAINED_MODELS, apply_all, find_item};
+use crate::publishing::activation::Change;
 use crate::publishing::approvals::Person;
 use crate::publishing::named_drafts::Draft;
 use crate::versions::catalogue_versions::authored_id;
@@ -66,11 +67,11 @@ impl Playbooks {
         let files = self.draft_files(&draft, &draft.base).await?;
         let accepted = self.accept_draft(UploadedFiles { files, base_id: Some(draft.base.clone()) }).await?;
         draft.version = accepted.playbook.id.to_string();
-        self.record_submission(&draft.submission()).await?;
+        self.record_submission(&draft.submission(), router.node().ownership()).await?;
 
         let earlier = self.drafts().await?.into_iter().find(|other| other.id == draft.id);
         self.swap_draft(&draft.id, earlier.as_ref().map(|earlier| &*earlier.version), Some(&draft)).await?;
-        let publication = match Box::pin(self.publish_draft(&draft, router)).await {
+        let publication = match Box::pin(self.publish_draft(&draft, None, router)).await {
             Ok(_) => TreesPublication::Published,
             Err(PlaybookError::NotApproved { .. } | PlaybookError::RolledBack) => {
                 TreesPublication::Submitted(draft.id)
@@ -100,25 +101,26 @@ impl Playbooks {
         Ok(run_blocking(move || apply_all(files, &edits)).await??)
     }
 
-    /// Like [`Playbooks::keep_trees`], for a stored playbook. The result is stored too, with the same authors.
+    /// Like [`Playbooks::keep_trees`], for a stored playbook. The result is stored too.
     pub(super) async fn with_kept_trees(
         &self,
         next: &Arc<Playbook>,
-        was_active: bool,
+        change: Change<'_>,
         active: Option<&Playbook>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let Some(active) = active.filter(|active| !active.predictions.is_empty()) else {
             return Ok(Arc::clone(next));
         };
-        let base = if was_active { None } else { self.base_id(&next.id).await? };
+        let base = match change {
+            Change::Rollback { .. } => None,
+            Change::Submitted(_) => self.base_id(&next.id).await?,
+        };
         let edits = self.edits_that_keep_trees(next, base.as_deref(), active).await?;
         let uploaded = if edits.is_empty() { None } else { self.uploaded_files(&next.id).await? };
         let Some(UploadedFiles { files, base_id }) = uploaded else { return Ok(Arc::clone(next)) };
 
         let files = run_blocking(move || apply_all(files, &edits)).await??;
-        let kept = self.accept(UploadedFiles { files, base_id }).await?.playbook;
-        self.carry_over(&next.id, &kept.id, authored_id(&active.id)).await?;
-        Ok(kept)
+        Ok(self.accept(UploadedFiles { files, base_id }).await?.playbook)
     }
 
     async fn edits_that_keep_trees(

@@ -84,23 +84,14 @@ impl NextVersion {
     }
 }
 
-/// Refuses a version that loses a protection. A rollback is never refused.
+/// Refuses a version that loses a protection.
 ///
 /// # Errors
-/// 409 `loses_protection`, and store errors.
-pub(crate) async fn refuse_lost_protections(
-    core: &Core,
-    id: &str,
-    breaks: &[Breakage],
-) -> Result<(), Problem> {
+/// 409 `loses_protection`.
+pub(crate) fn refuse_lost_protections(breaks: &[Breakage]) -> Result<(), Problem> {
     let lost =
         Vec::from_iter(breaks.iter().filter(|breakage| breakage.loses_protection).map(Breakage::to_string));
     if lost.is_empty() {
-        return Ok(());
-    }
-
-    let activations = core.store.activations().await?;
-    if activations.iter().any(|activation| activation.playbook_id == id) {
         return Ok(());
     }
 

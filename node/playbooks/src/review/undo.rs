@@ -73,7 +73,7 @@ pub fn reverse(history: &History, references: &References) -> Result<Reversal, U
             find_item(active, &section, &id).map(|(_, item)| item)
         };
         let versions = Versions { base: after.as_ref(), edited: before.as_ref(), current: current.as_ref() };
-        let merged = merge(versions, &format!("{section}.{id}")).map_err(UndoError::Conflict)?;
+        let merged = merge(versions, &format!("{section}.{id}"), None).map_err(UndoError::Conflict)?;
 
         match merged {
             _ if is_same_item(merged.as_ref(), current.as_ref()) => {}

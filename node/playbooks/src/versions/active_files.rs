@@ -62,7 +62,7 @@ pub(crate) async fn rebase(
     let base = load_files(core, base).await?;
     let edits = edits.to_vec();
     core.blocking_pool
-        .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &base, &current)).collect())
+        .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &base, &current, None)).collect())
         .await
 }
 

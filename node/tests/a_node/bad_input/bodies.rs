@@ -396,6 +396,13 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             json!({"name": "Spring", "edits": edits, "began_from": active}),
             &["name", "began_from"],
         ),
+        object(
+            "resolveDraft",
+            "POST",
+            "/v1/drafts/spring/resolve".into(),
+            json!({"began_from": active, "keep": []}),
+            &["keep"],
+        ),
         object("checkLaunch", "POST", "/v1/launch-checks".into(), json!({"edits": edits}), &[]),
         object("checkPlaybookEdit", "POST", "/v1/playbooks/edits/check".into(), edit, OF_AN_EDIT),
         object(

@@ -115,7 +115,7 @@ fn a_rollback_names_what_it_breaks_and_scheduled_campaigns_show_it() {
         summary(&tenant.client().get(&format!("/v1/playbooks/{first}/breaks")).json()["breaks"]),
         expected
     );
-    assert!(page(&tenant, &format!("settings/versions/id/{first}")).contains("/campaigns/id/few"));
+    assert!(page(&tenant, "settings/versions/1").contains("/campaigns/id/few"));
     assert_eq!(
         summary(&tenant.post(&format!("/v1/playbooks/{first}/activate"), &json!({}))["breaks"]),
         expected
