@@ -84,4 +84,8 @@ impl Warning for Breakage {
     fn subject(&self) -> Option<&str> {
         Some(&self.id)
     }
+
+    fn total(&self) -> Option<usize> {
+        self.total
+    }
 }

@@ -36,6 +36,9 @@ pub struct ImpactAnswer {
     pub offers: Vec<OfferImpactAnswer>,
     /// The first 100 changed or removed journey steps.
     pub steps: Vec<StepImpactAnswer>,
+    /// How many more offers and steps have changed.
+    #[serde(default)]
+    pub omitted: usize,
 }
 
 /// The change in the number of customers who qualify for an offer.
@@ -44,9 +47,9 @@ pub struct ImpactAnswer {
 pub struct OfferImpactAnswer {
     /// The offer.
     pub offer: Name,
-    /// Customers who would newly pass the offer's rules.
+    /// Customers who would newly pass the offer's rules, and to whom it would add value.
     pub gains: u64,
-    /// Customers who would no longer pass the offer's rules.
+    /// Customers for whom that would no longer hold.
     pub loses: u64,
 }
 

@@ -4,6 +4,7 @@ use crate::enums::EnumStr;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// A section whose items are used by others.
@@ -97,6 +98,8 @@ pub const OFFER_STARTS: &str = "offer_starts";
 /// The code of an edit that invalidates part of what a model has learned.
 pub const DISTURBS_MODEL: &str = "disturbs_model";
 
+/// The code of a version that leaves many customers without any offer.
+pub const NO_OFFERS_LEFT: &str = "no_offers_left";
 /// The code of an indicator that would look complete and be wrong.
 pub const INDICATOR_INCOMPLETE: &str = "indicator_incomplete";
 /// The code of a price that changes by a quarter or more.
@@ -112,13 +115,17 @@ pub struct Breakage {
     /// Its title, or else its id.
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
-    /// `large_price_change`, `new_phase`, `disturbs_model`, `changed_default`, `first_round`, `indicator_incomplete` or `indicator_missing`.
+    /// `offer_stops`, `offer_starts`, `no_offers_left`, `large_price_change`, `new_phase`,
+    /// `disturbs_model`, `changed_default`, `first_round`, `indicator_incomplete` or `indicator_missing`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,
-    /// Whether customers would lose a protection, such as an opt-out or a refusal. Omitted if not.
+    /// Whether customers would lose a protection, such as an opt-out or a refusal, or all their offers. Omitted if not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub loses_protection: bool,
+    /// How many items of this kind have this code, if the list omits some.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<usize>,
 }
 
 impl UsesAnswer {
@@ -143,8 +150,26 @@ impl ItemUser {
             code: code.into(),
             text,
             loses_protection: false,
+            total: None,
         }
     }
+}
+
+/// The first `count` breakages. If there are more, each has the total of its kind and code.
+pub fn first_breakages(all: impl IntoIterator<Item = Breakage>, count: usize) -> Vec<Breakage> {
+    let mut all = all.into_iter();
+    let mut first = Vec::from_iter(all.by_ref().take(count));
+    let mut totals = BTreeMap::<_, usize>::new();
+    for omitted in all {
+        *totals.entry((omitted.kind, omitted.code)).or_default() += 1;
+    }
+
+    let cause = |breakage: &Breakage| (breakage.kind.clone(), breakage.code.clone());
+    for listed in &first {
+        totals.entry(cause(listed)).and_modify(|total| *total += 1);
+    }
+    first.iter_mut().for_each(|listed| listed.total = totals.get(&cause(listed)).copied());
+    first
 }
 
 impl fmt::Display for Breakage {

@@ -10,8 +10,8 @@ use crate::{audience, campaigns, results};
 use maud::{Html, html};
 use node_api::causes::by_cause;
 use node_api::uses::{
-    Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, OFFER_STARTS, UsedSection, UsesAnswer,
-    UsesQuery,
+    Breakage, DISTURBS_MODEL, ItemUses, LARGE_PRICE_CHANGE, NEW_PHASE, NO_OFFERS_LEFT, OFFER_STARTS,
+    UsedSection, UsesAnswer, UsesQuery,
 };
 
 /// The maximum number of references listed for one item.
@@ -58,19 +58,21 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Html {
         .into_iter()
         .partition(|(breakage, _)| [NEW_PHASE, DISTURBS_MODEL, OFFER_STARTS].contains(&&*breakage.code));
     html! {
-        @for (breakage, others) in side_effects {
-            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "." }))
-        }
         @if !breakages.is_empty() {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }
                 ul { @for (breakage, others) in breakages {
                     li {
-                        @if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " }
-                        (id_label(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "."
+                        @if breakage.code == NO_OFFERS_LEFT { (ui::badge("Offers lost", Tone::Bad)) }
+                        @else if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " (id_label(&breakage.kind)) }
+                        @else { (id_label(&breakage.kind)) }
+                        " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "."
                     }
                 } }
             }))
+        }
+        @for (breakage, others) in side_effects {
+            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (without_id(breakage)) (others) "." }))
         }
     }
 }

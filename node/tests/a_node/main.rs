@@ -67,6 +67,7 @@ mod slow {
     pub mod predictions;
     pub mod publishing;
     pub mod publications;
+    pub mod reviews;
     pub mod opt_outs;
     pub mod shared_state;
     pub mod imports;

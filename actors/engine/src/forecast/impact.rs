@@ -1,12 +1,14 @@
 //! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at or before a changed journey step.
 
+use crate::decision::ranking::arbitration::value_from_inputs;
 use crate::effects::Basis;
 use crate::forecast::preflight::passes_offer_rules;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::journeys::JourneyStep;
-use playbook::{Name, Playbook, Timestamp};
+use playbook::offer::Offer;
+use playbook::{Formula, Name, Playbook, Rule, Timestamp};
 use std::sync::Arc;
 
 /// Counts the customers affected by a change.
@@ -83,7 +85,7 @@ impl Impact {
             let request = &self.request;
             let inputs = DecisionInputs::new(customer, playbook, request, Basis::Full, now);
             let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
-            offer.is_some_and(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
+            offer.is_some_and(|offer| qualifies(offer, &inputs))
         };
         for impact in &mut self.offers {
             let eligible_before = is_eligible(&self.before, &impact.offer);
@@ -101,4 +103,22 @@ impl Impact {
             }
         }
     }
+}
+
+/// Whether the customer passes the offer's rules, and it adds value to what they own. Consent and contact limits do not count.
+pub(super) fn qualifies(offer: &Offer, inputs: &DecisionInputs<'_>) -> bool {
+    let inputs = inputs.with_offer(offer);
+    passes_offer_rules(offer, &inputs) && value_from_inputs(&inputs, offer).is_ok_and(|value| value > 0.0)
+}
+
+/// Whether two versions of an offer have the same rules, and the same reasons to be worthless to a customer.
+pub fn has_same_targeting(before: &Offer, after: &Offer) -> bool {
+    let replaced = |offer: &Offer| offer.replaces_family().then(|| (offer.family.clone(), offer.price));
+    let varying_value = |offer: &Offer| {
+        offer.value.as_ref().filter(|value| value.constant().is_none()).map(Formula::text).map(str::to_owned)
+    };
+    before.rules().map(Rule::text).eq(after.rules().map(Rule::text))
+        && before.is_worthless() == after.is_worthless()
+        && varying_value(before) == varying_value(after)
+        && replaced(before) == replaced(after)
 }

@@ -13,6 +13,7 @@ pub mod coverage;
 pub mod best_propensity;
 pub mod first_places;
 pub mod impact;
+pub mod lost_offers;
 pub mod comparison;
 pub mod backtest;
 pub mod placing;

@@ -97,6 +97,7 @@ fn describe(context: &PageContext, impact: &ImpactAnswer) -> Html {
                 }
             }
         }
+        @if impact.omitted > 0 { p { "Not estimated: " (pluralize(impact.omitted as u64, "further change")) "." } }
         @if customers_at_steps > 0 {
             p {
                 "They continue in the version that they entered, with the new texts. "

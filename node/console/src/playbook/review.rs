@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::{Html, html};
 use node_api::playbook_edit::ItemChange;
-use node_api::uses::Breakage;
+use node_api::uses::{Breakage, NO_OFFERS_LEFT};
 use node_api::value::plain_text;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -132,12 +132,17 @@ pub(super) const ACCEPT_BREAKS: &str = "accept_breaks";
 /// The boxes that have to be ticked if there are price warnings or lost protections.
 pub(super) fn acknowledgement(items: &[ItemChange], breaks: &[Breakage]) -> Html {
     let has_warnings = items.iter().any(|item| item.is_large_price_change || !item.old_price_in.is_empty());
+    let lost = if breaks.iter().any(|breakage| breakage.code == NO_OFFERS_LEFT) {
+        "I accept that customers lose what is marked above"
+    } else {
+        "I accept that customers lose the protections above"
+    };
     html! {
         @if has_warnings {
             (Form::default().field("checked", "I have checked the price warnings above").required().checkbox())
         }
         @if breaks.iter().any(|breakage| breakage.loses_protection) {
-            (Form::default().field(ACCEPT_BREAKS, "I accept that customers lose the protections above").required().checkbox())
+            (Form::default().field(ACCEPT_BREAKS, lost).required().checkbox())
         }
     }
 }

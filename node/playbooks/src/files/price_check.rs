@@ -1,7 +1,7 @@
 //! Detects likely errors in a price change: a misplaced decimal point, and texts that still mention the old price.
 
 use compiler::text::DIAGNOSTICS_MAX;
-use node_api::uses::{Breakage, ItemUser, LARGE_PRICE_CHANGE};
+use node_api::uses::{Breakage, ItemUser, LARGE_PRICE_CHANGE, first_breakages};
 use playbook::Playbook;
 use playbook::fields::PRICE;
 use serde_json::Value as Json;
@@ -24,13 +24,11 @@ pub(crate) fn large_changes(active: &Playbook, next: &Playbook) -> Vec<Breakage>
     let mut changes = Vec::from_iter(prices.filter(|(_, before, after)| is_large_change(*before, *after)));
     changes.sort_by(|a, b| (a.2 / a.1).total_cmp(&(b.2 / b.1)));
 
-    let mut warnings = Vec::new();
-    for (offer, before, after) in changes.into_iter().take(DIAGNOSTICS_MAX) {
+    let warnings = changes.into_iter().map(|(offer, before, after)| {
         let text = format!("its price goes from {before:.2} to {after:.2}; check that this is intended");
-        warnings
-            .push(ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(LARGE_PRICE_CHANGE, text));
-    }
-    warnings
+        ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(LARGE_PRICE_CHANGE, text)
+    });
+    first_breakages(warnings, DIAGNOSTICS_MAX)
 }
 
 /// Collects the paths of the texts that mention a price.

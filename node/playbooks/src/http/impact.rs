@@ -4,7 +4,7 @@ use crate::files::difference::changed_items;
 use crate::versions::lineage::draft_hidden_tag_usage;
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
-use engine::forecast::impact::Impact;
+use engine::forecast::impact::{Impact, has_same_targeting};
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use node_api::sample::SampleQuery;
 use node_web::Core;
@@ -57,10 +57,15 @@ pub(crate) async fn estimate(
     let [before, after] = core.state::<Playbooks>().documents_with(&active.id, &changed).await?;
     let compare = move || {
         let offers = changed_items(&before["offers"], &after["offers"]);
-        let offers: Vec<Name> = offers.into_iter().take(CHANGES_MAX).map(Name::from).collect();
-        (offers, changed_steps(&before["journeys"], &after["journeys"]))
+        (
+            Vec::from_iter(offers.into_iter().map(Name::from)),
+            changed_steps(&before["journeys"], &after["journeys"]),
+        )
     };
-    let (offers, steps) = core.blocking_pool.run(compare).await?;
+    let (mut offers, mut steps) = core.blocking_pool.run(compare).await?;
+    let omitted = offers.len().saturating_sub(CHANGES_MAX) + steps.len().saturating_sub(CHANGES_MAX);
+    offers.truncate(CHANGES_MAX);
+    steps.truncate(CHANGES_MAX);
 
     let playbooks = [Arc::clone(&active), changed.playbook];
     let lists = covering_lists(&offers, &playbooks).filter(|_| steps.is_empty()).unwrap_or_default();
@@ -81,7 +86,7 @@ pub(crate) async fn estimate(
     } else {
         impact = sampler.fold(core, &active, impact, Impact::count, &count_rarest).await?;
     }
-    Ok(to_response(impact, &sampler, rounding))
+    Ok(to_response(impact, omitted, &sampler, rounding))
 }
 
 fn rules(offer: &Offer) -> [Option<&Rule>; 3] {
@@ -89,10 +94,8 @@ fn rules(offer: &Offer) -> [Option<&Rule>; 3] {
 }
 
 fn has_other_rules(id: &str, playbooks: &[Arc<Playbook>; 2]) -> bool {
-    let [before, after] = playbooks
-        .each_ref()
-        .map(|playbook| Some(rules(playbook.offer(id)?).map(|rule| rule.map(Rule::text))));
-    before != after
+    let [before, after] = playbooks.each_ref().map(|playbook| playbook.offer(id));
+    before.zip(after).is_none_or(|(before, after)| !has_same_targeting(before, after))
 }
 
 /// Lists that contain everybody who qualifies for one of the offers, in either playbook.
@@ -121,17 +124,17 @@ fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
         let changed = changed_items(&old, &new);
         steps.extend(changed.iter().filter(|step| existed(step)).map(|step| (id.into(), (*step).into())));
     }
-    steps.truncate(CHANGES_MAX);
     steps
 }
 
-fn to_response(impact: Impact, sampler: &Sampler, rounding: Rounding) -> ImpactAnswer {
+fn to_response(impact: Impact, omitted: usize, sampler: &Sampler, rounding: Rounding) -> ImpactAnswer {
     let offers = impact.offers.into_iter();
     let steps = impact.steps.into_iter();
     ImpactAnswer {
         walked: impact.customers,
         share: sampler.share,
         sample: sampler.status(),
+        omitted,
         offers: offers
             .map(|offer| OfferImpactAnswer {
                 offer: offer.offer,

@@ -7,6 +7,7 @@
 mod defaults;
 mod indicators;
 mod item_changes;
+mod lost_offers;
 mod sections;
 mod stage_rounds;
 mod tags;
@@ -23,17 +24,18 @@ use compiler::source::Source;
 use learning::active::PlaybookState;
 use learning::definitions::{Definition, DefinitionKey};
 use node_api::limits::elide_middle;
-use node_api::uses::{Breakage, ItemUser, OFFER_STARTS};
+use node_api::uses::{Breakage, ItemUser, NO_OFFERS_LEFT, OFFER_STARTS, first_breakages};
 use node_web::error::Problem;
 use node_web::{Core, dependents, sample};
 use playbook::availability::OfferUse;
 use playbook::channels::PREFERRED;
 use playbook::journeys::{Action, JourneyStep};
 use playbook::{Journey, Name, Playbook, Timestamp};
+use std::cmp::Reverse;
 use std::sync::Arc;
 use tracing::warn;
 
-/// Of the offers that stop, and of those that start. The last one stands for the rest.
+/// Of the offers that stop, and of those that start.
 const VALUE_CHANGES_MAX: usize = 20;
 const WORTHLESS: &str = "has no value in the active KPI, so it is never made; give it a value above 0";
 
@@ -96,7 +98,7 @@ pub(crate) fn refuse_lost_protections(breaks: &[Breakage]) -> Result<(), Problem
     }
 
     let detail = format!(
-        "not activated, because a protection would be lost: {}. If that is intended, repeat it with --accept-breaks or accept_breaks",
+        "not activated, because customers would lose a protection or their offers: {}. If that is intended, repeat it with --accept-breaks or accept_breaks",
         lost.join(". ")
     );
     Err(Problem::conflict("loses_protection", elide_middle(detail)))
@@ -108,7 +110,7 @@ pub(crate) async fn report_breakages(core: &Core, candidate: Candidate<'_>) -> V
     result.inspect_err(|error| warn!(%error, "could not check what a playbook breaks")).unwrap_or_default()
 }
 
-/// The problems that a version would cause if it were activated now, and that the active one does not cause. Lost protections come first.
+/// The problems that a version would cause if it were activated now, and that the active one does not cause. The worst come first.
 pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
     let Some(PlaybookState { playbook: active, phases, interactions, .. }) = core.node.playbook() else {
         return Ok(Vec::new());
@@ -122,11 +124,13 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let next = next.playbook;
     let changes = Box::pin(sample_changes(core, &active, &next)).await?;
 
+    let lost_offers = Box::pin(lost_offers::find(core, &active, &next)).await;
     let incomplete = Box::pin(indicators::find(core, &active, &next, now)).await;
 
     let compare = move || {
         let mut breakages = changed_defaults;
         breakages.extend(incomplete);
+        breakages.extend(lost_offers);
         let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
             let count = breakages.len();
             breakages.extend(after.into_iter().filter(|problem| !before.contains(problem)));
@@ -146,7 +150,9 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
         breakages.extend(new_phases(&phases, &active, &next, now));
         breakages.extend(interactions.iter().flat_map(|table| model_warnings(table, &active, &next)));
         breakages.extend(changes.breakages(&dependents));
-        breakages.sort_by_key(|breakage| !breakage.loses_protection);
+        breakages.sort_by_key(|breakage| {
+            (breakage.code != NO_OFFERS_LEFT, !breakage.loses_protection, Reverse(breakage.total))
+        });
         breakages
     };
     Ok(run_blocking(compare).await?)
@@ -201,13 +207,11 @@ fn value_changes(active: &Playbook, next: &Playbook, now: Timestamp) -> Vec<Brea
     for (stops, code, verb) in
         [(true, "offer_stops", "stops, because it has no"), (false, OFFER_STARTS, "starts, because it has a")]
     {
-        let offers = Vec::from_iter(changed.iter().filter(|offer| offer.is_worthless() == stops));
-        for (offer, count) in offers.iter().zip(1..=VALUE_CHANGES_MAX) {
-            let more = Some(offers.len() - count).filter(|more| *more > 0 && count == VALUE_CHANGES_MAX);
-            let rest = more.map(|more| format!("; so do {more} more offers")).unwrap_or_default();
-            let text = format!("{} {verb} value in the KPI {}{rest}", offer.id, next.kpi);
-            breakages.push(ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(code, text));
-        }
+        let offers = changed.iter().filter(|offer| offer.is_worthless() == stops).map(|offer| {
+            let text = format!("{} {verb} value in the KPI {}", offer.id, next.kpi);
+            ItemUser::new("offer", &offer.id, Some(&offer.title)).breakage(code, text)
+        });
+        breakages.extend(first_breakages(offers, VALUE_CHANGES_MAX));
     }
     breakages
 }

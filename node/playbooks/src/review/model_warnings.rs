@@ -1,7 +1,7 @@
 //! Warns of edits that invalidate part of what the models have learned. Accumulated examples can't be reinterpreted.
 
 use learning::InteractionTable;
-use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUser};
+use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUser, first_breakages};
 use playbook::outcomes::OutcomeDefinition;
 use playbook::{Formula, Name, Playbook, Rule};
 
@@ -21,7 +21,7 @@ pub(crate) fn model_warnings(table: &InteractionTable, active: &Playbook, next: 
         );
         Some(ItemUser::new("offer", id, None).breakage(DISTURBS_MODEL, text))
     });
-    let mut warnings: Vec<Breakage> = offers.take(OFFERS_LISTED_MAX).collect();
+    let mut warnings = first_breakages(offers, OFFERS_LISTED_MAX);
     if table.supplement.effects.is_none() || next.objective.window_ms().is_none() {
         return warnings;
     }

@@ -6,7 +6,8 @@ use crate::output::{Show, Table, print_status};
 use clap::Args;
 use node_api::causes::by_cause;
 use node_api::uses::{
-    Breakage, DISTURBS_MODEL, LARGE_PRICE_CHANGE, NEW_PHASE, OFFER_STARTS, UsedSection, UsesAnswer, UsesQuery,
+    Breakage, DISTURBS_MODEL, LARGE_PRICE_CHANGE, NEW_PHASE, NO_OFFERS_LEFT, OFFER_STARTS, UsedSection,
+    UsesAnswer, UsesQuery,
 };
 
 #[derive(Debug, Args)]
@@ -41,7 +42,7 @@ pub fn warn_of_breakages(breaks: &[Breakage]) {
     for (breakage, others) in by_cause(breaks) {
         let verb = match &*breakage.code {
             NEW_PHASE => "restarts",
-            DISTURBS_MODEL | OFFER_STARTS => "affects",
+            DISTURBS_MODEL | OFFER_STARTS | NO_OFFERS_LEFT => "affects",
             LARGE_PRICE_CHANGE => "is a large price change of",
             _ if breakage.loses_protection => "loses a protection of",
             _ => "breaks",

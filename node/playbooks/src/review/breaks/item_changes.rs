@@ -6,7 +6,7 @@ use super::sections::{Protection, SECTIONS, Section, State};
 use super::tags;
 use engine::state::Customer;
 use node_api::estimate::{bounds, extrapolate};
-use node_api::uses::{Breakage, ItemUser};
+use node_api::uses::{Breakage, ItemUser, first_breakages};
 use node_web::dependents::Dependent;
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, Timestamp};
@@ -168,7 +168,7 @@ impl ItemChanges {
                 }
             }
             found.sort_by_key(|breakage| !breakage.loses_protection);
-            breakages.extend(found.into_iter().take(BREAKS_PER_SECTION_MAX));
+            breakages.extend(first_breakages(found, BREAKS_PER_SECTION_MAX));
         }
         breakages
     }
