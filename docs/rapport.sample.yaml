@@ -313,6 +313,10 @@
 # A file from which `attention_webhook` is read at startup, since such a URL is a secret. Default none.
 #attention_webhook_file: null
 
+# The format of those posts: `rapport`, which Slack and Mattermost show too, `google_chat`, `discord` or `teams`.
+# Default: that of the chat which the URL names, or else `rapport`.
+#attention_webhook_format: null
+
 # How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
 #audit_days: 730
 

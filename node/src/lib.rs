@@ -29,7 +29,7 @@ pub use node_runtime::descriptors;
 pub use node_runtime::embedding::{self, Embedding};
 pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;
-pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind};
+pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind, WebhookFormat};
 pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
 pub use process::background::BackgroundNode;

@@ -1,13 +1,18 @@
 //! What needs attention. [`failures`] are found on request. [`falls`] and [`losses`] need weeks of counts, so a job finds and stores them.
 
+mod actions;
+mod dismissals;
 mod failures;
 mod falls;
 mod late_events;
 mod losses;
 mod webhook;
 
+pub(crate) use dismissals::dismiss;
+
 use crate::results::changes::Changes;
 use node_api::attention::{AttentionAnswer, AttentionItem, ImportProblem, STOPPED, UNREADABLE_STATE};
+use node_api::time::Time;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
@@ -15,6 +20,7 @@ use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::import_problems::{stopped_files, unreadable_words};
 use node_web::masks::TagMask;
+use playbook::base::version::ClusterVersion;
 use playbook::statistics::shares::Share;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -40,6 +46,7 @@ struct Findings {
 
 pub(crate) fn start_job(core: &Arc<Core>) {
     let last_search = Cell::new(None::<(Timestamp, Name)>);
+    let poster = webhook::Poster::default();
     core.singleton(Job::periodic("attention", INTERVAL).retry_after(INTERVAL), async move |core, job| {
         let Some(active) = core.node.playbook() else {
             return Ok(());
@@ -57,7 +64,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             last = Some((now, Name::clone(&active.playbook.id)));
         }
         last_search.set(last);
-        Ok(())
+        poster.post_pending(core).await
     });
 }
 
@@ -73,8 +80,16 @@ async fn search(core: &Core, playbook: &Playbook) -> JobResult {
     let mut items = Vec::from_iter(largest(weeks.falls(playbook, (core.clock)())).chain(largest(losses)));
     items.sort_by_key(|item| Reverse(item.loss.as_ref().map(|loss| loss.amount)));
 
-    findings(core).update(|stored| stored.items.clone_from(&items)).await?;
-    webhook::post_new_items(core, &mask).await
+    let now = ClusterVersion::V7.is_active().then(|| Time((core.clock)()));
+    let replace = |stored: &mut Findings| {
+        let dated = items.iter().map(|item| {
+            let earlier = stored.items.iter().find(|earlier| earlier.key() == item.key());
+            AttentionItem { since: earlier.and_then(|earlier| earlier.since).or(now), ..item.clone() }
+        });
+        stored.items = dated.collect();
+    };
+    findings(core).update(replace).await?;
+    webhook::queue_new_items(core, &mask).await
 }
 
 pub(crate) async fn list(core: &Core, mask: &TagMask) -> Result<AttentionAnswer, Problem> {
@@ -82,6 +97,9 @@ pub(crate) async fn list(core: &Core, mask: &TagMask) -> Result<AttentionAnswer,
     answer.items.splice(..0, findings(core).peek_or_default().await?.items);
     answer.items.splice(..0, late_events::find(core).await?);
     answer.items.splice(..0, import_items(core).await?);
+
+    actions::add(core, &mut answer.items).await?;
+    dismissals::set_aside(core, &mut answer).await?;
     Ok(answer)
 }
 

@@ -51,6 +51,8 @@ struct Diagnosis<'a> {
 pub(crate) struct Days {
     pub from: Day,
     pub to: Day,
+    /// The days from the start of the earlier period to `from`.
+    pub lag: i32,
 }
 
 /// A count that was lost, with its 95 % confidence interval.
@@ -173,7 +175,7 @@ impl Diagnosis<'_> {
 
     /// The publications of both periods, the oldest first.
     fn publications(&self) -> impl DoubleEndedIterator<Item = &Publication> {
-        let [start, end] = self.span(Days { from: self.after.previous().from, to: self.after.to });
+        let [start, end] = self.span(Days { from: self.after.previous().from, ..self.after });
         self.changes.publications.iter().filter(move |publication| (start..end).contains(&publication.at))
     }
 
@@ -199,7 +201,7 @@ impl Days {
     }
 
     fn previous(self) -> Days {
-        Days { from: self.from.plus(-self.count()), to: self.from.plus(-1) }
+        Days { from: self.from.plus(-self.lag), to: self.to.plus(-self.lag), ..self }
     }
 }
 

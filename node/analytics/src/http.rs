@@ -1,5 +1,6 @@
 //! The routes of this crate, and their handlers.
 
+mod attention;
 pub mod backtest;
 mod diagnoses;
 mod journey_messages;
@@ -84,10 +85,14 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/proposals/{partner}/leads", "showPartnerLeads", SeeProposals, reports::partner_leads)
         .summary("A partner's leads of the last 30 days by offer, rounded so that they identify nobody.")
         .errors(&[400, 403]),
-    route!(Get, "/v1/attention", "showAttention", Report, reports::attention)
+    route!(Get, "/v1/attention", "showAttention", Report, attention::list)
         .partial()
         .summary("List falls and losses, programmes that send almost nothing, and failing orders.")
         .errors(&[503]),
+    route!(Post, "/v1/attention/dismissals", "dismissAttention", Draft, attention::dismiss)
+        .partial()
+        .summary("Dismiss an item that needs attention, with a reason, if it is still listed. Returns the list.")
+        .errors(&[400, 409, 413, 503]),
     route!(Post, "/v1/diagnoses", "beginDiagnosis", Report, diagnoses::start)
         .summary("Start finding out why an offer's impressions or sales fell. Returns immediately.")
         .errors(&[400, 404, 409, 413, 503]),

@@ -2,6 +2,7 @@
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
+use crate::time::Time;
 use engine::state::sending::not_sent_code::NotSentCode;
 use playbook::Name;
 use playbook::statistics::shares::Share;
@@ -38,6 +39,21 @@ pub struct AttentionAnswer {
     pub to: String,
     /// Falls and losses first, by the money at stake. Then those with the most failures.
     pub items: Vec<AttentionItem>,
+    /// The items that still hold, and that somebody has dismissed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dismissed: Vec<AttentionItem>,
+}
+
+/// Takes an item off the list for four weeks, or until it is twice as large.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DismissalBody {
+    /// The item's `kind`, `id`, `step` and `reason`, joined by slashes: `offer/video-pass//fell`.
+    #[schemars(length(min = 1, max = 512))]
+    pub item: String,
+    /// Why it needs no attention.
+    #[schemars(length(min = 1, max = 200))]
+    pub reason: String,
 }
 
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
@@ -72,6 +88,15 @@ pub struct AttentionItem {
     /// For an import. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import: Option<ImportProblem>,
+    /// The title of the offer that it names. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offer_title: Option<String>,
+    /// When a fall or a loss was first listed. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+    /// The latest publication, pause or dismissal that has responded to it, as a sentence. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub action: Option<String>,
 }
 
 /// What is wrong with an import. Since `ClusterVersion::V7`.
@@ -119,13 +144,33 @@ impl AttentionItem {
             loss: None,
             offer: None,
             import: None,
+            offer_title: None,
+            since: None,
+            action: None,
         }
+    }
+
+    /// Identifies the item from one day to the next.
+    pub fn key(&self) -> String {
+        [&*self.kind, &self.id, self.step.as_deref().unwrap_or_default(), &self.reason].join("/")
+    }
+
+    /// The offer that it is about, or that its programme makes.
+    pub fn named_offer(&self) -> Option<&Name> {
+        self.offer.as_ref().or((self.kind == "offer").then_some(&self.id))
+    }
+
+    fn offer_name(&self, id: &str) -> String {
+        self.offer_title.as_ref().map_or_else(|| id.to_owned(), |title| format!("“{title}”"))
     }
 
     /// Such as `journey welcome, step hello`.
     pub fn subject(&self) -> String {
         if let Some(import) = &self.import {
             return format!("import {}", import.name);
+        }
+        if self.kind == "offer" {
+            return format!("offer {}", self.offer_name(&self.id));
         }
         let step = self.step.as_ref().map(|step| format!(", step {step}")).unwrap_or_default();
         format!("{} {}{step}", self.kind, self.id)
@@ -144,7 +189,10 @@ impl AttentionItem {
             return format!("{} fell to {count} a week from the usual {total}{worth}", fall.metric);
         }
         if let Some(money) = money {
-            let active = self.offer.as_ref().map_or_else(|| "it".to_owned(), |id| format!("its offer {id}"));
+            let active = self
+                .offer
+                .as_ref()
+                .map_or_else(|| "it".to_owned(), |id| format!("its offer {}", self.offer_name(id)));
             return format!(
                 "it has lost {money} against its own control group, and {active} is still active"
             );

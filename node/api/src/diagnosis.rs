@@ -5,7 +5,7 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The offer and the days to explain. They are compared with as many days just before.
+/// The offer and the days to explain. They are compared with as many earlier days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiagnosisBody {
@@ -16,6 +16,9 @@ pub struct DiagnosisBody {
     pub from: Option<String>,
     /// The last day; default and at the latest: yesterday, since today is incomplete.
     pub to: Option<String>,
+    /// The first of the days to compare with, up to a year before `from`; default: they end just before `from`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier_from: Option<String>,
 }
 
 /// A diagnosis and its progress.

@@ -71,6 +71,7 @@ fn configure(app: &mut web::ServiceConfig) {
         .route("/import", web::get().to(import::show))
         .route("/import", web::post().to(import::submit))
         .route("/attention", web::post().to(results::attention::settle_import))
+        .route("/attention/dismiss", web::post().to(results::attention::dismiss))
         .route("/banner", web::get().to(banner::fragment))
         .route("/demo/{name}", web::get().to(tour::embedded_page))
         .route("/search", web::get().to(search::page))

@@ -23,7 +23,7 @@ mod flow;
 mod limits;
 mod setting;
 mod versions;
-mod publications;
+pub(crate) mod publications;
 mod comparison;
 mod undo;
 mod approvals;

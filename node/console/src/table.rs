@@ -50,6 +50,7 @@ struct Grid<'a> {
     title: Option<String>,
     empty: Option<Html>,
     hides_download: bool,
+    has_total: bool,
 }
 
 impl<'a, T> Table<'a, T> {
@@ -128,6 +129,12 @@ impl<'a, T> Table<'a, T> {
     /// Leaves out the link to the CSV file, for a table that shows only a present state.
     pub fn without_download(mut self) -> Self {
         self.grid.hides_download = true;
+        self
+    }
+
+    /// Adds a row with the sums of counts and money, for rows that don't overlap. The CSV file has none.
+    pub fn with_total(mut self) -> Self {
+        self.grid.has_total = true;
         self
     }
 
@@ -366,6 +373,15 @@ impl Grid<'_> {
                                 }
                             }
                         }
+                    }
+                    @if self.has_total && self.row_count > 1 {
+                        tfoot { tr {
+                            td { "Total" }
+                            @for (_, (title, cell)) in self.columns.iter().enumerate().skip(1).filter(|(column, _)| is_shown(column)) {
+                                @let total = Cell::sum((0..self.row_count).map(cell));
+                                td.number.blank[total.is_blank()] data-label=(title) { (total) }
+                            }
+                        } }
                     }
                 }
             }

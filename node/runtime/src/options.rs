@@ -252,6 +252,9 @@ pub struct NodeOptions {
     pub attention_webhook: Option<String>,
     /// A file from which `attention_webhook` is read at startup, since such a URL is a secret. Default none.
     pub attention_webhook_file: Option<PathBuf>,
+    /// The format of those posts: `rapport`, which Slack and Mattermost show too, `google_chat`, `discord` or `teams`.
+    /// Default: that of the chat which the URL names, or else `rapport`.
+    pub attention_webhook_format: Option<WebhookFormat>,
     /// How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
     pub audit_days: u32,
     /// Up to this size of the embedded store's file, in bytes, the node rewrites it within an hour after
@@ -293,6 +296,21 @@ pub enum StoreKind {
     Embedded,
     /// A ScyllaDB or Cassandra cluster.
     Scylla,
+}
+
+/// The body that `attention_webhook` receives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum WebhookFormat {
+    /// The item, with an id and a text.
+    Rapport,
+    /// A message for Google Chat.
+    GoogleChat,
+    /// A message for Discord.
+    Discord,
+    /// A card for a workflow of Microsoft Teams.
+    Teams,
 }
 
 /// How log lines are written.
@@ -392,6 +410,7 @@ impl Default for NodeOptions {
             reports_days: 1_830,
             attention_webhook: None,
             attention_webhook_file: None,
+            attention_webhook_format: None,
             audit_days: 730,
             rewrite_bytes_max: 256 << 20,
             erasure_due_days: 28,

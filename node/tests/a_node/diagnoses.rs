@@ -195,10 +195,16 @@ mod slow {
             posts.len() > 1 && posts.iter().all(|post| post.body["id"] == refused.body["id"]),
             "{posts:?}"
         );
-        assert!(refused.body["text"].as_str().unwrap().contains("offer pass: "), "{refused:?}");
+        assert!(refused.body["text"].as_str().unwrap().contains("offer “Day pass”: "), "{refused:?}");
 
         shop.attention();
         assert_eq!(shop.chat.received().len(), posts.len());
+
+        shop.publish("tags: [", "tags: [{id: unrelated, type: int}, ");
+        assert_eq!(shop.attention()[0]["action"], Json::Null);
+        shop.publish("lever: 500,", "");
+        let action = shop.attention()[0]["action"].take();
+        assert!(action.as_str().is_some_and(|action| action.ends_with("(offers: rival)")), "{action}");
     }
 
     #[test]
@@ -333,6 +339,12 @@ offers:";
             json!([items.len(), items[0]["reason"], items[0]["loss"]["amount"]]),
             json!([1, "worse", 100 * left])
         );
+        let stop = json!({"scope": "offer", "id": "pass", "stop": true, "reason": "It loses money"});
+        shop.call("POST", "/v1/holds", &stop);
+        assert_eq!(shop.get("/v1/attention")["items"], json!([]));
+        shop.call("DELETE", "/v1/holds/stop:pass", &Json::Null);
+        assert_eq!(shop.attention().len(), 1);
+
         shop.publish("price: 10,", "price: 10, valid: {to: 2031-03-10},");
         assert_eq!(shop.attention(), [] as [Json; 0]);
     }

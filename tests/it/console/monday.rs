@@ -64,6 +64,8 @@ fn home_flags_a_fall_and_why_names_its_publication() {
     browser.press("Why?");
     browser.see("(Push films) took 100 % of its first places: “Film night” comes first instead.");
     browser.check_page("why");
+    browser.press("See or undo the publication");
+    browser.see("Undo this change");
     let printed = rapport(&["report", "why", "pass", "--server", client.server()]).assert_success().stdout;
     assert!(printed.contains("Sales of “Day pass <b>” went from 49 to 0"), "{printed}");
 
@@ -81,11 +83,28 @@ fn home_flags_a_fall_and_why_names_its_publication() {
         .filter_map(|title| title.as_str().filter(|title| !title.ends_with(": 0")));
     assert_eq!(Vec::from_iter(drawn), recount(&client));
 
+    browser.open("/console/offers/id/pass?period=this-month");
+    browser.see("1 Mar to 9 Mar 2031, compared with 1 Feb to 9 Feb 2031");
+    browser.press("Why?");
+    browser.see("What moved, and why");
+    browser.see("1 Mar to 9 Mar 2031, compared with 1 Feb to 9 Feb 2031");
+    browser.open("/console/offers/id/pass?from=2030-11-01&to=2031-03-09");
+    browser.see("To ask why, choose up to 92 days.");
+
+    browser.open("/console/home?period=last-week");
+    browser.press("Dismiss");
+    browser.fill("Why it needs no attention", "Films matter more");
+    browser.check_page("home-dismissing");
+    browser.press("Take it off the list");
+    browser.press("Dismissed problems");
+    browser.see("Since then: dismissed on 2031-03-10 (Films matter more)");
+    assert_eq!(client.get("/v1/attention").ok()["items"], json!([]));
+
     browser.open("/console/offers?period=last-week");
     browser.see("−49");
     browser.check_page("offers-with-changes");
     browser.open("/console/reports?from=2031-03-03&to=2031-03-04");
-    browser.see("Compared with 1 Mar to 2 Mar 2031");
+    browser.see("3 Mar to 4 Mar 2031, compared with 1 Mar to 2 Mar 2031");
 }
 
 /// The acceptances and then the impressions of the last 30 days, as the charts label them.

@@ -287,6 +287,16 @@ fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
         site.page("/reports?period=last-month&segment=young").contains("Young against the control group")
     );
 
+    let programme = site.page("/reports?period=last-month");
+    let total =
+        programme.split_once("<tfoot>").expect("a total").1.split_once("</tfoot>").expect("its end").0;
+    assert!(total.contains(&format!("EUR {}", site.accepted * 2)), "{total}");
+    let days = site.page("/reports?period=last-month&csv=days");
+    assert_eq!(days.lines().count(), 1 + 28, "{days}");
+    assert!(site.page("/reports?from=2031-02-20&to=2031-02-01").contains("swap them"));
+    let week = site.page("/reports/offers/id/pack?period=last-week");
+    assert!(week.contains(r#"aria-current="true">Last week"#), "{week}");
+
     for page in ["reports", "offers", "journeys", "reports/audiences", "reports/offers/id/pack"] {
         site.page(&format!("/{page}?from=9999-12-31&to=0000-01-01"));
     }

@@ -113,6 +113,38 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
 }
 
 #[test]
+fn a_new_kpi_needs_a_new_name_and_an_old_tab_switches_nothing_back() {
+    tests::needs!("browser");
+    let (client, _cluster, _site) = start(3);
+    let browser = Browser::start(client.server());
+    browser.open("/console/settings/strategy");
+    let switch = json!({"section": "kpi", "id": "kpi", "action": "replace", "item": {"active": "contracts"}});
+    client
+        .json(
+            "POST",
+            "/v1/playbooks/edits",
+            &json!({"edits": [switch], "activate": true, "accept_breaks": true}),
+        )
+        .ok();
+
+    browser.press("Add a KPI");
+    browser.fill("Name of the new KPI", "CLV");
+    browser.choose("First offer with a value", "Premium");
+    browser.fill("That value", "12,5");
+    browser.press("Review");
+    browser.see("This KPI exists");
+    browser.fill("Name of the new KPI", "margin");
+    browser.press("Review");
+    browser.see("Add the KPI Margin");
+    assert!(!browser.text().contains("Switch the KPI"), "{}", browser.text());
+
+    browser.press("Publish");
+    browser.see("Priorities");
+    assert_eq!(item(&client, "offers/premium")["value"]["margin"], 12.5);
+    assert_eq!(item(&client, "kpi/kpi")["active"], "contracts");
+}
+
+#[test]
 fn a_what_if_finds_a_known_effect_and_none_where_there_is_none() {
     let (client, _cluster, _site) = start(30);
     let begin = |section: &str, id: &str, item: Json| {

@@ -87,7 +87,7 @@ pub(super) async fn find(core: &Core, mask: &TagMask) -> Result<AttentionAnswer,
     items.extend(worse_model(&HistoryRuns::document(&*core.store).peek_or_default().await?, &active));
 
     items.sort_by_key(|item| std::cmp::Reverse(item.failed));
-    Ok(AttentionAnswer { from: days[0].clone(), to: today.to_string(), items })
+    Ok(AttentionAnswer { from: days[0].clone(), to: today.to_string(), items, dismissed: Vec::new() })
 }
 
 /// Listed until a better model is published, or one on request.

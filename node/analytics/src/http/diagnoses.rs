@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 /// A quarter.
 const DAYS_MAX: i32 = 92;
+const LAG_DAYS_MAX: i32 = 366;
 const RETAINED_MAX: usize = 32;
 const TIME_MAX: Duration = Duration::from_secs(600);
 
@@ -72,13 +73,18 @@ pub async fn show(DiagnosisPath(id): DiagnosisPath, core: web::Data<Core>) -> Ap
 fn parse_days(core: &Core, body: &DiagnosisBody) -> Result<Days, Problem> {
     let yesterday = today(core).plus(-1);
     let to = parse_day("to", body.to.as_deref())?.map_or(yesterday, |to| to.min(yesterday));
-    let days = Days { from: parse_day("from", body.from.as_deref())?.unwrap_or(to.plus(-6)), to };
-    if (1..=DAYS_MAX).contains(&days.count()) {
-        return Ok(days);
-    }
+    let from = parse_day("from", body.from.as_deref())?.unwrap_or(to.plus(-6));
+    let count = to.since(from) + 1;
+    let lag =
+        parse_day("earlier_from", body.earlier_from.as_deref())?.map_or(count, |earlier| from.since(earlier));
 
-    let detail =
-        format!("from {} to {to} are not 1 to {DAYS_MAX} complete days; choose other days", days.from);
+    let detail = if !(1..=DAYS_MAX).contains(&count) {
+        format!("from {from} to {to} are not 1 to {DAYS_MAX} complete days; choose other days")
+    } else if !(count..=LAG_DAYS_MAX).contains(&lag) {
+        format!("earlier_from must be {count} to {LAG_DAYS_MAX} days before {from}")
+    } else {
+        return Ok(Days { from, to, lag });
+    };
     Err(Problem::bad_request("bad_date", detail))
 }
 

@@ -11,7 +11,6 @@ use crate::results::watch::{drifts_until, read_days};
 use actix_web::{HttpRequest, web};
 use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
-use node_api::attention::AttentionAnswer;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
@@ -276,11 +275,6 @@ pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -
     ))
 }
 
-/// `GET /v1/attention`
-pub async fn attention(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
-    Ok(reply::json(&crate::attention::list(&core, &TagMask::from_request(&request, &core)).await?))
-}
-
 /// `GET /v1/leads`
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
     let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
@@ -334,7 +328,11 @@ pub(super) fn parse_day_range(
     if (1..=DAYS_MAX).contains(&count) {
         return Ok((from, to));
     }
-    let detail = format!("the range from {from} to {to} spans {count} days; request 1 to {DAYS_MAX}");
+    let detail = if count < 1 {
+        format!("the first day, {from}, is after the last, {to}; swap them")
+    } else {
+        format!("the range from {from} to {to} spans {count} days; request 1 to {DAYS_MAX}")
+    };
     Err(Problem::bad_request("bad_date", detail))
 }
 

@@ -166,6 +166,18 @@ impl Changes {
     }
 }
 
+impl<'a> Item<'a> {
+    /// The target of a hold; `None` if that is a channel, or everything.
+    pub fn held_by(hold: &'a Hold) -> Option<Item<'a>> {
+        match hold.scope {
+            HoldScope::All | HoldScope::Channel => None,
+            HoldScope::Offer | HoldScope::Stop => Some(Item::Offer(&hold.subject)),
+            HoldScope::Journey => Some(Item::Journey(&hold.subject)),
+            HoldScope::Campaign | HoldScope::Run => Some(Item::Campaign(&hold.subject)),
+        }
+    }
+}
+
 /// An item, with the offers that it makes or the journeys that make it.
 pub fn related_items<'a>(item: Item<'a>, playbook: &'a Playbook) -> Vec<Item<'a>> {
     let mut items = vec![item];
@@ -190,6 +202,16 @@ impl Publication {
             Item::Campaign(id) => ("calendar", id),
         };
         self.sections.get(section).is_some_and(|ids| ids.is_empty() || ids.iter().any(|edited| edited == id))
+    }
+
+    /// Whether both have changed one item, as an undo does.
+    pub fn edits_the_same_as(&self, other: &Publication) -> bool {
+        self.sections.iter().any(|(section, ids)| {
+            let overlaps = |others: &Vec<String>| {
+                ids.is_empty() || others.is_empty() || ids.iter().any(|id| others.contains(id))
+            };
+            other.sections.get(section).is_some_and(overlaps)
+        })
     }
 
     fn changes_ranking(&self) -> bool {
@@ -225,13 +247,9 @@ impl Pause {
 
     /// Whether it stops messages of these items, which are sent on `channels`.
     pub fn stops(&self, items: &[Item<'_>], channels: &BTreeSet<&str>) -> bool {
-        let subject = &*self.hold.subject;
-        match self.hold.scope {
-            HoldScope::All => true,
-            HoldScope::Channel => channels.contains(subject),
-            HoldScope::Offer | HoldScope::Stop => items.contains(&Item::Offer(subject)),
-            HoldScope::Journey => items.contains(&Item::Journey(subject)),
-            HoldScope::Campaign | HoldScope::Run => items.contains(&Item::Campaign(subject)),
+        match Item::held_by(&self.hold) {
+            Some(item) => items.contains(&item),
+            None => self.hold.scope == HoldScope::All || channels.contains(&*self.hold.subject),
         }
     }
 

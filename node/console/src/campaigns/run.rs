@@ -56,7 +56,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let text_version =
         run.messages.last_decision.as_ref().filter(|_| totals.sent > 0).map_or("", |last| &last.playbook);
     let lookup = deliveries::customer_lookup(&context, &id).await;
-    let trend = Box::pin(trend::section(&context, "campaign", &id)).await;
+    let trend = Box::pin(trend::campaign_section(&context, &run)).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended" || waiting > 0).then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).description(progress(&context, &run))

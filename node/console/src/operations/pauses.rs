@@ -12,6 +12,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Html, html};
 use node_api::hold::{HoldBody, HoldsAnswer};
 use node_api::url::encode;
+use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use playbook::base::hold::{Hold, HoldScope};
 
@@ -92,7 +93,8 @@ pub fn offer_notices(context: &PageContext, offer: &str) -> Html {
             (ui::notice(Tone::Warn, html! { div.row {
                 span {
                     strong { (if hold.scope == HoldScope::Stop { "Stopped in every channel" } else { "Its messages are paused" }) }
-                    " by " bdi { (hold.by) } ": " bdi { (hold.reason) } "."
+                    @if *hold.by != *Caller::Anonymous.name() { " by " bdi { (hold.by) } }
+                    ": " bdi { (hold.reason.trim_end_matches('.')) } "."
                     @if !context.may(Right::Release) { " Resuming needs one of the roles " (Right::Release.allowed_roles()) "." }
                 }
                 @if context.may(Right::Release) {

@@ -152,6 +152,10 @@ impl Input {
             _ if text.is_empty() => Json::Null,
             Kind::Number => parse_scaled(1.0),
             Kind::Formula | Kind::Suggested(_) if is_numeric => parse_scaled(1.0),
+            Kind::Suggested(ref options) => {
+                let named = options.iter().find(|(_, label)| label.to_lowercase() == text.to_lowercase());
+                named.map_or(text, |(value, _)| value).into()
+            }
             Kind::Percent => parse_scaled(100.0),
             Kind::Flag => (text == "true").into(),
             Kind::Select(_) => text.parse::<bool>().map_or_else(|_| text.into(), Json::Bool),

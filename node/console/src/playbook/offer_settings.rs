@@ -5,10 +5,13 @@ use crate::formatting::{capitalize, id_label};
 use playbook::Playbook;
 use playbook::channels::PREFERRED;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 
 /// A dotted path, its label and its hint. `*` stands for each entry that the offer has.
 type Setting = (&'static str, &'static str, &'static str);
 
+/// A product catalogue may have thousands.
+const FAMILIES_MAX: usize = 500;
 const IDS_HINT: &str = "Offer IDs, separated by commas.";
 
 /// Each group's title, purpose and settings.
@@ -28,7 +31,7 @@ const GROUPS: [(&str, &str, &[Setting]); 8] = [
     ]),
     ("Product", "Its size, and how it relates to what the customer owns", &[
         ("lasts", "A buyer owns it for", "Such as 30 days, or forever. Owners can't buy it again."),
-        ("replaces", "Replaces", "For a plan, choose its family. It is then offered only as an upgrade, and is worth the difference."),
+        ("replaces", "Replaces", "A plan that replaces the one of its family is offered only as an upgrade, and is worth the difference."),
         ("requires", "Customer owns all of", IDS_HINT),
         ("follows", "Customer owns or accepted one of", IDS_HINT),
         ("excludes", "Customer owns none of", IDS_HINT),
@@ -106,6 +109,11 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (_, Json::Object(_)) => return None,
         (["kind"], _) => choice(["offer", "service", "retention", "info", "survey", "nothing"]),
         (["purpose"], _) => purposes(playbook),
+        (["family"], _) => families(playbook),
+        (["replaces"], _) => Kind::Choice(vec![
+            ("family".to_owned(), "The customer's plan of this family".to_owned()),
+            ("nothing".to_owned(), "Nothing".to_owned()),
+        ]),
         (["owner"], _) => {
             let owner = |id: &str| (format!("partner:{id}"), id_label(id));
             Kind::Choice(playbook.partners.iter().map(|partner| owner(&partner.id)).collect())
@@ -153,8 +161,16 @@ pub(super) fn purposes(playbook: &Playbook) -> Kind {
     ]))
 }
 
+/// The families in use, those of plans first. A new one may be typed.
+fn families(playbook: &Playbook) -> Kind {
+    let offers = playbook.offers.iter().filter(|offer| !offer.family.is_empty());
+    let families = BTreeSet::from_iter(offers.map(|offer| (!offer.replaces_family(), &*offer.family)));
+    let ids = BTreeSet::from_iter(families.into_iter().take(FAMILIES_MAX).map(|(_, id)| id));
+    Kind::Suggested(ids.into_iter().map(|id| (id.to_owned(), id_label(id))).collect())
+}
+
 fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
-    let ids = std::collections::BTreeSet::from_iter(ids.into_iter().map(|id| id.to_string()));
+    let ids = BTreeSet::from_iter(ids.into_iter().map(|id| id.to_string()));
     Kind::Choice(ids.into_iter().map(|id| (id.clone(), id_label(&id))).collect())
 }
 

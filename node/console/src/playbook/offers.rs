@@ -177,6 +177,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     let period = PeriodFigures::load(context, ListKind::Offers).await;
     let page_results = Box::pin(PageResults::load(context, "offer", id)).await;
     let trend = Box::pin(results::trend::section(context, "offer", id)).await;
+    let losses = Box::pin(results::attention::offer_notices(context, id)).await;
     let has_responses = period.get(id).is_some_and(|figures| figures.accepted > 0);
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;
     let messages = match offer.kind {
@@ -207,6 +208,7 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
     let body = html! {
         (header.description(category(offer)).actions(actions))
         (pauses::offer_notices(context, id))
+        (losses)
         (page_results.headline)
         (period.picker)
         @if let Some(figures) = period.get(id) {
@@ -263,6 +265,12 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer, has_respon
         ("Owner", html! { bdi { (owner_label(&offer.owner)) } }),
         ("ID", html! { code { (offer.id) } }),
     ];
+    if offer.replaces_family() {
+        properties.push((
+            "Replaces",
+            html! { "The customer's plan of the family " bdi { (id_label(&offer.family)) } },
+        ));
+    }
     if !has_responses {
         properties.push(("Expected acceptance", html! { (percent(offer.prior_default)) }));
     }

@@ -57,7 +57,17 @@ pub(super) fn list_path() -> String {
     format!("{CONSOLE_PREFIX}/settings/versions")
 }
 
-pub(super) fn path(entry: &ActivationEntry) -> String {
+/// Oldest first. Empty for a caller who may not see playbooks.
+pub(crate) async fn history(context: &PageContext) -> Vec<ActivationEntry> {
+    context
+        .api
+        .get::<PlaybooksAnswer>("/v1/playbooks")
+        .await
+        .map(|stored| stored.activations)
+        .unwrap_or_default()
+}
+
+pub(crate) fn path(entry: &ActivationEntry) -> String {
     format!("{}/{}", list_path(), entry.number)
 }
 

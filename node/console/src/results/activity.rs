@@ -1,7 +1,7 @@
 //! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
 use super::counted::{self, Figures};
-use super::period::format_day;
+use super::period::{Period, format_day};
 use super::{rate, report_path, revenue};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, id_label, percent};
@@ -33,21 +33,29 @@ pub(super) fn buckets(
     starts.map(bucket).collect()
 }
 
-/// The revenue of each day from `from` to `to`, or without any the acceptances.
-pub(super) fn trend(context: &PageContext, days: &[KpiAnswer], [from, to]: [&str; 2]) -> Html {
+/// Each day of the period.
+pub(super) fn dates(kpis: &KpisAnswer) -> Vec<String> {
+    dates_between([&kpis.from, &kpis.to])
+}
+
+fn dates_between([from, to]: [&str; 2]) -> Vec<String> {
+    let dates = from.parse::<Date>().into_iter().flat_map(|first| first.series(1.day()));
+    dates.map(|date| date.to_string()).take_while(|date| date.as_str() <= to).collect()
+}
+
+/// The revenue of each day, or without any the acceptances.
+pub(super) fn trend(context: &PageContext, days: &[KpiAnswer], span: [&str; 2]) -> Html {
     let outcomes = revenue::outcomes(context);
     let has_revenue = days.iter().any(|day| revenue::total(&outcomes, day) != 0.0);
     let title = if has_revenue { "Revenue by day" } else { "Accepted by day" };
     let value =
         |day: &KpiAnswer| if has_revenue { revenue::total(&outcomes, day) } else { day.accepted as f64 };
 
-    let dates = from.parse::<Date>().into_iter().flat_map(|first| first.series(1.day()));
-    let points =
-        dates.map(|date| date.to_string()).take_while(|date| date.as_str() <= to).map(|date| Point {
-            label: format_day(&date, "%-d %b"),
-            value: days.iter().find(|day| day.id == date).map_or(0.0, value),
-            interval: None,
-        });
+    let points = dates_between(span).into_iter().map(|date| Point {
+        label: format_day(&date, "%-d %b"),
+        value: days.iter().find(|day| day.id == date).map_or(0.0, value),
+        interval: None,
+    });
     ui::card(title, chart::columns(title, &Vec::from_iter(points), &format_number))
 }
 
@@ -72,22 +80,44 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext)
         .shown_if_any(|row| row.reserved > 0.0)
 }
 
-pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Html {
-    let table = Table::new("days", days)
+/// A row for each known day. The file also has the counts of the same day in `previous`.
+pub(super) fn by_day(context: &PageContext, kpis: &KpisAnswer, previous: Option<&KpisAnswer>) -> Html {
+    let row = |kpis: &KpisAnswer, date: String| {
+        let counted = kpis.items.iter().find(|day| day.id == date).cloned();
+        (!kpis.unknown_days.contains(&date))
+            .then(|| counted.unwrap_or(KpiAnswer { id: date, ..KpiAnswer::default() }))
+    };
+    let days = Vec::from_iter(
+        dates(kpis).into_iter().filter(|_| !kpis.items.is_empty()).filter_map(|date| row(kpis, date)),
+    );
+    let earlier = previous
+        .into_iter()
+        .flat_map(|previous| dates(previous).into_iter().map(move |date| row(previous, date)));
+    let earlier = BTreeMap::from_iter(dates(kpis).into_iter().zip(earlier));
+    let earlier_count = |day: &KpiAnswer, count: fn(&KpiAnswer) -> u64| {
+        earlier.get(&day.id).and_then(Option::as_ref).map_or_else(Cell::none, |day| Cell::count(count(day)))
+    };
+
+    let table = Table::new("days", &days)
         .title("By day")
         .column("Day", |day| Cell::markup(&day.id, html! { (format_day(&day.id, "%a %-d %b")) }))
         .column("Decisions", |day| Cell::count(day.decisions));
-    columns(table, context)
-        .column("All opt-outs", |day| Cell::count(day.opt_outs))
-        .empty(empty_state())
-        .render(context)
+    let mut table = columns(table, context).column("All opt-outs", |day| Cell::count(day.opt_outs));
+    if previous.is_some() {
+        table = table
+            .export_column("Impressions, previous period", |day| {
+                earlier_count(day, |day| day.funnel.impressions)
+            })
+            .export_column("Accepted, previous period", |day| earlier_count(day, |day| day.accepted));
+    }
+    table.with_total().empty(empty_state()).render(context)
 }
 
 pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) -> Html {
     channels.retain(is_active);
     let name = |row: &KpiAnswer| Cell::text(capitalize(&channel(&row.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
-    columns(table, context).empty(empty_state()).render(context)
+    columns(table, context).with_total().empty(empty_state()).render(context)
 }
 
 /// Sums the figures by origin into one row for each journey and campaign. Empty if there is none.
@@ -111,15 +141,19 @@ pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Html
         Table::new("programmes", &rows).title("By programme").column("Programme", |((kind, id), _)| {
             match *kind {
                 "" => Cell::text("Offers outside journeys and campaigns"),
-                _ => Cell::link(id_label(id), report_path(kind, id)).note(capitalize(kind)),
+                _ => Cell::link(id_label(id), report_path(kind, id) + &Period::query(context))
+                    .note(capitalize(kind)),
             }
         });
-    counted::columns(table, context, |(_, figures)| Some(*figures), |_| false).render(context)
+    counted::columns(table, context, |(_, figures)| Some(*figures), |_| false).with_total().render(context)
 }
 
 /// False for the row of decisions without an offer.
-fn is_active(row: &KpiAnswer) -> bool {
-    row.offered + row.sent + row.clicked + row.accepted + row.rejected + row.unsubscribed > 0
+pub(super) fn is_active(row: &KpiAnswer) -> bool {
+    let responses = row.clicked + row.accepted + row.rejected + row.unsubscribed;
+    row.offered + row.funnel.impressions + row.sent + responses + row.orders + row.failed_orders > 0
+        || row.cost.is_some_and(|cost| cost != 0.0)
+        || row.reserved != 0.0
 }
 
 pub(super) fn empty_state() -> Html {

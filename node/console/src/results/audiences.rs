@@ -1,7 +1,7 @@
 //! The report with a row for each tracked audience and each segment.
 
 use super::lift::net_columns;
-use super::period::{CALENDAR, Period};
+use super::period::{Period, WITH_WEEKS};
 use super::report::{is_audience, programme_days, programme_report, segment_name};
 use super::{activity, load_kpis, reports_header};
 use crate::api_client::ApiError;
@@ -21,9 +21,10 @@ const HINT: &str = "To add one, open an audience and choose â€œTrack in reportsâ
 /// `GET /console/reports/audiences`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
-    let period = Period::from_query(&context, CALENDAR);
+    let period = Period::from_query(&context, WITH_WEEKS);
     let table = table(&context, &period).await.unwrap_or_else(|error| error_notice("The report", &error));
-    let body = html! { (reports_header(&context, "Audiences")) (period.picker(&context, CALENDAR)) (table) };
+    let body =
+        html! { (reports_header(&context, "Audiences")) (period.picker(&context, WITH_WEEKS)) (table) };
     Ok(context.page("Reports: Audiences", MenuItem::Reports, &body))
 }
 

@@ -7,9 +7,6 @@ use jiff::civil::{Date, date};
 use maud::{Html, html};
 use node_api::url::encode;
 
-/// Calendar periods, the only ones for which the whole programme is counted.
-pub(super) const CALENDAR: &[&str] =
-    &["this-month", "last-month", "this-quarter", "last-quarter", "this-year"];
 /// The first is the default.
 pub(super) const WITH_WEEKS: &[&str] =
     &["this-month", "last-month", "this-week", "last-week", "this-quarter", "last-quarter", "this-year"];
@@ -40,7 +37,8 @@ impl Period {
         if from.is_some() || to.is_some() {
             return Period { from, to, ..Period::default() };
         }
-        let key = choices.iter().copied().find(|key| *key == query.text("period"));
+        // A link from another page may bring one of its periods.
+        let key = [choices, WITH_WEEKS, RECENT].concat().into_iter().find(|key| *key == query.text("period"));
         Period::from_key(key.unwrap_or(choices[0]), context.formatter.now().date())
     }
 
@@ -120,7 +118,7 @@ impl Period {
         let query = context.query();
         html! {
             nav.periods aria-label="Period" {
-                @for key in choices {
+                @for key in choices.iter().chain(Some(&self.key).filter(|key| !key.is_empty() && !choices.contains(key))) {
                     @let segment = query.has("segment").then(|| format!("&segment={}", encode(query.text("segment"))));
                     a href={ "?period=" (key) (segment.unwrap_or_default()) @if let Some(phase) = self.phase { "&phase=" (phase) } }
                         aria-current=[(*key == self.key).then_some("true")] { (id_label(key)) }

@@ -3,6 +3,7 @@
 use super::counted::Figures;
 use super::lift::{self, Lift};
 use super::period::{LIFETIME, Period, WITH_WEEKS, format_day_range};
+use super::trend::ComparedDays;
 use super::uplift::Uplift;
 use super::{activity, goal, load_kpis, load_previous, load_report, partners, reports_header};
 use crate::api_client::ApiError;
@@ -67,7 +68,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                 @if let Some(figures) = row.map(Figures::from_kpis) {
                     (figures.tiles(&context, None, pluralize(figures.reached, "impression") + " in all channels", None))
                 }
-                @if let Some(previous) = &previous { (super::trend::comparison(&days, previous)) }
+                @if let Some(compared) = previous.as_ref().and_then(|previous| ComparedDays::new(&context, &days, previous)) { (compared.sentence()) }
                 @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
                 @if let Some(segment) = segment {
                     @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
@@ -81,7 +82,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                     (activity::by_channel(&context, breakdown.items))
                     (splits)
                     @if !days.items.is_empty() { (activity::trend(&context, &days.items, [&days.from, &days.to])) }
-                    (activity::by_day(&context, &days.items))
+                    (activity::by_day(&context, &days, None))
                 }
             }
         }

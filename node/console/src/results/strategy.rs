@@ -4,7 +4,7 @@ use super::new_experiment::offer_field;
 use super::signed;
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{format_count, id_label, pluralize};
+use crate::formatting::{format_count, humanize, id_label, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
 use crate::page_context::PageContext;
@@ -26,6 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const PATH: &str = "/console/settings/strategy";
 /// The maximum number of groups, and of offers, whose levers are listed.
 const LEVERS_MAX: usize = 24;
+/// The prefix of the hidden fields that hold the values which the page first showed.
+const SHOWN: &str = "shown.";
 const OBJECTIVES: [(&str, &str); 2] =
     [("acceptance", "Expected value"), ("incremental", "Incremental value")];
 
@@ -34,7 +36,7 @@ enum StrategyChange<'a> {
     Kpi(&'a str),
     Objective(&'a str),
     /// A new KPI, with the first offer that has a value in it, and that value.
-    NewKpi(&'a str, &'a str, &'a str),
+    NewKpi(&'a str, &'a str, f64),
     /// A group or an offer, and its lever before and after.
     Group(&'a str, [f64; 2]),
     Offer(&'a str, [f64; 2]),
@@ -74,7 +76,7 @@ fn group_levers(playbook: &Playbook) -> BTreeMap<&str, f64> {
     levers
 }
 
-/// The fields that differ from the active playbook. Records their errors.
+/// The fields that the user has changed, and that differ from the active playbook. Records their errors.
 fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<StrategyChange<'a>> {
     let groups = group_levers(playbook);
     let lever = |name: &str, old: f64| {
@@ -85,6 +87,9 @@ fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<StrategyChange<'a>> {
         (new != old).then_some([old, new])
     };
     let read = |(name, value): &'a (String, String)| {
+        if form.raw(&format!("{SHOWN}{name}")).is_some_and(|shown| shown == *value) {
+            return None;
+        }
         let setting = match name.split_once('.').unwrap_or((name, "")) {
             ("kpi", "") if *value != *playbook.kpi => StrategyChange::Kpi(value),
             ("objective", "") if value != objective(playbook) => StrategyChange::Objective(value),
@@ -93,7 +98,11 @@ fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<StrategyChange<'a>> {
                 if !offer.is_empty() && !playbook.declares_offer(offer) {
                     form.fail("kpi_offer", "Choose an offer of the playbook.");
                 }
-                StrategyChange::NewKpi(value, offer, form.required("kpi_value"))
+                if playbook.kpis.iter().any(|(id, _)| humanize(id).eq_ignore_ascii_case(&humanize(value))) {
+                    form.fail("new_kpi", "This KPI exists. Change an offer's value in its editor.");
+                }
+                form.required("kpi_value");
+                StrategyChange::NewKpi(value, offer, form.number("kpi_value").unwrap_or_default())
             }
             ("group", id) => {
                 StrategyChange::Group(id, lever(name, groups.get(id).copied().unwrap_or_default())?)
@@ -251,8 +260,10 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         current.push((format!("offer.{}", offer.id), number(Some(&offer.lever))));
     }
     for (name, value) in current {
-        if form.raw(&name).is_none() {
-            form.set(&name, value);
+        for name in [format!("{SHOWN}{name}"), name] {
+            if form.raw(&name).is_none() {
+                form.set(&name, &value);
+            }
         }
     }
     let unlisted = offers.count().saturating_sub(LEVERS_MAX) as u64;
@@ -275,7 +286,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
             div.fields {
                 (form.field("new_kpi", "Name of the new KPI").placeholder("margin").text())
                 (offer_field(playbook, form.field("kpi_offer", "First offer with a value")))
-                (form.field("kpi_value", "That value").text())
+                (form.field("kpi_value", "That value").number())
             }
         }
         @if context.may(Right::Report) { p { a href="/console/reports/learning" { "See what the models have learned" } } }
@@ -316,6 +327,9 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         form method="post" action=(PATH) {
             (header.description("What decides which eligible offer comes first.").actions(&actions))
             (context.form_fields()) (change::base_field(context, Some(&form))) (form.errors())
+            @for (name, value) in form.pairs().iter().filter(|(name, _)| name.starts_with(SHOWN)) {
+                input type="hidden" name=(name) value=(value);
+            }
             fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Priorities", levers)) }
             div.actions { (actions) }
         }

@@ -1,5 +1,6 @@
 //! An item's results by day beside the previous period, with the changes that concern it, its channels and agents' reasons.
 
+use super::activity::dates;
 use super::period::{Period, RECENT, format_day, format_day_range};
 use super::{activity, load_kpis_of, load_previous, relative_change, why};
 use crate::chart::{self, Annotation, Point};
@@ -8,11 +9,11 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
-use jiff::ToSpan;
-use jiff::civil::Date;
 use maud::{Html, html};
+use node_api::campaign::CampaignAnswer;
 use node_api::report::{ChangeAnswer, KpiAnswer, KpisAnswer};
 use node_web::access::rights::Right;
+use playbook::base::day::Day;
 
 type Metric = (&'static str, fn(&KpiAnswer) -> u64);
 
@@ -20,21 +21,42 @@ const ACCEPTED: Metric = ("Accepted", |row| row.accepted);
 const IMPRESSIONS: Metric = ("Impressions", |row| row.funnel.impressions);
 const SENT: Metric = ("Sent", |row| row.sent);
 
-/// The section for the period in the page's query. `kind` is `offer`, `journey` or `campaign`. Empty if nothing was counted.
+/// A diagnosis takes no more days.
+const EXPLAINED_DAYS_MAX: usize = 92;
+/// The days after a campaign's last decision on which responses are still usual.
+const RESPONSE_DAYS: i32 = 14;
+
+/// The section for the period in the page's query. `kind` is `offer` or `journey`. Empty if nothing was counted.
 pub async fn section(context: &PageContext, kind: &str, id: &str) -> Html {
+    section_for(context, kind, id, &Period::from_query(context, RECENT)).await
+}
+
+/// The section for the days on which a campaign ran, or the latest quarter of them.
+pub async fn campaign_section(context: &PageContext, run: &CampaignAnswer) -> Html {
+    let (Some(playbook), Some(last)) = (context.formatter.playbook(), &run.messages.last_decision) else {
+        return section(context, "campaign", &run.run).await;
+    };
+    let day = |at| Day::from_timestamp(at, &playbook.tenant.zone);
+    let to = day(last.at.0).plus(RESPONSE_DAYS).min(day((context.core.clock)()));
+    let from = day(run.start.unwrap_or(run.created_at).0).max(to.plus(1 - EXPLAINED_DAYS_MAX as i32)).min(to);
+
+    let period = Period { from: Some(from.to_string()), to: Some(to.to_string()), ..Period::default() };
+    section_for(context, "campaign", &run.run, &period).await
+}
+
+async fn section_for(context: &PageContext, kind: &str, id: &str, period: &Period) -> Html {
     if !context.may(Right::Report) {
         return html! {};
     }
     let item = format!("{kind}:{id}");
-    let period = Period::from_query(context, RECENT);
-    let days = match load_kpis_of(context, Some(&item), &period, "day").await {
+    let days = match load_kpis_of(context, Some(&item), period, "day").await {
         Ok(days) => days,
         // A private audience has no figures by day, and the period's picker reports bad dates.
         Err(error) if error.status.is_client_error() => return html! {},
         Err(error) => return error_notice("The figures by day", &error),
     };
-    let previous = load_previous(context, Some(&item), &period, &days).await;
-    let channels = load_kpis_of(context, Some(&item), &period, "channel")
+    let previous = load_previous(context, Some(&item), period, &days).await;
+    let channels = load_kpis_of(context, Some(&item), period, "channel")
         .await
         .map(|kpis| kpis.items)
         .unwrap_or_default();
@@ -46,9 +68,10 @@ pub async fn section(context: &PageContext, kind: &str, id: &str) -> Html {
         return html! {};
     }
 
-    let action = html! { @if kind == "offer" { (why::button(context, id, [&days.from, &days.to])) } };
+    let compared = previous.as_ref().and_then(|previous| ComparedDays::new(context, &days, previous));
+    let action = html! { @if kind == "offer" && let Some(compared) = &compared { (compared.why_button(context, id)) } };
     let body = html! {
-        @if let Some(previous) = &previous { (comparison(&days, previous)) }
+        @if let Some(compared) = &compared { (compared.sentence()) }
         div.halves { @for metric in &metrics { div { (chart(*metric, &days, previous.as_ref())) } } }
         p.quiet.small {
             "The dashes are the days of the previous period."
@@ -60,36 +83,71 @@ pub async fn section(context: &PageContext, kind: &str, id: &str) -> Html {
     };
     html! {
         (ui::card_with("Results by day", action, body))
-        (collapsible(context, &["days"], "The days as a table", &activity::by_day(context, &days.items)))
+        (collapsible(context, &["days"], "The days as a table", &activity::by_day(context, &days, previous.as_ref())))
         @if !channels.is_empty() { (funnels(context, &channels)) }
         (dismissals(&days))
     }
 }
 
-/// The main counts of a period against those of the previous one.
-pub(super) fn comparison(kpis: &KpisAnswer, previous: &KpisAnswer) -> Html {
-    let is_known = kpis.unknown_days.is_empty() && previous.unknown_days.is_empty();
-    let changes = Vec::from_iter([ACCEPTED, IMPRESSIONS, SENT].into_iter().filter_map(|(label, count)| {
-        let [now, before] = [kpis, previous].map(|kpis| count(&kpis.total));
-        let change = relative_change(now as f64, before as f64)?;
-        Some(format!(
-            "{} {change} ({} after {})",
-            label.to_lowercase(),
-            format_count(now),
-            format_count(before)
-        ))
-    }));
-
-    html! {
-        @if is_known && !changes.is_empty() {
-            p { "Compared with " (format_day_range(&previous.from, &previous.to)) ": " (changes.join(", ")) "." }
-        }
-    }
+/// The complete days of a period, and as many of the previous one. Today would always look like a fall.
+pub(super) struct ComparedDays<'a> {
+    /// The period and its days; the later one first.
+    periods: [(&'a KpisAnswer, Vec<String>); 2],
 }
 
-fn dates(kpis: &KpisAnswer) -> Vec<String> {
-    let dates = kpis.from.parse::<Date>().into_iter().flat_map(|first| first.series(1.day()));
-    dates.map(|date| date.to_string()).take_while(|date| *date <= kpis.to).collect()
+impl<'a> ComparedDays<'a> {
+    /// `None` if no day is complete.
+    pub fn new(context: &PageContext, kpis: &'a KpisAnswer, previous: &'a KpisAnswer) -> Option<Self> {
+        let today = context.formatter.now().date().to_string();
+        let [mut later, mut earlier] = [kpis, previous].map(dates);
+        later.retain(|date| *date < today);
+        later.truncate(earlier.len());
+        earlier.truncate(later.len());
+        (!later.is_empty()).then_some(ComparedDays { periods: [(kpis, later), (previous, earlier)] })
+    }
+
+    /// The main counts against the earlier ones.
+    pub fn sentence(&self) -> Html {
+        let rows = self.periods.each_ref().map(|(kpis, dates)| {
+            Vec::from_iter(
+                kpis.items.iter().filter(|row| dates.contains(&row.id) && activity::is_active(row)),
+            )
+        });
+        let is_known = self.periods.iter().all(|(kpis, _)| kpis.unknown_days.is_empty());
+        // An item that began on the last days of the earlier period has not grown by thousands of percent.
+        let is_comparable = 4 * rows[1].len() >= rows[0].len();
+
+        let changes =
+            Vec::from_iter([ACCEPTED, IMPRESSIONS, SENT].into_iter().filter_map(|(label, count)| {
+                let [now, before] =
+                    rows.each_ref().map(|rows| rows.iter().map(|row| count(row)).sum::<u64>());
+                let change = relative_change(now as f64, before as f64)?;
+                Some(format!(
+                    "{} {change} ({} after {})",
+                    label.to_lowercase(),
+                    format_count(now),
+                    format_count(before)
+                ))
+            }));
+        let [later, earlier] =
+            self.periods.each_ref().map(|(_, dates)| format_day_range(&dates[0], &dates[dates.len() - 1]));
+
+        html! {
+            @if is_known && is_comparable && !changes.is_empty() {
+                p { (later) ", compared with " (earlier) ": " (changes.join(", ")) "." }
+            }
+        }
+    }
+
+    fn why_button(&self, context: &PageContext, offer: &str) -> Html {
+        let [(_, later), (_, earlier)] = &self.periods;
+        if later.len() > EXPLAINED_DAYS_MAX {
+            return html! { span.quiet.small { "To ask why, choose up to " (EXPLAINED_DAYS_MAX) " days." } };
+        }
+        let to = later[later.len() - 1].clone();
+        why::Comparison { from: later[0].clone(), to, earlier_from: earlier[0].clone() }
+            .button(context, offer)
+    }
 }
 
 fn chart((label, count): Metric, days: &KpisAnswer, previous: Option<&KpisAnswer>) -> Html {

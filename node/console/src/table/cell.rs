@@ -86,6 +86,19 @@ impl Cell {
         Cell { note: note.to_string(), ..self }
     }
 
+    /// The sum of the counts or amounts among `cells`; empty if they have none.
+    pub(super) fn sum(cells: impl Iterator<Item = Cell>) -> Cell {
+        let summable = cells.filter(|cell| matches!(cell.format, CellFormat::Count | CellFormat::Money(_)));
+        let add = |sum: Cell, cell: Cell| {
+            Cell::new(
+                String::new(),
+                Some(sum.number.unwrap_or(0.0) + cell.number.unwrap_or(0.0)),
+                cell.format,
+            )
+        };
+        summable.fold(Cell::none(), add)
+    }
+
     pub(super) fn is_blank(&self) -> bool {
         self.number.is_none()
             && self.text.is_empty()

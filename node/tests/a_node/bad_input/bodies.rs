@@ -726,8 +726,15 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "beginDiagnosis",
             "POST",
             "/v1/diagnoses".into(),
-            json!({"offer": "data-xl", "from": "2026-01-01", "to": "2026-01-07"}),
-            &["from", "to"],
+            json!({"offer": "data-xl", "from": "2026-01-01", "to": "2026-01-07", "earlier_from": "2025-12-01"}),
+            &["from", "to", "earlier_from"],
+        ),
+        object(
+            "dismissAttention",
+            "POST",
+            "/v1/attention/dismissals".into(),
+            json!({"item": "offer/data-xl//fell", "reason": "Seasonal"}),
+            &[],
         ),
         object("beginWhatIf", "POST", "/v1/what-ifs".into(), json!({"edits": edits}), &[]),
         object(

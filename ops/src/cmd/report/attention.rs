@@ -17,10 +17,10 @@ pub struct AttentionArgs {
 impl AttentionArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let report = self.print.call.client().get::<AttentionAnswer>("/v1/attention")?;
-        let mut table = Table::new(&["needs attention", "problem"]);
+        let mut table = Table::new(&["needs attention", "problem", "since then"]);
         let mut csv = vec![json!(["kind", "id", "step", "total", "failed", "reason"])];
         for item in &report.items {
-            table.row([item.subject(), item.problem(format_count)]);
+            table.row([item.subject(), item.problem(format_count), item.action.clone().unwrap_or_default()]);
             csv.push(json!([item.kind, item.id, item.step, item.total, item.failed, item.reason]));
         }
         let text =

@@ -24,6 +24,9 @@ pub struct WhyArgs {
     /// Its last day [default: yesterday]
     #[arg(long, value_name = "DAY")]
     to: Option<String>,
+    /// The first of the days to compare with [default: they end just before the low period]
+    #[arg(long, value_name = "DAY")]
+    earlier_from: Option<String>,
     #[command(flatten)]
     print: PrintArgs,
 }
@@ -31,7 +34,12 @@ pub struct WhyArgs {
 impl WhyArgs {
     pub fn run(&self) -> Result<(), Failure> {
         let client = self.print.call.client();
-        let body = DiagnosisBody { offer: self.offer.clone(), from: self.from.clone(), to: self.to.clone() };
+        let body = DiagnosisBody {
+            offer: self.offer.clone(),
+            from: self.from.clone(),
+            to: self.to.clone(),
+            earlier_from: self.earlier_from.clone(),
+        };
         let mut answer = client.post::<DiagnosisAnswer>("/v1/diagnoses", &body)?;
 
         // The node ends a diagnosis after ten minutes.

@@ -1,0 +1,90 @@
+//! Items that somebody has taken off the list. They return after four weeks, or once they are twice as large.
+
+use super::actions::describe;
+use node_api::attention::{AttentionAnswer, AttentionItem, DismissalBody};
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::error::Problem;
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
+use playbook::rules::RuleError;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Since `ClusterVersion::V7`.
+const KEY: &str = "attention-dismissals";
+const LASTS_MS: i64 = 28 * DAY_MS;
+const REASON_CHARS_MAX: usize = 200;
+
+/// Since `ClusterVersion::V7`.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Dismissal {
+    by: String,
+    at: Timestamp,
+    reason: String,
+    /// The item's [`size`] at that time.
+    size: u64,
+}
+
+/// By the item's key.
+type Dismissals = BTreeMap<String, Dismissal>;
+
+pub(crate) async fn dismiss(core: &Core, body: &DismissalBody, by: &str) -> Result<(), Problem> {
+    if !ClusterVersion::V7.is_active() {
+        let RuleError { message, fix } = RuleError::needs_version("a dismissal", ClusterVersion::V7);
+        return Err(Problem::conflict("not_finalized", format!("{message}; {fix}")));
+    }
+    let reason = body.reason.trim();
+    if !(1..=REASON_CHARS_MAX).contains(&reason.chars().count()) {
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("reason: give 1 to {REASON_CHARS_MAX} characters"),
+        ));
+    }
+
+    let listed = super::list(core, &super::unprivileged_mask(core)).await?.items;
+    let Some(item) = listed.iter().find(|item| item.key() == body.item) else { return Ok(()) };
+    if item.import.is_some() {
+        return Err(Problem::bad_request(
+            "bad_request",
+            "item: an import's problem can't be dismissed; resolve it",
+        ));
+    }
+
+    let at = (core.clock)();
+    let dismissal = Dismissal { by: by.to_owned(), at, reason: reason.to_owned(), size: size(item) };
+    let add = |dismissals: &mut Dismissals| {
+        dismissals.retain(|_, earlier| at.since_ms(earlier.at) < LASTS_MS);
+        dismissals.insert(item.key(), dismissal.clone());
+    };
+    Ok(Document::new(&*core.store, KEY).update(add).await?)
+}
+
+/// Moves the dismissed items to their own list.
+pub(super) async fn set_aside(core: &Core, answer: &mut AttentionAnswer) -> Result<(), Problem> {
+    let Some(active) = core.node.playbook().filter(|_| !answer.items.is_empty()) else { return Ok(()) };
+    let dismissals: Dismissals = Document::new(&*core.store, KEY).peek_or_default().await?;
+    let now = (core.clock)();
+
+    for mut item in std::mem::take(&mut answer.items) {
+        match dismissals.get(&item.key()).filter(|dismissal| dismissal.covers(&item, now)) {
+            Some(Dismissal { by, at, reason, .. }) => {
+                item.action = Some(describe(&active.playbook, "dismissed", *at, Some(by), reason));
+                answer.dismissed.push(item);
+            }
+            None => answer.items.push(item),
+        }
+    }
+    Ok(())
+}
+
+impl Dismissal {
+    fn covers(&self, item: &AttentionItem, now: Timestamp) -> bool {
+        now.since_ms(self.at) < LASTS_MS && size(item) < 2 * self.size.max(1)
+    }
+}
+
+fn size(item: &AttentionItem) -> u64 {
+    item.loss.as_ref().map_or(item.failed, |loss| loss.amount)
+}
