@@ -168,6 +168,9 @@ impl ConversationMut<'_> {
         if let Some(purchase) = purchase {
             self.as_orders().record_sale(purchase, judged.reached_target, turn, &mut effects);
         }
+        if let Some(contact_id) = target.contact.as_ref().filter(|_| may_buy) {
+            self.as_journeys().record_late_acceptance(contact_id, at, turn, &mut effects);
+        }
         let trigger = may_buy.then_some(Trigger::new(at));
         self.as_journeys().advance_journeys_on_response(
             offer,

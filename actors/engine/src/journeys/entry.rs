@@ -109,6 +109,7 @@ impl JourneysMut<'_> {
         effects: &mut Effects,
     ) {
         self.record_exit_event(event, turn);
+        self.record_late_exit(event, turn, effects);
         self.apply_exit_conditions(Some(event), turn, effects);
         self.resume_on_event(event, turn, effects);
         self.enter_eligible(triggered, Some(event), turn, effects);

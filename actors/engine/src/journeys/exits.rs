@@ -252,7 +252,7 @@ impl Customer {
         journey.exits.iter().find(|exit| self.meets_exit(exit, journey, sold, event, turn))
     }
 
-    fn meets_exit(
+    pub(super) fn meets_exit(
         &self,
         exit: &ExitCondition,
         journey: &Journey,

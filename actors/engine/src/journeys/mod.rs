@@ -17,6 +17,7 @@ pub(crate) mod order;
 pub(crate) mod offer;
 pub(crate) mod queued;
 pub(crate) mod exits;
+mod late_goals;
 pub(crate) mod merging;
 pub mod change_version;
 

@@ -20,10 +20,12 @@ use crate::state::{Customer, Fact, FactFields, JourneyInstance, ReportOutcome, R
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
+use playbook::base::version::ClusterVersion;
 use playbook::experiments::{Experiment, Holdout};
 use playbook::holdout_phases::{HoldoutPhase, HoldoutPhases};
 use playbook::journeys::Action;
 use playbook::offer::Offer;
+use playbook::outcomes::LATE_PURCHASE_MS;
 use playbook::{Journey, Name, Playbook, Timestamp};
 
 impl MeasurementMut<'_> {
@@ -294,7 +296,7 @@ impl MeasurementMut<'_> {
             counts.extend(
                 self.experiments_mut()
                     .results
-                    .assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
+                    .assign(&group, exposure_context(turn.now, &channel, &segments, turn)),
             );
         }
         counts
@@ -315,7 +317,7 @@ impl MeasurementMut<'_> {
             }
             let segments = self.segments(turn);
             let channel = Name::default();
-            let context = exposure_context(phase.started_at, &channel, &segments, &turn.active.playbook);
+            let context = exposure_context(phase.started_at, &channel, &segments, turn);
             counts.extend(self.experiments_mut().results.assign(&group, context));
         }
         counts
@@ -349,7 +351,7 @@ impl MeasurementMut<'_> {
     ) -> Vec<FactFields> {
         let is_new = groups.iter().any(|group| self.experiments.results.is_new(group));
         let segments = if is_new { self.segments(turn) } else { Vec::new() };
-        let context = exposure_context(at, channel, &segments, &turn.active.playbook);
+        let context = exposure_context(at, channel, &segments, turn);
         groups.iter().flat_map(|group| self.experiments_mut().results.expose(group, context)).collect()
     }
 }
@@ -558,14 +560,17 @@ fn exposure_context<'a>(
     at: Timestamp,
     channel: &'a Name,
     segments: &'a [Name],
-    playbook: &'a Playbook,
+    turn: Turn<'a>,
 ) -> ExposureContext<'a> {
+    let playbook = &*turn.active.playbook;
+    let retained_ms = playbook.results.response_window_ms() + LATE_PURCHASE_MS;
     ExposureContext {
         at,
         channel,
         zone: &playbook.tenant.zone,
         gap_ms: playbook.results.within_ms_min(),
         segments,
+        oldest_round: (turn.version >= ClusterVersion::V7).then(|| turn.now.plus_ms(-retained_ms)),
     }
 }
 

@@ -343,7 +343,7 @@ impl MeasurementMut<'_> {
                 credited.extend(matches!(occurrence, Occurrence::Purchase { .. }).then(|| membership.key()));
                 counts.push(membership.credit(report_outcome));
             };
-            self.experiments_mut().results.credit_each(None, &is_observing, &mut credit);
+            self.experiments_mut().results.credit_each_at(applied_event.at, &is_observing, &mut credit);
             counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
         }
         let fact = facts::from_outcome(rule, [amount, worth], occurrence, applied_event.at);
@@ -392,7 +392,7 @@ impl MeasurementMut<'_> {
         };
         let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
         let results = &mut self.experiments_mut().results;
-        results.credit_each(None, &has_counted, &mut correct);
+        results.credit_each_at(at, &has_counted, &mut correct);
         results.credit_programme(&report_ids, days(at, turn), &mut correct);
 
         let mut fact =

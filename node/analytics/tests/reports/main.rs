@@ -6,6 +6,7 @@ mod simulation;
 mod stop_rules;
 mod counting;
 mod known_answers;
+mod late_outcomes;
 mod purchases;
 mod adjustment;
 mod error_rates;

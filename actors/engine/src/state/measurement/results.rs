@@ -8,6 +8,7 @@ mod counted_purchases;
 mod covariates;
 mod open_trials;
 mod membership;
+mod past_rounds;
 mod programme;
 mod rounds;
 
@@ -24,6 +25,7 @@ use crate::state::encoding::records::{
 use crate::state::fact::FactFields;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
+use past_rounds::PastRounds;
 use playbook::base::day::TimeZone;
 use playbook::base::origin::RunRound;
 use playbook::base::unreadable::Unreadable;
@@ -34,7 +36,7 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum memberships per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
 pub const MEMBERSHIPS_MAX: usize = 64;
-/// Rounds retained per run, for late events.
+/// The latest rounds of a run, which are whole memberships. For older ones, see [`past_rounds`].
 const ROUNDS_MAX: usize = 3;
 /// Credited events kept for deduplication regardless of age, eight bytes each.
 const EVENTS_MAX: usize = 64;
@@ -112,6 +114,9 @@ pub struct ReportMemberships {
     /// Oldest first. Since `ClusterVersion::V6`.
     #[serde(rename = "c", default, skip_serializing_if = "Vec::is_empty")]
     purchases: Vec<CountedPurchase>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(rename = "r", default, skip_serializing_if = "LazyList::is_empty")]
+    past_rounds: LazyList<PastRounds>,
 }
 
 /// When and where a customer is exposed.
@@ -126,6 +131,8 @@ pub struct ExposureContext<'a> {
     pub gap_ms: i64,
     /// The segments that the customer is in.
     pub segments: &'a [Name],
+    /// No outcome can still arrive for a round that began earlier. `None` keeps only the latest rounds.
+    pub oldest_round: Option<Timestamp>,
 }
 
 /// A result to be credited to an exposure.
@@ -184,16 +191,19 @@ impl ReportMemberships {
             membership.add_tallies_from(&former, &|metric| !is_outcome(metric));
         }
         if assignment.round > 0 {
-            self.end_rounds_before(&mut membership);
+            self.end_rounds_before(&mut membership, exposure.oldest_round);
         }
         counts.extend(membership.entries());
         self.evict_down_to(MEMBERSHIPS_MAX - 1);
         self.memberships.push(membership);
+        if let Some(oldest) = exposure.oldest_round {
+            self.drop_past_runs(oldest);
+        }
         counts
     }
 
     /// A new round ends the outcome window of the one before, so that no outcome counts twice.
-    fn end_rounds_before(&mut self, next: &mut ReportMembership) {
+    fn end_rounds_before(&mut self, next: &mut ReportMembership, oldest_round: Option<Timestamp>) {
         let kind = next.kind;
         let id = Name::clone(&next.id);
         let is_same_run = |membership: &ReportMembership| membership.kind == kind && membership.id == id;
@@ -208,13 +218,19 @@ impl ReportMemberships {
         let repeats = next.repeats as usize;
         let is_retained = |membership: &ReportMembership| membership.repeats as usize + ROUNDS_MAX > repeats;
         next.earlier_totals = next.dropped_totals.clone();
+        let mut dropped = Vec::new();
         for earlier in self.memberships.iter().filter(|membership| is_same_run(membership)) {
             next.earlier_totals.add(earlier.series_values());
             if !is_retained(earlier) {
                 next.dropped_totals.add(earlier.series_values());
+                dropped.push(earlier.clone());
             }
         }
         self.memberships.retain(|membership| !is_same_run(membership) || is_retained(membership));
+
+        if let Some(oldest) = oldest_round {
+            dropped.iter().for_each(|earlier| self.keep_past_round(earlier, [oldest, next.since]));
+        }
     }
 
     fn evict_down_to(&mut self, len_max: usize) {
@@ -335,6 +351,7 @@ impl ReportMemberships {
         within_ms: &dyn Fn(&str) -> i64,
     ) -> Vec<FactFields> {
         let mut counts = self.absorb_programme(other);
+        self.absorb_past_rounds(other);
         for membership in other.memberships.iter() {
             let Some(ix) = self.position(membership.kind, &membership.id, membership.round) else {
                 self.memberships.push(membership.clone());
@@ -371,6 +388,7 @@ impl ReportMemberships {
     pub fn clear_after_unmerge(&mut self) {
         self.memberships = LazyList::default();
         self.programme = LazyList::default();
+        self.past_rounds = LazyList::default();
     }
 
     pub fn is_empty(&self) -> bool {
@@ -381,6 +399,7 @@ impl ReportMemberships {
             && self.open_trials.is_empty()
             && self.frozen.is_empty()
             && self.purchases.is_empty()
+            && self.past_rounds.is_empty()
     }
 }
 
@@ -397,7 +416,7 @@ pub struct ExperimentsWithResults {
 
 record!(ExperimentsWithResults {} optional { experiments, results });
 record!(ReportMemberships {} optional {
-    memberships, events, programme, diverged, baseline_products, open_trials, frozen, purchases,
+    memberships, events, programme, diverged, baseline_products, open_trials, frozen, purchases, past_rounds,
 });
 record!(Covariate { owner, value } optional {});
 record!(FrozenValue { owner, tag } optional { value });
@@ -420,7 +439,8 @@ impl SectionFormat for ExperimentsWithResults {
     }
 
     fn validate_section(&self) -> Result<(), Unreadable> {
-        let is_valid = self.results.memberships.is_valid() && self.results.programme.is_valid();
+        let ReportMemberships { memberships, programme, past_rounds, .. } = &self.results;
+        let is_valid = memberships.is_valid() && programme.is_valid() && past_rounds.is_valid();
         is_valid.then_some(()).ok_or_else(corrupt_error)
     }
 }
@@ -439,8 +459,14 @@ mod tests {
         let group = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
         let channel = "app".into();
         let zone = TimeZone::UTC;
-        let exposure =
-            ExposureContext { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
+        let exposure = ExposureContext {
+            at,
+            channel: &channel,
+            zone: &zone,
+            gap_ms: 30 * DAY_MS,
+            segments: &[],
+            oldest_round: None,
+        };
         !results.expose(&group, exposure).is_empty()
     }
 
@@ -467,6 +493,50 @@ mod tests {
         assert_eq!(results.group(ReportKind::Offer, "offer 99").map(|group| &**group), Some("optimised"));
         assert_eq!(results.group(ReportKind::Offer, "offer 35"), None);
         assert!(results.record_event(7) && !results.record_event(7));
+    }
+
+    #[test]
+    fn a_year_of_three_daily_runs_takes_little_room_and_evicts_nothing() {
+        let mut section = ExperimentsWithResults::default();
+        expose(&mut section.results, "xl", day(0));
+        let (channel, zone, metric) = ("sms".into(), TimeZone::UTC, "outcome:purchase".into());
+        for (round, run) in (1..=365).flat_map(|round| ["a", "b", "c"].map(|run| (round, run))) {
+            let group = AssignedGroup::new(ReportKind::Campaign, &run.into(), OPTIMISED.into(), 0.9);
+            let at = day(round.into());
+            let oldest_round = Some(at.plus_ms(-65 * DAY_MS));
+            let exposure = ExposureContext {
+                at,
+                channel: &channel,
+                zone: &zone,
+                gap_ms: 0,
+                segments: &[],
+                oldest_round,
+            };
+            section.results.expose(&AssignedGroup { round, ..group }, exposure);
+        }
+        assert_eq!(section.results.memberships.len(), 1 + 3 * ROUNDS_MAX);
+        assert!(section.results.group(ReportKind::Offer, "xl").is_some());
+
+        let mut encoded = Vec::new();
+        section.encode_section(&mut encoded);
+        assert!(encoded.len() < 700 + 3 * 63 * 14, "{}", encoded.len());
+        let mut read = ExperimentsWithResults::decode_section(&SectionBytes::copied_from(&encoded)).unwrap();
+        assert_eq!(read, section);
+
+        for (purchase_day, expected) in [(299, &[][..]), (300, &[300; 3]), (362, &[362; 3]), (364, &[364; 3])]
+        {
+            let at = day(purchase_day).plus_ms(1);
+            let mut rounds = Vec::new();
+            read.results.credit_each_at(
+                at,
+                &|membership| membership.is_in_window(at, 30 * DAY_MS),
+                &mut |membership| {
+                    membership.credit(ReportOutcome::new(&metric));
+                    rounds.push(membership.round);
+                },
+            );
+            assert_eq!(rounds, expected);
+        }
     }
 
     #[test]

@@ -52,7 +52,7 @@ pub(crate) struct ReportMembership {
     pub(super) repeats: u32,
     /// When the next round began.
     #[serde(rename = "u", default, skip_serializing_if = "Option::is_none")]
-    until: Option<Timestamp>,
+    pub(super) until: Option<Timestamp>,
     /// For a calendar period of the programme: its last day.
     #[serde(rename = "z", default, skip_serializing_if = "Option::is_none")]
     pub(super) last_day: Option<i32>,
@@ -132,6 +132,22 @@ impl ReportMembership {
     /// An empty membership with the same group and segments, for a calendar period.
     pub(super) fn for_period(&self, id: Name, [day, last_day]: [i32; 2]) -> Self {
         ReportMembership { id, day, last_day: Some(last_day), tallies: Vec::new(), ..self.clone() }
+    }
+
+    /// What this round has in common with others of its run that went alike.
+    pub(super) fn to_pattern(&self) -> Self {
+        ReportMembership {
+            day: 0,
+            since: Timestamp::from_ms(0),
+            streak_start_ms: 0,
+            last_ms: 0,
+            round: 0,
+            repeats: 0,
+            until: None,
+            earlier_totals: RoundTotals::default(),
+            dropped_totals: RoundTotals::default(),
+            ..self.clone()
+        }
     }
 
     pub(super) fn matches(&self, kind: ReportKind, id: &str, round: u32) -> bool {

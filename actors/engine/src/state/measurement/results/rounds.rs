@@ -26,6 +26,10 @@ impl RoundTotals {
         }
     }
 
+    pub fn to_values(&self) -> Vec<(String, f64)> {
+        self.0.clone().into_iter().collect()
+    }
+
     /// The increments for a new round after these, whose results are all zero so far.
     pub fn pair_with_new_round(&self) -> Vec<FactFields> {
         self.0.iter().map(|(series, total)| increment(series, 0.0, *total)).collect()
