@@ -53,7 +53,12 @@ impl<'a> ResponseContext<'a> {
     /// The activity whose holdouts are credited. A removed offer still has costs, and its buyers' outcomes still count.
     fn marketing_action(self, turn: Turn<'a>) -> Option<MarketingAction<'a>> {
         let playbook = &*turn.active.playbook;
-        let from_offer = |offer| MarketingAction::from_offer(offer, playbook, turn.now);
+        let from_offer = |offer| {
+            let standalone = MarketingAction::from_offer(offer, playbook, turn.now);
+            self.origin
+                .and_then(Origin::step)
+                .map_or(standalone, |(journey, _)| standalone.in_journey(journey))
+        };
         let Some(contact) = self.contact else {
             return self.offer.map(from_offer).or_else(|| {
                 let journey = playbook.journeys.get(self.origin?.step()?.0)?;

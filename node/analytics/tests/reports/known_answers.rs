@@ -353,6 +353,29 @@ async fn control_group_gets_a_journeys_promises_but_not_its_marketing() {
     }
 }
 
+#[tokio::test]
+async fn a_journeys_holdout_has_the_net_value_of_the_journeys_report() {
+    let mut tenant = tenant(
+        "journeys: [{id: push, entry: {on: recharge}, steps: [{id: offer, offer: alpha, send: sms}]}]
+holdouts: [{id: own, share: 0.5, salt: u, match: \"c.journey == 'push'\"}]",
+    );
+    for mut person in sides(&mut tenant, 4).into_iter().flatten() {
+        tenant.now = day(1.0);
+        let sent = tenant.event(&mut person, "recharge", 0.0).effects.dispatches;
+        tenant.now = day(2.0);
+        for message in &sent {
+            tenant.receipt(&mut person, &message.contact_id, Accepted);
+            tenant.event(&mut person, "purchase", 20.0);
+        }
+    }
+    for (kind, id) in [(Journey, "push"), (Experiment, "own")] {
+        let report = tenant.report(kind, id).await;
+        let net = group(&report, "optimised").net_value.as_ref().expect("a net value");
+        assert_near(net.costs, 4.0 * 2.5);
+        assert_near(net.total, 4.0 * (10.0 - 2.5));
+    }
+}
+
 const WORDING: &str = "experiments: [{id: e, salt: e, arms: [{id: a, share: 0.5}, {id: b, share: 0.5, content: {alpha: {app: {text: 'At {{ t.age }}'}}}}]}]";
 
 #[tokio::test]
