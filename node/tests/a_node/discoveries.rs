@@ -116,6 +116,11 @@ fn the_control_group_is_not_underserved() {
         [0, held_out, 400 - held_out],
         "{found}"
     );
+
+    let group = &client.json("POST", PATH, &json!({"underserved": true})).json()["groups"][0];
+    let rule = encode(group["rule"].as_str().unwrap());
+    let members = number(&client.get(&format!("/v1/customers?limit=500&segment={rule}")).json()["count"]);
+    assert!((number(&group["size"]) / members - 1.0).abs() < 0.12, "{group} for {members}");
     node.stop().unwrap();
 }
 

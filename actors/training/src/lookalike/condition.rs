@@ -1,5 +1,6 @@
 //! The conditions that define a group of customers, and their text in the rule language.
 
+use super::Profile;
 use learning::binary_features::TagTest;
 use playbook::{Dictionary, Name, TagNumber, TagValue};
 
@@ -15,6 +16,18 @@ pub enum Feature {
 pub struct Condition {
     pub feature: Feature,
     pub holds: bool,
+}
+
+impl Condition {
+    pub fn is_met_by(&self, profile: &Profile) -> bool {
+        let has_feature = match &self.feature {
+            Feature::Tag(tag, test) => {
+                profile.tags.iter().any(|(number, value)| number == tag && test.matches(value))
+            }
+            Feature::Owns(product) => profile.products.contains(product),
+        };
+        has_feature == self.holds
+    }
 }
 
 impl Feature {

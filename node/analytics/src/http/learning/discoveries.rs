@@ -19,6 +19,7 @@ use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+use training::lookalike::Profile;
 use training::lookalike::condition::{Feature, to_rule};
 use training::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restatements};
 
@@ -26,6 +27,8 @@ use training::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restateme
 const SAMPLE_TIME: Duration = Duration::from_secs(10);
 /// Bounds the memory of a discovery, and the time of its search.
 const SAMPLE_SIZE_MAX: usize = 50_000;
+/// Enough to estimate how many of the barred customers a group has.
+const BARRED_PROFILES_MAX: usize = 4_096;
 /// The default threshold, as a share of the mean best propensity. Acceptance rates differ too much for a fixed one.
 const THRESHOLD_SHARE: f64 = 0.5;
 /// The retry delay suggested while another discovery runs.
@@ -53,6 +56,8 @@ struct DiscoverySearch {
     sample: DiscoverySample,
     /// The customers who were passed over, because they may get no offers.
     barred: u64,
+    /// The first of them. An audience with a group's rule includes such customers.
+    barred_profiles: Vec<Profile>,
 }
 
 /// `POST /v1/audiences/discoveries`
@@ -75,6 +80,7 @@ pub async fn discover(core: web::Data<Core>, body: Body<DiscoveryRequest>) -> Ap
     };
     let search = DiscoverySearch {
         barred: 0,
+        barred_profiles: Vec::new(),
         playbook: Arc::clone(&playbook),
         target,
         sample: DiscoverySample::default(),
@@ -143,6 +149,9 @@ impl DiscoverySearch {
             Target::Underserved { forecast, propensities, .. } => {
                 let Some(propensity) = forecast.evaluate(customer, now) else {
                     self.barred += 1;
+                    if self.barred_profiles.len() < BARRED_PROFILES_MAX {
+                        self.barred_profiles.push(profile);
+                    }
                     return;
                 };
                 propensities.push(propensity);
@@ -167,14 +176,18 @@ impl DiscoverySearch {
 
         let playbook = &self.playbook;
         let holdout = found.holdout;
-        let population = share.filter(|share| *share > 0.0).map(|share| sampled as f64 / share);
         let to_answer = |group: &DiscoveredGroup| {
             let rate = group.targets.interval();
+            let is_member =
+                |profile: &&Profile| group.conditions.iter().all(|condition| condition.is_met_by(profile));
+            let barred_share = self.barred_profiles.iter().filter(is_member).count() as f64
+                / self.barred_profiles.len().max(1) as f64;
             let group_share = group.targets.total as f64 / holdout.total as f64;
+            let members = sampled as f64 * group_share + self.barred as f64 * barred_share;
             DiscoveredGroupAnswer {
                 rule: to_rule(&group.conditions, &playbook.dictionary),
                 description: describe_group(playbook, &group.conditions),
-                size: population.map(|population| (population * group_share).round() as u64),
+                size: share.filter(|share| *share > 0.0).map(|share| (members / share).round() as u64),
                 customers: group.targets.total,
                 targets: group.targets.count,
                 lift: group.lift,
@@ -189,7 +202,7 @@ impl DiscoverySearch {
 
         DiscoveryAnswer {
             barred: self.barred,
-            groups: found.groups.iter().map(to_answer).collect(),
+            groups: found.groups.iter().map(to_answer).filter(|group| group.lift_low > 1.0).collect(),
             threshold,
             sampled,
             share,
