@@ -441,6 +441,16 @@ pub struct CallReason {
 }
 
 impl Playbook {
+    /// Whether the tag is a name or an address, by which customers form no groups.
+    pub fn identifies(&self, tag: &Tag) -> bool {
+        tag.personalises && tag.kind == TagKind::Text
+            || [&self.tenant.phone_tag, &self.tenant.email_tag].into_iter().flatten().any(|id| *id == tag.id)
+            || self
+                .channels
+                .values()
+                .any(|channel| channel.to == Some(addresses::AddressSource::Tag(tag.number)))
+    }
+
     #[inline]
     pub fn offer(&self, id: &str) -> Option<&Offer> {
         self.offer_ix(id).map(|ix| &self.offers[ix])

@@ -52,6 +52,9 @@ pub struct PreflightQuery {
     /// Show the preflight of the last activation, even if this node has run another since.
     #[serde(default)]
     pub activation: bool,
+    /// Show the last preflight with `compare_by`, even if others have run since, unless one is running.
+    #[serde(default)]
+    pub comparison: bool,
 }
 
 /// The progress of a preflight, and what it found.
@@ -74,6 +77,9 @@ pub struct PreflightAnswer {
     /// The report, once the preflight is done.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub report: Option<PreflightReport>,
+    /// With `comparison`: when it ended. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_at: Option<Time>,
 }
 
 /// The results of a preflight.

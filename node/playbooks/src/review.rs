@@ -2,6 +2,7 @@
 
 pub(crate) mod uses;
 pub mod breaks;
+pub(crate) mod comparison;
 pub(crate) mod model_warnings;
 pub(crate) mod preflight;
 pub(crate) mod activation_preflight;

@@ -90,6 +90,10 @@ fn a_team_steers_without_an_engineer() {
         decision["items"].as_array()?.iter().find(|item| item["offer"] == "pass").cloned()
     });
     assert_eq!(resumed["price"], 5.9);
+    browser.open("/console/reports/fairness");
+    browser.see("By Age");
+    browser.see("Compared ");
+    assert_eq!(browser.value("Compare customers by"), "age");
 
     for offer in ["pass", "games", "music"] {
         browser.open(&format!("/console/offers/id/{offer}"));

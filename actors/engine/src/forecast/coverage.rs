@@ -122,7 +122,12 @@ impl Coverage {
 
     /// Evaluates customers in each of `channels`, using the playbook and learned models of `active`.
     pub fn new(active: PlaybookState, channels: &[Name], revision: Revision) -> Coverage {
-        let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();
+        let is_compared = |tag: &&Tag| {
+            !tag.learn
+                && tag.kind != TagKind::Time
+                && tag.purposes().is_empty()
+                && !active.playbook.identifies(tag)
+        };
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
         let request = |channel: &Name| DecisionRequest::new(Name::clone(channel), Direction::Inbound);

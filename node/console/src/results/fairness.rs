@@ -1,6 +1,6 @@
 //! Disparities: offers that one group of customers gets much less often than another. A preflight of the active playbook finds them.
 
-use super::{rate, reports_header};
+use super::reports_header;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
@@ -14,6 +14,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Html, html};
 use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
 use node_api::preflight::{PreflightAnswer, TagGroupsAnswer};
+use node_api::url::with_query;
 use node_web::access::rights::Right;
 use node_web::masks::TagMask;
 use playbook::{Tag, TagKind};
@@ -25,7 +26,7 @@ const CUSTOMERS_MAX: u64 = 10_000;
 
 /// `GET /console/reports/fairness`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
-    page(&context, &Form::default()).await
+    page(&context, context.query()).await
 }
 
 /// `POST /console/reports/fairness`
@@ -38,26 +39,33 @@ pub(super) async fn start(context: PageContext, payload: web::Payload) -> Result
     let request =
         json!({"files": files, "customers_max": CUSTOMERS_MAX, "compare_by": form.text("attribute")});
     match context.api.send(Method::POST, "/v1/playbooks/preflight", &request).await {
-        Ok(()) => Ok(redirect_to(PATH)),
+        Ok(()) => Ok(redirect_to(&with_query(PATH, &[("attribute", form.text("attribute"))]))),
         Err(error) => {
             form.add_api_error(&error, &[("compare_by", "attribute")]);
-            page(&context, &form).await
+            page(&context, form).await
         }
     }
 }
 
-async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
-    let latest = match context.api.get::<PreflightAnswer>("/v1/playbooks/preflight").await {
+    let latest = match context.api.get::<PreflightAnswer>("/v1/playbooks/preflight?comparison=true").await {
         Err(error) if error.status == 404 => None,
         answer => Some(answer?),
     };
     let is_running = latest.as_ref().is_some_and(|preflight| preflight.state == "walking");
+    let compared =
+        latest.iter().flat_map(|preflight| &preflight.report).find_map(|report| report.bias.first());
+    if let Some(tag) = compared.filter(|_| !form.has("attribute")) {
+        form.set("attribute", &tag.tag);
+    }
 
     let mask =
         TagMask::new(context.caller.clone(), context.core.node.playbook().map(|active| active.playbook));
-    let is_comparable =
-        |tag: &&Tag| tag.kind != TagKind::Time && tag.purposes().is_empty() && !mask.hides(tag);
+    let is_comparable = |tag: &&Tag| {
+        let identifies = context.formatter.playbook().is_some_and(|playbook| playbook.identifies(tag));
+        tag.kind != TagKind::Time && tag.purposes().is_empty() && !mask.hides(tag) && !identifies
+    };
     let tags = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
     let mut attributes =
         Vec::from_iter(tags.filter(is_comparable).map(|tag| (&*tag.id, context.formatter.tag(&tag.id))));
@@ -79,16 +87,19 @@ async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErr
                 @if let Some(detail) = &preflight.detail { (ui::notice(Tone::Warn, capitalize(detail))) }
                 @if let Some(report) = &preflight.report {
                     @for tag in &report.bias { (disparities(context, tag)) }
-                    p.quiet.small { "From the latest preflight, which checked " (pluralize(preflight.customers, "customer")) "." }
+                    p.quiet.small {
+                        @if let Some(at) = preflight.ended_at { "Compared " (context.formatter.timestamp(at)) } @else { "From the latest preflight" }
+                        ", on " (pluralize(preflight.customers, "customer")) ". A table lists up to 20 offers."
+                    }
                 }
             }
         }
     };
-    Ok(context.form_page("Reports", MenuItem::Reports, &body, form))
+    Ok(context.form_page("Reports", MenuItem::Reports, &body, &form))
 }
 
 fn disparities(context: &PageContext, tag: &TagGroupsAnswer) -> Html {
-    let group = |value: &str, share: f64| Cell::number(share, rate(share)).note(value);
+    let group = |value: &str, share: f64| Cell::percent(share).note(value);
     Table::new(&format!("by-{}", tag.tag), &tag.disparities)
         .title(&format!("By {}", context.formatter.tag(&tag.tag)))
         .column("Offer", |found| Cell::link(context.formatter.offer(&found.offer), offer_path(&found.offer)))

@@ -1,6 +1,7 @@
 //! Routes that start, monitor and stop preflights.
 
 use crate::review::activation_preflight;
+use crate::review::comparison::{self, Comparison};
 use crate::review::preflight::{
     self, CUSTOMERS_PER_SECOND, FailureThresholds, PREFLIGHTS, PreflightOutput, ReportTags, ScanBudget,
     as_if_active,
@@ -15,13 +16,14 @@ use node_api::preflight::{
     UnderservedAnswer,
 };
 use node_api::scan::SAMPLE_CUSTOMERS;
+use node_api::time::Time;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::tasks::Task;
+use node_web::tasks::{Task, TaskState};
 use playbook::Name;
 use playbook::TagKind;
 use std::sync::Arc;
@@ -81,7 +83,17 @@ pub async fn show(
     core: web::Data<Core>,
     query: web::Query<PreflightQuery>,
 ) -> ApiResult<PreflightAnswer> {
-    let response = match PREFLIGHTS.latest(&core).await?.filter(|_| !query.activation) {
+    let latest = PREFLIGHTS.latest(&core).await?.filter(|_| !query.activation);
+    if query.comparison
+        && latest.as_ref().is_none_or(|task| task.state != TaskState::Running)
+        && let Some(Comparison { ended_at, output }) = comparison::last(&core).await?
+    {
+        let task = Task { id: "comparison".to_owned(), state: TaskState::Done, output };
+        let ended_at = Some(Time(ended_at));
+        return Ok(reply::json(&PreflightAnswer { ended_at, ..masked_response(&request, &core, &task) }));
+    }
+
+    let response = match latest {
         Some(task) if !preflight::is_superseded(&task, &core) => {
             Some(masked_response(&request, &core, &task))
         }

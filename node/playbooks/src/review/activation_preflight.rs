@@ -41,6 +41,7 @@ pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
         customers: 0,
         unreadable: 0,
         report: None,
+        ended_at: None,
     };
     let write = document(core).update_option(|record| {
         *record = Some(requested.clone());

@@ -2,6 +2,7 @@
 //!
 //! Only one runs at a time, to bound the load. For the checks, see [`engine::forecast::preflight`].
 
+use crate::review::comparison;
 use crate::versions::active_files::active_id;
 use engine::decision::Revision;
 use engine::forecast::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
@@ -143,8 +144,14 @@ pub async fn start(
     let playbook = Name::clone(&active.playbook.id);
     let ran_under = active_id(&core);
     let output = PreflightOutput { playbook, active_playbook_id: ran_under, ..PreflightOutput::default() };
-    let work =
-        async move |core: &Core, output: &Mutex<PreflightOutput>| scan(core, active, settings, output).await;
+    let work = async move |core: &Core, output: &Mutex<PreflightOutput>| {
+        scan(core, active, settings, output).await?;
+        if settings.0.compared_tag.is_some() {
+            let output = output.lock().clone();
+            comparison::keep(core, output).await?;
+        }
+        Ok(())
+    };
     PREFLIGHTS.start(core, output, work).await
 }
 
@@ -169,7 +176,16 @@ pub fn to_response(task: &Task<PreflightOutput>) -> PreflightAnswer {
     let preflight = task.id.clone();
     let playbook = Name::clone(&task.output.playbook);
     let PreflightOutput { customers, unreadable, .. } = task.output;
-    PreflightAnswer { preflight, playbook, state: state.into(), detail, customers, unreadable, report }
+    PreflightAnswer {
+        preflight,
+        playbook,
+        state: state.into(),
+        detail,
+        customers,
+        unreadable,
+        report,
+        ended_at: None,
+    }
 }
 
 /// Combines a candidate playbook with this node's current outcome counts and models, as an activation would.
