@@ -95,6 +95,15 @@ fn a_team_steers_without_an_engineer() {
     browser.see("Compared ");
     assert_eq!(browser.value("Compare customers by"), "age");
 
+    let stop = json!({"scope": "offer", "id": "pass", "stop": true, "reason": "Checking."});
+    client.json("POST", "/v1/holds", &stop).ok();
+    browser.open("/console/offers/id/pass");
+    browser.see("Stopped in every channel: Checking.");
+    assert!(!browser.text().contains("Checking.."));
+    client.send("DELETE", "/v1/holds/stop:pass", &[], b"").ok();
+    browser.press("Resume");
+    browser.see("It had already been resumed");
+
     for offer in ["pass", "games", "music"] {
         browser.open(&format!("/console/offers/id/{offer}"));
         browser.press("Add variant");

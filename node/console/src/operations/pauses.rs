@@ -49,8 +49,16 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
 
 pub async fn resume(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
-    context.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
-    let notice = if form.has("offer") { "The offer has resumed." } else { "Sending has resumed." };
+    let notice = match context
+        .api
+        .send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &())
+        .await
+    {
+        Ok(()) if form.has("offer") => "The offer has resumed.",
+        Ok(()) => "Sending has resumed.",
+        Err(error) if error.status == 404 => "It had already been resumed.",
+        Err(error) => return Err(error),
+    };
     Ok(context.redirect_with_notice(&return_path(&form), notice))
 }
 

@@ -121,7 +121,8 @@ fn outcomes(context: &PageContext, playbook: &Playbook) -> Html {
         .column("Outcome", |outcome| Cell::text(id_label(&outcome.id)))
         .column("Event", |outcome| match &outcome.source {
             OutcomeSource::Event(kind) => Cell::text(kind),
-            OutcomeSource::Purchases | OutcomeSource::Refunds => Cell::text("Imported purchases"),
+            OutcomeSource::Purchases => Cell::text("Imported purchases"),
+            OutcomeSource::Refunds => Cell::text("Imported refunds and returns"),
             OutcomeSource::Stage(stage) => Cell::text(format!("Reaching the stage {stage}")),
         })
         .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
