@@ -70,8 +70,8 @@ fn entry(name: &'static str, value: Value) -> (&'static str, Json) {
 
 fn description(comment: &str) -> Option<(&'static str, Json)> {
     // The version is for the test of formats.
-    let comment = comment.split("Since `ClusterVersion").next()?;
-    (!comment.is_empty()).then(|| entry("description", json!(comment.trim())))
+    let comment = comment.split("Since `ClusterVersion").next()?.trim();
+    (!comment.is_empty()).then(|| entry("description", json!(comment)))
 }
 
 fn schema_of(shape: Shape) -> Entries {
