@@ -75,7 +75,9 @@ fn every_activation_is_followed_by_a_preflight_that_refuses_nothing() {
     };
     let first = client.get("/v1/playbooks/active").json()["id"].take();
 
-    let activated = apply(&setup, &PLAYBOOK.replace("18", "180"), None);
+    let files = [json!({"name": "all.yaml", "text": PLAYBOOK.replace("18", "180")})];
+    let upload = json!({"files": files, "activate": true, "accept_breaks": true});
+    let activated = client.json("POST", "/v1/playbooks", &upload).json();
     let found = preflight();
     assert_eq!((&activated["active"], &found["preflight"]), (&json!(true), &activated["preflight"]));
     assert_eq!((&found["customers"], &found["report"]["passed"]), (&json!(100), &json!(false)), "{found}");
