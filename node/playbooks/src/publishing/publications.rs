@@ -94,6 +94,7 @@ impl Approval {
     }
 }
 
+/// Since `ClusterVersion::V7`.
 fn key(number: usize, id: &str) -> String {
     format!("{KEY_PREFIX}{number:08}-{id}")
 }
