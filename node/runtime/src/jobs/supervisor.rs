@@ -139,8 +139,14 @@ impl Instance {
                     pass.await
                 }
             };
+            // The pass may have used up the notification of a stop, which would then last until the next pass is due.
+            let is_stopping = *self.is_stopping.borrow();
             match outcome {
-                Ok(Ok(())) if self.job.interval.is_none() || self.scope == JobScope::PerKey => break,
+                Ok(Ok(()))
+                    if is_stopping || self.job.interval.is_none() || self.scope == JobScope::PerKey =>
+                {
+                    break;
+                }
                 Ok(Ok(())) => {
                     self.idle().await;
                     continue;
@@ -151,7 +157,9 @@ impl Instance {
                     self.record_failure("panic", format!("panic: {}", panic_message(&*panic)));
                 }
             }
-            self.wait(JobState::Failing, self.job.retry).await;
+            if !is_stopping {
+                self.wait(JobState::Failing, self.job.retry).await;
+            }
         }
         self.record_recovery();
         self.end_pass(JobState::Finished);

@@ -178,6 +178,22 @@ async fn instances_follow_their_keys_and_outlive_a_failing_list() {
 }
 
 #[actix_web::test]
+async fn a_draining_job_that_ends_its_pass_during_a_stop_waits_for_no_other() {
+    tokio::time::pause();
+    for result in [Ok(()), Err("the store is down")] {
+        let jobs = Jobs::default();
+        jobs.on_every_node(Job::periodic("save", HOUR).draining(), async move |job| {
+            job.idle().await;
+            Ok(result?)
+        });
+        sleep(POLL_INTERVAL).await;
+        let began = Instant::now();
+        jobs.stop(StopPhase::AfterHandover, soon()).await;
+        assert!(began.elapsed() <= 2 * POLL_INTERVAL, "{:?}", began.elapsed());
+    }
+}
+
+#[actix_web::test]
 async fn a_stop_ends_its_phase_and_lets_draining_jobs_finish_until_the_deadline() {
     tokio::time::pause();
     let jobs = Jobs::default();
