@@ -361,7 +361,8 @@ holdouts: [{id: own, share: 0.5, salt: u, match: \"c.journey == 'push'\"}]",
     );
     for mut person in sides(&mut tenant, 4).into_iter().flatten() {
         tenant.now = day(1.0);
-        let sent = tenant.event(&mut person, "recharge", 0.0).effects.dispatches;
+        tenant.event(&mut person, "recharge", 0.0);
+        let sent = tenant.apply(&mut person, &Command::Timer(tenant.now)).effects.dispatches;
         tenant.now = day(2.0);
         for message in &sent {
             tenant.receipt(&mut person, &message.contact_id, Accepted);

@@ -86,6 +86,8 @@ async fn a_goal_counts_once_if_its_event_happened_before_the_journey_ended() {
             let mut person = tenant.person("ann", 30);
             tenant.now = day(1.0);
             tenant.event(&mut person, "start", 0.0);
+            let sent = tenant.apply(&mut person, &Command::Timer(tenant.now)).effects.dispatches;
+            assert_eq!(sent.len(), 1);
             tenant.now = day(4.1);
             tenant.apply(&mut person, &Command::Timer(tenant.now));
 
