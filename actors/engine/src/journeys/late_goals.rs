@@ -82,6 +82,11 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
+    pub(crate) fn may_be_late_exit(&self, event: &CurrentEvent<'_>, turn: Turn<'_>) -> bool {
+        let mut journeys = turn.active.playbook.journeys.on_exit_event(event.kind);
+        journeys.any(|journey| self.find_ended_since(journey, event.at, &|_| true, turn).is_some())
+    }
+
     /// The past instance that ran at this time. One that an exit has ended is left out, because that exit may have come first.
     fn find_ended_since(
         &self,

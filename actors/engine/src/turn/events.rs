@@ -94,7 +94,8 @@ impl Customer {
 
         let current = CurrentEvent { kind: &event.kind, data: applied.data, at: applied.at };
         let triggered = triggered_journeys(&current, turn);
-        let is_exit = journeys_ended_by(&current, turn).next().is_some();
+        let is_exit =
+            journeys_ended_by(&current, turn).next().is_some() || self.may_be_late_exit(&current, turn);
         if triggered.is_empty() && !is_exit && self.pending_changes.is_empty() && self.journeys.is_idle() {
             return EventOutcome::Accepted;
         }

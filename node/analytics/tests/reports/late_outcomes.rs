@@ -80,8 +80,8 @@ explore: {start: 0, steady: 0, ramp: 1d}
 
 #[tokio::test]
 async fn a_goal_counts_once_if_its_event_happened_before_the_journey_ended() {
-    for (kind, goal) in [("recharge", "won"), ("paid", "paid")] {
-        for (happened, arrived, expected) in [(3.9, 4.5, 1), (3.9, 30.0, 1), (4.2, 4.5, 0), (0.5, 4.5, 0)] {
+    for (kind, goal, latest) in [("recharge", "won", 9.0), ("paid", "paid", 39.0)] {
+        for (happened, arrived, expected) in [(3.9, 4.5, 1), (3.9, latest, 1), (4.2, 4.5, 0), (0.5, 4.5, 0)] {
             let mut tenant = Tenant::new(JOURNEYS);
             let mut person = tenant.person("ann", 30);
             tenant.now = day(1.0);
