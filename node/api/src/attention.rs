@@ -52,7 +52,7 @@ pub struct DismissalBody {
     #[schemars(length(min = 1, max = 512))]
     pub item: String,
     /// Why it needs no attention.
-    #[schemars(length(min = 1, max = 200))]
+    #[schemars(length(min = 1, max = 800))]
     pub reason: String,
 }
 

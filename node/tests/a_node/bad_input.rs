@@ -190,6 +190,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("previewJourney", "edits", Kind::EmptyList, "by the active playbook"),
     ("previewJourney", "set", Kind::EmptyMap, "nothing to set"),
     ("previewJourney", "data", Kind::EmptyMap, "required fields get blank values"),
+    ("resolveDraft", "keep", Kind::EmptyList, "the published values win"),
     ("testChannel", "edits", Kind::EmptyList, "by the active playbook"),
     ("previewMessages", "edits", Kind::EmptyList, "by the active playbook"),
     ("sendTestMessage", "edits", Kind::EmptyList, "by the active playbook"),

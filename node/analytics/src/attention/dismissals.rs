@@ -2,6 +2,7 @@
 
 use super::actions::describe;
 use node_api::attention::{AttentionAnswer, AttentionItem, DismissalBody};
+use node_api::limits::check_name;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
@@ -15,7 +16,9 @@ use std::collections::BTreeMap;
 /// Since `ClusterVersion::V7`.
 const KEY: &str = "attention-dismissals";
 const LASTS_MS: i64 = 28 * DAY_MS;
-const REASON_CHARS_MAX: usize = 200;
+const KEY_BYTES_MAX: usize = 512;
+/// For 200 characters in any script.
+const REASON_BYTES_MAX: usize = 800;
 
 /// Since `ClusterVersion::V7`.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -36,12 +39,8 @@ pub(crate) async fn dismiss(core: &Core, body: &DismissalBody, by: &str) -> Resu
         return Err(Problem::conflict("not_finalized", format!("{message}; {fix}")));
     }
     let reason = body.reason.trim();
-    if !(1..=REASON_CHARS_MAX).contains(&reason.chars().count()) {
-        return Err(Problem::bad_request(
-            "bad_request",
-            format!("reason: give 1 to {REASON_CHARS_MAX} characters"),
-        ));
-    }
+    check_name("item", &body.item, KEY_BYTES_MAX)?;
+    check_name("reason", reason, REASON_BYTES_MAX)?;
 
     let listed = super::list(core, &super::unprivileged_mask(core)).await?.items;
     let Some(item) = listed.iter().find(|item| item.key() == body.item) else { return Ok(()) };
