@@ -89,13 +89,15 @@ fn activate_unreadable(setup: &Setup) -> String {
     let (id, text) = store_unreadable(setup);
     if setup.clients.len() > 1 {
         let store = &setup.site.store;
-        for playbook_id in [id, first.clone()] {
+        for playbook_id in [id.clone(), first.clone()] {
             let history = store.activations().now_or_never().unwrap().unwrap();
             let activation = Activation { playbook_id, at_ms: history[0].at_ms };
             store.activate(activation, history.len() as u64).now_or_never().unwrap().unwrap();
         }
     }
-    assert_ok(&publish(&setup.clients[0], &text));
+    let upload = json!({"files": [{"name": "all.yaml", "text": text}]});
+    assert_ok(&setup.clients[0].json("POST", "/v1/playbooks", &upload));
+    assert_ok(&setup.clients[0].send("POST", &format!("/v1/playbooks/{id}/activate"), &[], b""));
     first
 }
 

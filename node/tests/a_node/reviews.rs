@@ -57,7 +57,7 @@ fn a_switch_of_the_kpi_counts_every_offer_that_stops_and_asks_before_it_takes_th
 #[test]
 fn withdrawing_every_offer_needs_no_acknowledgement() {
     let (setup, playbook) = start();
-    let ended = playbook.replace(", value: {", ", valid: {to: '2020-01-01T00:00'}, value: {");
+    let ended = playbook.replace(", value: {", ", valid: {to: '2020-01-01'}, value: {");
     setup.client().json("POST", "/v1/playbooks", &json!({"files": files(&ended), "activate": true})).ok();
 }
 
