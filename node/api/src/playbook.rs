@@ -342,6 +342,12 @@ pub struct ActivationEntry {
     /// The id that its draft had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<String>,
+    /// When it was submitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submitted_at: Option<Time>,
+    /// The playbook that its authors began from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began_from: Option<String>,
 }
 
 /// A stored playbook, summarised.

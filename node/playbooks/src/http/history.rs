@@ -150,6 +150,7 @@ impl History {
             entry.handed_in_by = published.authors.last().cloned();
             (entry.approved_by, entry.summary, entry.draft) =
                 (published.approved_by, published.summary, published.draft);
+            (entry.submitted_at, entry.began_from) = (published.submitted_at, published.began_from);
         }
         entry
     }

@@ -46,7 +46,7 @@ impl Playbooks {
                 submission: approvals.published_submission(id).filter(|_| !is_return).cloned(),
             });
 
-            let Submission { by, co_authors, approvals, summary, draft, .. } =
+            let Submission { by, co_authors, approvals, summary, draft, at, base_id, .. } =
                 record.submission.unwrap_or_default();
             let authors = if co_authors.is_empty() { Vec::from_iter(by) } else { co_authors };
             entries.push(ActivationEntry {
@@ -60,6 +60,8 @@ impl Playbooks {
                 approved_by: approvals.iter().map(Approval::to_entry).collect(),
                 summary,
                 draft,
+                submitted_at: at.map(Time),
+                began_from: base_id,
             });
         }
         Ok(entries)
