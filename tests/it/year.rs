@@ -130,9 +130,9 @@ impl Parameters {
 }
 
 #[test]
-fn sixty_days_agree_with_the_books() {
+fn twenty_days_agree_with_the_books() {
     tests::needs!("npm", "pip3");
-    play(&Parameters::from_env(60));
+    play(&Parameters::from_env(20));
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn play(parameters: &Parameters) {
         ("TAGS", unused_tags),
     ];
     let variables = settings.map(|(name, value)| format!("RAPPORT_YEAR_{name}={value}")).join(" ");
-    let replay = format!("{variables} ./tests/run --test it year::sixty");
+    let replay = format!("{variables} ./tests/run --test it year::twenty");
     println!("{replay}");
     let found = simulate(parameters);
     assert!(

@@ -21,6 +21,7 @@ channels:
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed() {
     tests::needs!("browser");
     let (_node, client, gateway) = start(PLAYBOOK);

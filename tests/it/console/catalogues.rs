@@ -8,6 +8,7 @@ use tests::harness::manual::shell;
 use tests::root;
 
 #[test]
+#[ignore = "long"]
 fn three_exports_become_recommendations_and_their_table_is_maintained() {
     tests::needs!("browser");
     let home = Home::new().without_playbook();

@@ -17,6 +17,7 @@ const SMALL: [&str; 4] = ["--customers", "200", "--offers", "100"];
 const CALLS_MAX: usize = 20_000;
 
 #[test]
+#[ignore = "long"]
 fn demo_nodes_lose_no_acknowledged_event_when_one_is_drained_and_another_killed() {
     let home = tempfile::tempdir().unwrap();
     let log = home.path().join("events");

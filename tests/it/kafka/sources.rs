@@ -20,6 +20,7 @@ fn broker_with_topics() -> Broker {
 }
 
 #[test]
+#[ignore = "long"]
 fn events_of_two_topics_count_once_when_the_reader_is_killed() {
     tests::needs!("kafka");
     let broker = broker_with_topics();

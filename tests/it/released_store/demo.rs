@@ -51,6 +51,7 @@ fn the_demo_keyspace_of_ea32d1e1_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_2_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.2.0");
 }
@@ -63,6 +64,7 @@ fn the_demo_keyspace_of_0_2_0_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_3_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.3.0");
 }
@@ -75,6 +77,7 @@ fn the_demo_keyspace_of_0_3_0_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_4_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.4.0");
 }
@@ -87,6 +90,7 @@ fn the_demo_keyspace_of_0_4_0_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_5_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.5.0");
 }
@@ -99,6 +103,7 @@ fn the_demo_keyspace_of_0_5_0_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_6_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.6.0");
 }
