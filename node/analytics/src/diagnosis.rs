@@ -13,6 +13,7 @@ mod samples;
 
 use crate::attention::unprivileged_mask;
 use crate::results::changes::{Changes, Publication};
+use crate::results::fall::FallTest;
 use node_api::diagnosis::{CauseAnswer, CauseKind, CountEstimate, DiagnosisReport, OfferFigures};
 use node_web::Core;
 use node_web::error::Problem;
@@ -38,6 +39,8 @@ struct Diagnosis<'a> {
     offer: &'a Offer,
     /// The requested period.
     after: Days,
+    /// False if the sales of none of these days have usually arrived.
+    has_complete_days: bool,
     changes: Changes,
     /// Anybody with the right to read reports may read the result.
     mask: TagMask,
@@ -86,6 +89,7 @@ pub(crate) async fn diagnose(
         playbook,
         offer,
         after,
+        has_complete_days: true,
         changes: Changes::update(core).await?,
         rounding: mask.rounding_for_offer(offer, &playbook.id),
         mask,
@@ -153,6 +157,7 @@ impl Diagnosis<'_> {
 
         let conclusion = match report.causes.first() {
             Some(cause) => &cause.text,
+            None if !self.has_complete_days => "These days can't be judged yet.",
             None if has_fallen(&report.before, &report.after) => "No cause was found.",
             None => "That is no fall beyond chance.",
         };
@@ -238,7 +243,6 @@ fn has_fallen(before: &OfferFigures, after: &OfferFigures) -> bool {
         || is_lower(before.impressions as f64, after.impressions as f64)
 }
 
-/// Whether the second of two Poisson counts is lower beyond chance.
 fn is_lower(before: f64, after: f64) -> bool {
-    Loss::with_variance(before - after, before + after).low > 0.0
+    FallTest::TWO_PERIODS.has_fallen(before, after)
 }

@@ -17,6 +17,8 @@ mod goal;
 pub mod query;
 pub mod kpis;
 pub mod funnel;
+pub mod late_sales;
+pub(crate) mod fall;
 pub mod overview;
 mod phase_totals;
 pub(crate) mod enrolment;

@@ -221,6 +221,9 @@ pub struct GroupAnswer {
     pub id: String,
     /// Customers who received a decision, whether or not it contained an offer.
     pub customers: u64,
+    /// Whether some were in several rounds of a run. All counts of customers in this group then count them once per round.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_rounds: bool,
     /// The expected size relative to the comparison group; null if unknown.
     pub expected_customers: Option<f64>,
     /// Whether the group sizes pass the sample ratio check. If not, no difference can be trusted.
@@ -263,6 +266,13 @@ pub struct GroupAnswer {
     /// Orders that have failed or timed out. Their value and cost are left out.
     #[serde(default)]
     pub failed_orders: u64,
+}
+
+impl GroupAnswer {
+    /// What `customers` counts, as a plural noun.
+    pub fn unit(&self) -> &'static str {
+        if self.counts_rounds { "rounds of customers" } else { "customers" }
+    }
 }
 
 /// The net incremental value of a whole group, in the report's `currency`.
@@ -655,6 +665,9 @@ pub struct KpiAnswer {
     /// What budgets still hold for the rewards that were promised on these days. Once a reward is earned, it is in `cost`.
     #[serde(default)]
     pub reserved: f64,
+    /// The days within which nine in ten of these acceptances arrived, as with files of purchases. So many of the last days are incomplete.
+    #[serde(default)]
+    pub sales_delay_days: u32,
     /// Whether an offer's row lacks days that had too many offers to keep its counts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,

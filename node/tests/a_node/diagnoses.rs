@@ -349,6 +349,46 @@ offers:";
         assert_eq!(shop.attention(), [] as [Json; 0]);
     }
 
+    /// Each Monday brings the sales of the week before. Returns the next customer.
+    fn trade_with_weekly_files(shop: &mut Shop, weeks: usize, acceptance: f64, mut customer: u64) -> u64 {
+        for _ in 0..weeks {
+            let mut file = Vec::new();
+            shop.live(7, |shop| {
+                for _ in 0..VISITS {
+                    customer += 1;
+                    let path = format!("/v1/customers/c{customer}");
+                    let decision = shop.call("POST", &format!("{path}/decisions"), &json!({"channel": "app"}));
+                    let sale = json!({"decision_id": decision["decision_id"], "offer": "pass", "response": "accepted", "at": decision["at"]});
+                    file.extend(shop.rng.random_bool(acceptance).then_some((path, sale)));
+                }
+            });
+            for (path, sale) in file {
+                assert_eq!(shop.call("POST", &format!("{path}/responses"), &sale)["applied"], true);
+            }
+        }
+        customer
+    }
+
+    #[test]
+    fn days_whose_sales_come_in_a_weekly_file_are_judged_once_it_has_arrived() {
+        let mut shop = Shop::open(&[("answer_within: 1h", "answer_within: 10d")]);
+        let customer = trade_with_weekly_files(&mut shop, 6, 0.5, CUSTOMERS);
+        shop.trade(6, VISITS, 0.0);
+        assert_eq!(shop.attention(), [] as [Json; 0]);
+        let report = shop.diagnose(&json!({"offer": "pass"}));
+        assert!(report["summary"].as_str().unwrap().ends_with("can't be judged yet."), "{report:#}");
+
+        let headers = [("authorization", &*format!("Bearer {TOKEN}"))];
+        let page = shop.setup.client().send("GET", "/console/offers/id/pass", &headers, b"").body;
+        let page = String::from_utf8_lossy(&page);
+        assert!(page.contains("are usually still to arrive") && !page.contains("accepted −2"), "{page}");
+
+        // Those six days really had no sale, which shows when their file is past.
+        trade_with_weekly_files(&mut shop, 1, 0.5, customer);
+        shop.trade(1, VISITS, 0.0);
+        assert_eq!(shop.attention()[0]["fall"]["metric"], "sales");
+    }
+
     #[test]
     fn without_a_change_and_after_a_planned_end_nothing_needs_attention() {
         let mut shop = after_four_weeks(&[]);

@@ -3,7 +3,7 @@
 
 use crate::learner::history_runs::{HELD_BACK_MAX, HistoryRuns};
 use crate::results::counts::{Activity, ENTERED};
-use crate::results::rows::read_activity;
+use crate::results::offer_day::read_with_offers;
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::state::Customer;
 use engine::state::sending::not_sent_code::NotSentCode;
@@ -50,7 +50,9 @@ pub(super) async fn find(core: &Core, mask: &TagMask) -> Result<AttentionAnswer,
     let today = Day::from_timestamp((core.clock)(), &playbook.tenant.zone);
     let days = Vec::from_iter((1 - DAYS..=0).map(|offset| today.plus(offset).to_string()));
     let mut week = Activity::default();
-    for day in try_join_all(days.iter().map(|day| read_activity(&*core.store, day))).await?.iter().flatten() {
+    for day in
+        try_join_all(days.iter().map(|day| read_with_offers(&*core.store, day))).await?.iter().flatten()
+    {
         week.merge(day);
     }
     let mut items = Vec::from_iter(playbook.orders.keys().filter_map(|id| failing_order(id, &week)));

@@ -1,10 +1,11 @@
 //! Finds the offers and journeys whose last seven days are far below their previous four weeks.
 //!
-//! Counts are compared by their square roots, whose variance is a quarter for a Poisson count of any size. Real counts vary more, so
-//! that variance is scaled by what the four weeks show.
+//! Real counts vary more than Poisson's, so the [test](FallTest)'s variance is scaled by what the four weeks show. An item's sales are
+//! judged only on the days whose sales have usually arrived.
 
 use crate::counting::progress::Progress;
 use crate::results::counts::ActivityCounts;
+use crate::results::fall::FallTest;
 use crate::results::funnel::to_funnel;
 use crate::results::item::offers_of;
 use crate::results::offer_day::{OfferDay, read_day};
@@ -40,20 +41,26 @@ enum Kind {
     Journey,
 }
 
-/// An item's counts by day, the oldest first.
+/// An item's counts by day, the latest first.
+#[derive(Default)]
 struct Series {
-    impressions: [u64; DAYS],
-    sales: [u64; DAYS],
-    /// The days on which it had any.
-    is_present: [bool; DAYS],
+    /// `None` for a day on which it had none.
+    days: Vec<Option<DayCounts>>,
+    total: ActivityCounts,
 }
 
-/// The counts of regular sources in the last five weeks, until yesterday.
+#[derive(Clone, Copy, Default)]
+struct DayCounts {
+    impressions: u64,
+    sales: u64,
+}
+
+/// The counts of regular sources in the last five weeks until yesterday, and in as many more days as sales are late.
 pub(super) struct Weeks {
     last_day: Day,
     series: BTreeMap<(Kind, String), Series>,
-    /// For each day that is counted, whether an offer's absence means zero.
-    is_whole: [Option<bool>; DAYS],
+    /// For each day that is counted, the latest first: whether an offer's absence means zero.
+    is_whole: Vec<Option<bool>>,
 }
 
 /// One metric of one item, on the weekdays that are known in all weeks.
@@ -70,7 +77,7 @@ struct Comparison {
 
 impl Weeks {
     fn new(last_day: Day) -> Self {
-        Weeks { last_day, series: BTreeMap::new(), is_whole: [None; DAYS] }
+        Weeks { last_day, series: BTreeMap::new(), is_whole: Vec::new() }
     }
 
     pub async fn read(store: &dyn Store, playbook: &Playbook, now: Timestamp) -> Result<Self, StoreError> {
@@ -78,41 +85,46 @@ impl Weeks {
         let mut weeks = Weeks::new(Day::from_timestamp(now, zone).plus(-1));
         let counted_until = Progress::read_for_totals(store).await?.counted_until(store).await?;
 
-        for index in 0..DAYS {
-            let day = weeks.last_day.plus(index as i32 + 1 - DAYS as i32);
+        while weeks.is_whole.len() < DAYS || weeks.is_whole.len() < DAYS + weeks.longest_delay() {
+            let day = weeks.last_day.plus(-(weeks.is_whole.len() as i32));
             // While counting lags, a day would look like a fall.
-            if counted_until.is_some_and(|until| until.0 >= day.plus(1).start(zone))
-                && let Some((_, Some(offers))) = read_day(store, day).await?
-            {
-                weeks.add(index, &offers);
-            }
+            let is_counted = counted_until.is_some_and(|until| until.0 >= day.plus(1).start(zone));
+            let stored = if is_counted { read_day(store, day).await? } else { None };
+            weeks.add_earlier(stored.and_then(|(_, offers)| offers).as_ref());
         }
         Ok(weeks)
     }
 
-    fn add(&mut self, index: usize, day: &OfferDay) {
-        self.is_whole[index] = Some(day.is_whole());
-        for (offer, source, counts) in day.all() {
+    fn longest_delay(&self) -> usize {
+        self.series.values().map(Series::sales_delay).max().unwrap_or(0)
+    }
+
+    /// Adds the day before the earliest so far.
+    fn add_earlier(&mut self, day: Option<&OfferDay>) {
+        let age = self.is_whole.len();
+        self.is_whole.push(day.map(OfferDay::is_whole));
+
+        for (offer, source, counts) in day.into_iter().flat_map(OfferDay::all) {
             let counts = if source.is_regular() { *counts } else { ActivityCounts::default() };
             let funnel = to_funnel(&counts);
             let offer = (!offer.is_empty()).then_some((Kind::Offer, offer));
 
             for (kind, id) in offer.into_iter().chain(source.journey().map(|id| (Kind::Journey, id))) {
-                let empty = || Series { impressions: [0; DAYS], sales: [0; DAYS], is_present: [false; DAYS] };
-                let series = self.series.entry((kind, id.to_owned())).or_insert_with(empty);
+                let series = self.series.entry((kind, id.to_owned())).or_default();
+                series.total.merge(&counts);
+                series.days.resize(age + 1, None);
+                let day = series.days[age].get_or_insert_default();
                 // A journey's plain messages have no impression.
-                series.impressions[index] += funnel.impressions.max(funnel.sent);
-                series.sales[index] += counts.accepted;
-                series.is_present[index] = true;
+                day.impressions += funnel.impressions.max(funnel.sent);
+                day.sales += counts.accepted;
             }
         }
     }
 
     pub fn busiest_offers(&self) -> Vec<&str> {
         let offers = self.series.iter().filter(|((kind, _), _)| *kind == Kind::Offer);
-        let mut offers = Vec::from_iter(
-            offers.map(|((_, id), series)| (Reverse(series.impressions.iter().sum::<u64>()), &**id)),
-        );
+        let mut offers =
+            Vec::from_iter(offers.map(|((_, id), series)| (Reverse(series.total.offered), &**id)));
         offers.sort_unstable();
         offers.into_iter().take(BUSIEST_MAX).map(|(_, id)| id).collect()
     }
@@ -126,13 +138,13 @@ impl Weeks {
         let to_item = |fall: &Fall<'_>| match fall.kind {
             Kind::Offer => {
                 let offer = playbook.offer(fall.id).filter(|offer| !has_ended(offer))?;
-                Some(self.to_item(fall, Some(offer), playbook))
+                Some(Self::to_item(fall, Some(offer), playbook))
             }
             Kind::Journey => {
                 let journey = playbook.journeys.get(fall.id).filter(|journey| !journey.is_archived)?;
                 let own = Vec::from_iter(offers_of(journey).filter_map(|id| playbook.offer(id)));
                 let is_explained = own.iter().any(|offer| offers.contains(&*offer.id) || has_ended(offer));
-                (!is_explained).then(|| self.to_item(fall, own.first().copied(), playbook))
+                (!is_explained).then(|| Self::to_item(fall, own.first().copied(), playbook))
             }
         };
         fallen.iter().filter_map(to_item).collect()
@@ -141,21 +153,23 @@ impl Weeks {
     fn fallen(&self) -> Vec<Fall<'_>> {
         let mut tests = Vec::new();
         for ((kind, id), series) in &self.series {
-            let is_known = |index: usize| {
-                self.is_whole[index]
-                    .is_some_and(|is_whole| is_whole || *kind == Kind::Journey || series.is_present[index])
+            let compare = |delay: usize, count: fn(DayCounts) -> u64| {
+                let day = |index: usize| self.counts_on(*kind, series, delay + DAYS - 1 - index).map(count);
+                Comparison::new(&std::array::from_fn(day))
             };
-            let [sales, impressions] =
-                [&series.sales, &series.impressions].map(|counts| Comparison::new(counts, is_known));
+            let delay = series.sales_delay();
+            let sales = compare(delay, |day| day.sales);
+            let impressions = compare(0, |day| day.impressions);
             let usual_sales = sales.as_ref().map_or(0.0, |sales| sales.usual * sales.scale);
 
-            for (metric, comparison) in [("sales", sales), ("impressions", impressions)] {
+            for (metric, delay, comparison) in [("sales", delay, sales), ("impressions", 0, impressions)] {
                 let comparison =
                     comparison.filter(|comparison| comparison.usual * comparison.scale >= USUAL_MIN);
                 tests.extend(comparison.map(|comparison| Fall {
                     kind: *kind,
                     id,
                     metric,
+                    last_day: self.last_day.plus(-(delay as i32)),
                     usual_sales,
                     comparison,
                 }));
@@ -170,14 +184,21 @@ impl Weeks {
 
         tests.retain(|test| {
             let Comparison { usual, last, dispersion, .. } = test.comparison;
-            let error = (DIFFERENCE_VARIANCE * dispersion.max(dispersion_min)).sqrt() / 2.0;
-            last <= (1.0 - FALL_MIN) * usual && usual.sqrt() - last.sqrt() >= threshold * error
+            let variance = DIFFERENCE_VARIANCE * dispersion.max(dispersion_min);
+            last <= (1.0 - FALL_MIN) * usual && FallTest { variance, threshold }.has_fallen(usual, last)
         });
         tests.dedup_by_key(|test| (test.kind, test.id));
         tests
     }
 
-    fn to_item(&self, fall: &Fall<'_>, offer: Option<&Offer>, playbook: &Playbook) -> AttentionItem {
+    /// An item's counts so many days before the last; `None` if they are unknown.
+    fn counts_on(&self, kind: Kind, series: &Series, age: usize) -> Option<DayCounts> {
+        let is_whole = (*self.is_whole.get(age)?)?;
+        let counts = series.days.get(age).copied().flatten();
+        counts.or((is_whole || kind == Kind::Journey).then(DayCounts::default))
+    }
+
+    fn to_item(fall: &Fall<'_>, offer: Option<&Offer>, playbook: &Playbook) -> AttentionItem {
         let Comparison { usual, previous, last, scale, .. } = fall.comparison;
         let [total, count] = [usual, last].map(|count| (count * scale).round() as u64);
         let price = offer.and_then(|offer| offer.price.or_else(|| offer.value.as_ref()?.constant()));
@@ -185,7 +206,7 @@ impl Weeks {
 
         // A diagnosis compares with the days just before, which must be from before the fall.
         let days = if previous <= (1.0 - FALL_MIN) * usual { 14 } else { 7 };
-        let [from, to] = [1 - days, 0].map(|offset| self.last_day.plus(offset).to_string());
+        let [from, to] = [1 - days, 0].map(|offset| fall.last_day.plus(offset).to_string());
         let kind = if fall.kind == Kind::Offer { "offer" } else { "journey" };
         AttentionItem {
             fall: Some(FallAnswer { metric: fall.metric.into(), from, to }),
@@ -197,24 +218,35 @@ impl Weeks {
     }
 }
 
+impl Series {
+    fn sales_delay(&self) -> usize {
+        self.total.sales_delay_days() as usize
+    }
+}
+
 struct Fall<'a> {
     kind: Kind,
     id: &'a str,
     metric: &'static str,
+    /// The last day that was judged.
+    last_day: Day,
     usual_sales: f64,
     comparison: Comparison,
 }
 
 impl Comparison {
-    fn new(counts: &[u64; DAYS], is_known: impl Fn(usize) -> bool) -> Option<Self> {
+    /// Compares the counts of the days that are known, the oldest first.
+    fn new(counts: &[Option<u64>; DAYS]) -> Option<Self> {
+        let is_known = |index: usize| counts[index].is_some();
         let weekdays =
             Vec::from_iter((0..7).filter(|weekday| (0..WEEKS).all(|week| is_known(7 * week + weekday))));
         if weekdays.len() < WEEKDAYS_MIN {
             return None;
         }
 
-        let week =
-            |week: usize| Vec::from_iter(weekdays.iter().map(|weekday| counts[7 * week + weekday] as f64));
+        let week = |week: usize| {
+            Vec::from_iter(weekdays.iter().filter_map(|weekday| Some(counts[7 * week + weekday]? as f64)))
+        };
         let weeks: [Vec<f64>; WEEKS] = std::array::from_fn(week);
         let [mut baseline @ .., last] = weeks.each_ref().map(|days| days.iter().sum::<f64>());
         let previous = baseline[WEEKS - 2];
@@ -307,7 +339,7 @@ mod tests {
 
     fn flagged(days: &[OfferDay]) -> Vec<String> {
         let mut weeks = Weeks::new(Day::parse("2031-01-01").unwrap());
-        days.iter().enumerate().for_each(|(index, day)| weeks.add(index, day));
+        days.iter().rev().for_each(|day| weeks.add_earlier(Some(day)));
         weeks.fallen().iter().map(|fall| fall.id.to_owned()).collect()
     }
 
@@ -337,13 +369,13 @@ mod tests {
 
     #[test]
     fn a_launch_and_an_unknown_day_are_no_fall() {
-        let launch = std::array::from_fn(|day| if day < 7 { 900 } else { 30 });
-        let comparison = Comparison::new(&launch, |_| true).unwrap();
+        let launch = std::array::from_fn(|day| Some(if day < 7 { 900 } else { 30 }));
+        let comparison = Comparison::new(&launch).unwrap();
         assert_eq!((comparison.usual, comparison.last), (210.0, 210.0));
 
-        let cut = std::array::from_fn(|day| if day < DAYS - 3 { 30 } else { 0 });
-        let comparison = Comparison::new(&cut, |day| day < DAYS - 3).unwrap();
+        let without_last = |days: usize| std::array::from_fn(|day| (day < DAYS - days).then_some(30));
+        let comparison = Comparison::new(&without_last(3)).unwrap();
         assert_eq!((comparison.usual, comparison.last), (120.0, 120.0));
-        assert!(Comparison::new(&cut, |day| day < DAYS - 4).is_none());
+        assert!(Comparison::new(&without_last(4)).is_none());
     }
 }

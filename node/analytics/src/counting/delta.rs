@@ -16,6 +16,7 @@ use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -69,7 +70,7 @@ impl Delta {
 
     pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone, now: Timestamp) {
         let decoded = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
-        let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match decoded {
+        let (mut facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match decoded {
             Ok(decoded) => decoded,
             // One unreadable row must not stop all reports.
             Err(error) => return warn!(%error, "a turn's facts can't be counted"),
@@ -82,9 +83,14 @@ impl Delta {
             self.days.entry(Day::from_timestamp(received_at, zone).to_string()).or_default().all.opt_outs +=
                 1;
         }
-        for fact in &facts {
+        let received_on = Day::from_timestamp(received_at, zone);
+        for fact in &mut facts {
             let counted_at = fact.body.booked_at.as_deref().and_then(Timestamp::parse).unwrap_or(fact.at);
-            let day = Day::from_timestamp(counted_at, zone).to_string();
+            let day = Day::from_timestamp(counted_at, zone);
+            if ClusterVersion::V7.is_active() {
+                fact.body.days_late = received_on.since(day);
+            }
+            let day = day.to_string();
             let is_new = !self.days.contains_key(&day);
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);
@@ -126,7 +132,9 @@ impl Delta {
 
     pub(super) fn merge(&mut self, other: &Delta) {
         self.groups.add_all(&other.groups);
-        self.days.add_all(&other.days);
+        for (day, activity) in &other.days {
+            self.days.entry(day.clone()).or_default().merge(activity);
+        }
         self.offer_days.add_all(&other.offer_days);
         self.origins.add_all(&other.origins);
         self.arrivals.add_all(&other.arrivals);

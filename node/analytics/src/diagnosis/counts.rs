@@ -6,6 +6,7 @@ use crate::results::counts::{Activity, ActivityCounts, ENTERED};
 use crate::results::funnel::to_funnel;
 use crate::results::item::{Item, journeys_with};
 use crate::results::offer_day::{BySource, OfferDay, Source, read_day, sum};
+use crate::results::rows::Additive;
 use engine::inputs::Turn;
 use engine::state::Customer;
 use learning::active::PlaybookState;
@@ -15,6 +16,7 @@ use node_delivery::gateway::holds::run_key;
 use node_playbooks::Playbooks;
 use node_web::error::Problem;
 use node_web::sample::{SAMPLE_TIME, fold_for};
+use playbook::base::day::Day;
 use playbook::base::version::ClusterVersion;
 use playbook::statistics::shares::Share;
 use playbook::{Name, Timestamp};
@@ -45,6 +47,13 @@ struct Flow {
 }
 
 impl Totals {
+    fn add(&mut self, other: &Totals) {
+        self.sources.add_all(&other.sources);
+        self.requests.add_all(&other.requests);
+        self.entries.add_all(&other.entries);
+        self.unsent.add_all(&other.unsent);
+    }
+
     fn flow(&self, is_included: impl Fn(Source<'_>) -> bool) -> Flow {
         let sources = self.sources.iter().filter(|(key, _)| is_included(Source::parse(key)));
         Flow::new(&sum(sources.map(|(_, counts)| counts)))
@@ -88,26 +97,22 @@ impl Diagnosis<'_> {
     }
 
     async fn read_totals(&mut self) -> Result<[Totals; 2], Problem> {
-        let mut totals = [Totals::default(), Totals::default()];
-        let mut unknown = 0;
+        let mut days = Vec::new();
         for offset in 0..self.after.count() {
-            let mut days = Vec::new();
-            for period in [self.after.previous(), self.after] {
-                let day = read_day(&*self.core.store, period.from.plus(offset)).await?;
-                let (activity, offers) =
-                    day.unwrap_or_else(|| (Activity::default(), Some(OfferDay::default())));
-                days.extend(
-                    offers.filter(|offers| offers.knows(&self.offer.id)).map(|offers| (activity, offers)),
-                );
-            }
+            let earlier = self.read_day(self.after.previous().from.plus(offset)).await?;
+            days.push(earlier.zip(self.read_day(self.after.from.plus(offset)).await?));
+        }
+        let all_days = days.iter().flatten().flat_map(|(earlier, later)| [earlier, later]);
+        let delay = sum(all_days.flat_map(|day| day.sources.values())).sales_delay_days();
+        days.truncate(self.leave_out_incomplete_days(delay));
 
-            if days.len() == totals.len() {
-                totals.iter_mut().zip(&days).for_each(|(totals, day)| self.add_day(totals, day));
-            } else {
-                unknown += 1;
-            }
+        let mut totals = [Totals::default(), Totals::default()];
+        for (earlier, later) in days.iter().flatten() {
+            totals[0].add(earlier);
+            totals[1].add(later);
         }
 
+        let unknown = days.iter().filter(|day| day.is_none()).count();
         if unknown > 0 {
             self.note(format!(
                 "{unknown} days of each period are left out. On them, the offer was not among the largest, or this release was not yet finalised."
@@ -116,7 +121,29 @@ impl Diagnosis<'_> {
         Ok(totals)
     }
 
-    fn add_day(&self, totals: &mut Totals, (activity, offers): &(Activity, OfferDay)) {
+    /// Ends both periods with the last day whose sales have usually arrived. Returns the number of days that are left.
+    fn leave_out_incomplete_days(&mut self, delay: i32) -> usize {
+        let last = self.day((self.core.clock)()).plus(-1 - delay);
+        if last < self.after.to {
+            self.note(format!(
+                "Its sales arrive up to {delay} days late, so the days after {last} are left out."
+            ));
+            self.has_complete_days = last >= self.after.from;
+        }
+        if !self.has_complete_days {
+            return 0;
+        }
+        self.after.to = self.after.to.min(last);
+        self.after.count() as usize
+    }
+
+    /// `None` if the offer's counts on that day are unknown.
+    async fn read_day(&self, day: Day) -> Result<Option<Totals>, Problem> {
+        let stored = read_day(&*self.core.store, day).await?;
+        let (activity, offers) = stored.unwrap_or_else(|| (Activity::default(), Some(OfferDay::default())));
+        let Some(offers) = offers.filter(|offers| offers.knows(&self.offer.id)) else { return Ok(None) };
+
+        let mut totals = Totals::default();
         for (source, counts) in offers.of_offer(&self.offer.id) {
             totals.sources.entry(source.key()).or_default().merge(counts);
         }
@@ -134,6 +161,7 @@ impl Diagnosis<'_> {
                 *totals.unsent.entry(code.clone()).or_default() += count;
             }
         }
+        Ok(Some(totals))
     }
 
     /// One run often replaces another, so all are one cause, named after the largest loss.

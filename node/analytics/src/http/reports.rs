@@ -197,9 +197,10 @@ pub async fn kpis(
             check_item(&core, &TagMask::from_request(&request, &core), item, by).await?;
             item.read_days(&*core.store, from, to).await?
         }
-        None => {
-            ItemDays { days: read_days(&*core.store, from, to.since(from) + 1).await?, unknown: Vec::new() }
-        }
+        None => ItemDays {
+            days: read_days(&*core.store, from, to.since(from) + 1, by).await?,
+            unknown: Vec::new(),
+        },
     };
 
     let active = core.node.playbook();
@@ -279,7 +280,7 @@ pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
     let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
-    let days = read_days(&*core.store, from, to.since(from) + 1).await?;
+    let days = read_days(&*core.store, from, to.since(from) + 1, KpisBy::Day).await?;
     let items = kpis::leads(&days, query.partner.as_deref());
     Ok(reply::json(&LeadLedgerAnswer {
         from: from.to_string(),
@@ -304,7 +305,8 @@ pub async fn partner_leads(
     if !caller.may_act_for(&partner) {
         return Err(Problem::forbidden("forbidden", "a partner sees only its own leads"));
     }
-    let days = read_days(&*core.store, today(&core).plus(1 - DEFAULT_DAYS), DEFAULT_DAYS).await?;
+    let days =
+        read_days(&*core.store, today(&core).plus(1 - DEFAULT_DAYS), DEFAULT_DAYS, KpisBy::Day).await?;
     let mut leads = BTreeMap::<String, u64>::new();
     for day in kpis::leads(&days, Some(&partner)) {
         *leads.entry(day.offer).or_default() += day.leads;

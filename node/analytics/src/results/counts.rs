@@ -5,7 +5,8 @@
 
 use crate::results::covariates::CovariateSums;
 use crate::results::funnel::FunnelAdjustment;
-use crate::results::offer_day::{Source, smallest_offers};
+use crate::results::late_sales::LateSales;
+use crate::results::offer_day::{OfferDay, Source, smallest_offers};
 use crate::results::rows::Additive;
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::offers::response_window::REPEATED;
@@ -118,6 +119,9 @@ pub struct CountedBody {
     /// The change in the amount that is reserved for rewards. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "is_zero")]
     reserved: f64,
+    /// The days between the fact's own and that of its arrival.
+    #[serde(skip)]
+    pub days_late: i32,
 }
 
 /// Since `ClusterVersion::V6`.
@@ -248,6 +252,9 @@ impl CountedBody {
                     (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
                 (counts.clicked, counts.accepted, counts.rejected) =
                     (count_if("clicked"), count_if("accepted"), count_if("rejected"));
+                if counts.accepted > 0 {
+                    counts.late_sales = LateSales::single(self.days_late);
+                }
                 counts.failed_messages = count_if("failed");
                 (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
                 counts.cost = self.cost.unwrap_or(0.0);
@@ -542,7 +549,8 @@ pub struct Activity {
     /// The overall totals.
     #[serde(default)]
     pub all: ActivityCounts,
-    /// The breakdown by offer, channel, arm and segment: `offer:data-xl`, `arm:push-growth/more`.
+    /// The breakdown by offer, channel, arm and segment: `offer:data-xl`, `arm:push-growth/more`. Only the days that an earlier release
+    /// began store the offers here. The others take them from their [`OfferDay`] when they are read.
     #[serde(rename = "parts", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub breakdown: BTreeMap<String, ActivityCounts>,
     /// For each reason, the number of decisions in which it withheld offers.
@@ -658,9 +666,17 @@ pub struct ActivityCounts {
     /// What is still reserved for the rewards that were promised, times [`RESERVED_SCALE`]. Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub reserved: i64,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub late_sales: LateSales,
 }
 
 impl ActivityCounts {
+    /// The days after its own by which a day usually has its sales.
+    pub fn sales_delay_days(&self) -> i32 {
+        self.late_sales.usual_delay_days(self.accepted)
+    }
+
     pub fn merge(&mut self, other: &ActivityCounts) {
         self.decisions += other.decisions;
         self.offered += other.offered;
@@ -679,6 +695,7 @@ impl ActivityCounts {
         self.orders += other.orders;
         self.failed_orders += other.failed_orders;
         self.reserved = self.reserved.wrapping_add(other.reserved);
+        self.late_sales = self.late_sales.plus(other.late_sales);
         self.sent_with_origin += other.sent_with_origin;
         self.funnel_adjustment = self.funnel_adjustment.plus(other.funnel_adjustment);
     }
@@ -707,6 +724,7 @@ impl ActivityCounts {
             orders: self.orders.saturating_sub(part.orders),
             failed_orders: self.failed_orders - part.failed_orders,
             reserved: self.reserved.wrapping_sub(part.reserved),
+            late_sales: self.late_sales.minus(part.late_sales),
             sent_with_origin: self.sent_with_origin.saturating_sub(part.sent_with_origin),
             funnel_adjustment: self.funnel_adjustment.plus(part.funnel_adjustment.negated()),
         }
@@ -791,9 +809,26 @@ impl Activity {
         counts.or((!self.is_cut()).then(ActivityCounts::default))
     }
 
-    /// Whether offers may be missing. Earlier releases kept a day's first keys, without saying so.
+    /// Whether offers may be missing.
     pub fn is_cut(&self) -> bool {
-        self.has_dropped_offers || self.breakdown.len() >= BREAKDOWN_KEYS_MAX
+        self.has_dropped_offers
+    }
+
+    pub(super) fn has_offers(&self) -> bool {
+        self.breakdown.keys().any(|key| key.starts_with(OFFER_PREFIX))
+    }
+
+    pub(super) fn remove_offers(&mut self) {
+        self.breakdown.retain(|key, _| !key.starts_with(OFFER_PREFIX));
+        self.has_dropped_offers = false;
+    }
+
+    /// Completes the breakdown of a day that is stored without its offers.
+    pub(super) fn add_offers(&mut self, offers: &OfferDay) {
+        for (offer, _, counts) in offers.all().filter(|(offer, ..)| !offer.is_empty()) {
+            self.breakdown.entry(format!("{OFFER_PREFIX}{offer}")).or_default().merge(counts);
+        }
+        self.has_dropped_offers = !offers.is_whole();
     }
 
     /// Drops the smallest offers if there are too many.
@@ -859,6 +894,8 @@ impl Activity {
 
     /// Prepares stored counts for reading: an outcome's retraction may be counted before the outcome, or without it.
     pub fn normalize(&mut self) {
+        // Earlier releases kept a day's first keys, without saying so.
+        self.has_dropped_offers |= self.breakdown.len() >= BREAKDOWN_KEYS_MAX && self.has_offers();
         for outcomes in self.outcome_breakdown.values_mut().chain([&mut self.outcomes]) {
             outcomes.retain(|_, count| count.events as i64 > 0);
         }

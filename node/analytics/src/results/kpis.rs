@@ -153,6 +153,7 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         reserved: counts.reserved.max(0) as f64 / super::counts::RESERVED_SCALE,
         message_cost: counts.message_cost,
         legacy: counts.sent_with_origin < sent,
+        sales_delay_days: counts.sales_delay_days().unsigned_abs(),
         is_partial: false,
     }
 }

@@ -166,14 +166,28 @@ pub async fn read_day(
     day: Day,
 ) -> Result<Option<(Activity, Option<OfferDay>)>, StoreError> {
     let day = day.to_string();
-    let Some(activity) = read_activity(store, &day).await? else { return Ok(None) };
+    let Some(mut activity) = read_activity(store, &day).await? else { return Ok(None) };
 
     // A round writes this row first, so it is at least as new.
-    let rows = store.rows(RowRange::single(&activity_partition(&day), OFFERS_KEY), IGNORE_EXPIRY).await?;
-    let offers = rows.first().map(decode::<OfferDay>).transpose()?.unwrap_or_default();
+    let offers = read_offers(store, &day).await?;
+    activity.has_dropped_offers |= !offers.is_whole() && !activity.has_offers();
     let total = sum(offers.all().map(|(.., counts)| counts));
     let is_whole = total.decisions >= activity.all.decisions && total.sent >= activity.all.sent;
     Ok(Some((activity, is_whole.then_some(offers))))
+}
+
+/// A day's activity, with its breakdown by offer.
+pub async fn read_with_offers(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
+    let Some(mut activity) = read_activity(store, day).await? else { return Ok(None) };
+    if !activity.has_offers() {
+        activity.add_offers(&read_offers(store, day).await?);
+    }
+    Ok(Some(activity))
+}
+
+async fn read_offers(store: &dyn Store, day: &str) -> Result<OfferDay, StoreError> {
+    let rows = store.rows(RowRange::single(&activity_partition(day), OFFERS_KEY), IGNORE_EXPIRY).await?;
+    Ok(rows.first().map(decode).transpose()?.unwrap_or_default())
 }
 
 #[cfg(test)]

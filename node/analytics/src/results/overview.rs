@@ -82,8 +82,9 @@ pub async fn build_overview(
     }
     months.reverse();
 
-    let days = read_days(store, period.first(), last.since(period.first()) + 1).await?;
-    let days_before = read_days(store, before.first(), last_before.since(before.first()) + 1).await?;
+    let days = read_days(store, period.first(), last.since(period.first()) + 1, KpisBy::Offer).await?;
+    let days_before =
+        read_days(store, before.first(), last_before.since(before.first()) + 1, KpisBy::Day).await?;
     let (activity, by_day) = compute_kpis(&days, KpisBy::Day, playbook);
     let (activity_before, _) = compute_kpis(&days_before, KpisBy::Day, playbook);
     let first_day = store.activations().await?.first().zip(playbook).map(|(activation, playbook)| {

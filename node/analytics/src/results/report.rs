@@ -276,6 +276,7 @@ impl ReportSubject<'_> {
         let mut response = GroupAnswer {
             id: id.to_owned(),
             customers: group.customers,
+            counts_rounds: group.repeats > 0.0,
             expected_customers: sizes.map(|check| check.expected * size(group).1),
             fair: sizes.map(|check| check.is_fair),
             clicked: group.tally("clicked").customers,

@@ -3,10 +3,11 @@
 //! A row expires `reports_days` after its last change. [`crate::counting`] writes the rows.
 
 use crate::counting::progress::{IGNORE_EXPIRY, decode, for_each_row};
-use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
+use crate::results::counts::{Activity, ActivityCounts, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
 use node_api::origin::MessageTotals;
 use node_web::origin_totals::ARRIVALS_PARTITION;
+use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 use storage::{RowRange, Store, StoreError};
 
@@ -41,6 +42,12 @@ impl Additive for GroupCounts {
     }
 }
 
+impl Additive for ActivityCounts {
+    fn add_all(&mut self, other: &Self) {
+        self.merge(other);
+    }
+}
+
 impl Additive for MessageTotals {
     fn add_all(&mut self, other: &Self) {
         self.merge(other);
@@ -50,6 +57,9 @@ impl Additive for MessageTotals {
 impl Additive for Activity {
     fn add_all(&mut self, other: &Self) {
         let mut added = other.clone();
+        if ClusterVersion::V7.is_active() && !self.has_offers() {
+            added.remove_offers();
+        }
         added.trim_to_fit(self);
         self.merge(&added);
         self.keep_largest_offers();

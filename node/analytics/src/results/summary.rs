@@ -13,10 +13,11 @@ pub fn summarize(groups: &[GroupAnswer], against: Option<&str>, currency: Option
     let mut sentences = Vec::new();
     for group in groups.iter().filter(|group| group.fair == Some(false)) {
         sentences.push(format!(
-            "Sample ratio mismatch: {} has {} customers compared with {against} and should have about \
+            "Sample ratio mismatch: {} has {} {} compared with {against} and should have about \
              {:.0}. Find the cause before you trust any difference.",
             group.id,
             group.customers,
+            group.unit(),
             group.expected_customers.unwrap_or_default()
         ));
     }
@@ -88,9 +89,9 @@ fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) ->
         _ => verdict,
     };
     let rate = outcome.rate * 100.0;
-    let customers = group.customers;
+    let (customers, unit) = (group.customers, group.unit());
     Some(format!(
-        "{rate:.2} % of {customers} customers, {lift:+.2} points against {against} ({interval}): {verdict}"
+        "{rate:.2} % of {customers} {unit}, {lift:+.2} points against {against} ({interval}): {verdict}"
     ))
 }
 

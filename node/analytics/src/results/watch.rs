@@ -7,6 +7,8 @@ use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, wait_for_change};
 use crate::metrics;
 use crate::results::counts::Activity;
 use crate::results::drift::{BASELINE_DAYS, RECENT_DAYS, find_drifts};
+use crate::results::kpis::KpisBy;
+use crate::results::offer_day::read_with_offers;
 use crate::results::report::{Filter, ReportSubject, Span, sum_groups};
 use crate::results::rows::{read_activity, read_groups};
 use crate::results::summary::worsened_metric;
@@ -99,19 +101,24 @@ impl Drop for DriftWatch {
 /// The rates that deviate from their baseline in the week ending on `today`.
 pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnswer>, StoreError> {
     let count = (RECENT_DAYS + BASELINE_DAYS) as i32;
-    let days = read_days(store, today.plus(1 - count), count).await?;
+    let days = read_days(store, today.plus(1 - count), count, KpisBy::Offer).await?;
     Ok(find_drifts(&days, today.plus(1 - RECENT_DAYS as i32)))
 }
 
-/// Reads the activity of `count` days, skipping days without any.
+/// Reads the activity of `count` days, skipping days without any. Its offers are read only for a split `by` them.
 pub async fn read_days(
     store: &dyn Store,
     from: Day,
     count: i32,
+    by: KpisBy,
 ) -> Result<Vec<(String, Activity)>, StoreError> {
     let mut days = Vec::new();
     for day in (0..count).map(|offset| from.plus(offset).to_string()) {
-        let Some(mut activity) = read_activity(store, &day).await? else { continue };
+        let activity = match by {
+            KpisBy::Offer => read_with_offers(store, &day).await?,
+            _ => read_activity(store, &day).await?,
+        };
+        let Some(mut activity) = activity else { continue };
         // These reports show neither entries into journeys nor moves between stages, so those alone give a day no row.
         let entries = std::mem::take(&mut activity.entries);
         let moves = std::mem::take(&mut activity.stage_moves);

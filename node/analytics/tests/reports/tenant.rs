@@ -280,7 +280,7 @@ impl Tenant {
 
     pub async fn days(&mut self) -> Vec<(String, Activity)> {
         self.count().await;
-        watch::read_days(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100)
+        watch::read_days(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100, KpisBy::Offer)
             .await
             .expect("a store")
     }
