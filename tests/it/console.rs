@@ -22,6 +22,7 @@ mod recipes;
 mod reports;
 mod search;
 mod settings;
+mod small_jobs;
 mod steering;
 mod strategy;
 mod tariffs;

@@ -8,7 +8,7 @@ mod tour;
 
 use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
-use crate::harness::{Client, command};
+use crate::harness::{Client, command, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -70,6 +70,8 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     assert!(playbook::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
 
     let stops = check_tour(&demo, &BASIC_STOPS);
+    check_what_if(client);
+    check_export(client, &total);
 
     drop(demo);
     let again = Demo::start(home.path(), &["--still"], Deadline::after_s(120));
@@ -150,6 +152,35 @@ fn check_counts(demo: &Demo, customers: u64) {
 }
 
 /// Each campaign has the same figures everywhere, and no report finds an effect on what marketing does not change.
+/// The tour's KPI switch, on the decisions that the history has logged.
+fn check_what_if(client: &Client) {
+    let edit = json!({"section": "kpi", "id": "kpi", "action": "replace", "item": {"active": "revenue_30d"}});
+    let begun = client.json("POST", "/v1/what-ifs", &json!({"edits": [edit]})).ok();
+    let path = format!("/v1/what-ifs/{}", begun["what_if"].as_str().unwrap());
+    let ended =
+        until("the what-if ends", || Some(client.get(&path).ok()).filter(|it| it["state"] != "running"));
+
+    let count = |name: &str| ended["backtest"][name].as_u64().unwrap_or_else(|| panic!("{ended}"));
+    assert!(count("decisions") > 100 && (1..count("decisions")).contains(&count("changed")), "{ended}");
+    assert_eq!(count("unreadable"), 0, "{ended}");
+}
+
+fn check_export(client: &Client, total: &Json) {
+    let reply = client.get("/console/reports?period=last-30-days&csv=all");
+    let mut archive = zip::ZipArchive::new(std::io::Cursor::new(reply.body)).unwrap();
+    let mut table = |name: &str| std::io::read_to_string(archive.by_name(name).expect(name)).unwrap();
+    assert!(table("net-value.csv").contains("Net incremental value (EUR)"));
+
+    let programmes = table("programmes.csv");
+    let mut lines = programmes.lines().map(|line| Vec::from_iter(line.split(',')));
+    let header = lines.next().unwrap();
+    let [cost, revenue] =
+        ["Cost (EUR)", "Revenue (EUR)"].map(|title| header.iter().position(|name| *name == title).unwrap());
+    let rows = Vec::from_iter(lines);
+    let sum = |column: usize| rows.iter().filter_map(|row| row[column].parse::<f64>().ok()).sum::<f64>();
+    assert!((sum(cost) - total["cost"].as_f64().unwrap()).abs() < 0.01 && sum(revenue) > 0.0, "{programmes}");
+}
+
 fn check_reports(client: &Client) {
     let runs = client.get("/v1/campaigns").ok()["campaigns"].take();
     let runs = runs.as_array().unwrap();

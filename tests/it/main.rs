@@ -37,6 +37,7 @@ mod sign_on;
 mod size;
 mod console;
 mod reports;
+mod chat_webhook;
 mod explain;
 mod decision_bytes;
 mod holds;

@@ -58,6 +58,7 @@ pub fn reason(code: &str) -> String {
         "order_budget" => "the order's budget is used up",
         "not_purchasable" => "its acceptance would be refused",
         "offer_stopped" => "stopped in every channel",
+        "held" => "stopped or paused under Operations",
         "not_eligible" => "not eligible",
         "not_applicable" => "not applicable now",
         "not_suitable" => "not suitable for this customer",

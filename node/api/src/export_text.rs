@@ -1,9 +1,12 @@
 //! Renders a customer's export as text for the data subject, with a section per kind of data and a label for every value.
+//!
+//! It leaves out what only a program can read, and says that the JSON has it.
 
-use serde_json::Value as Json;
+use playbook::Timestamp;
+use serde_json::{Value as Json, json};
 
 /// The JSON pointer and heading of each section. Other fields follow under their own names.
-const SECTIONS: [(&str, &str); 12] = [
+const SECTIONS: [(&str, &str); 11] = [
     ("/view", "What is known now: attributes, other ids, consents and products"),
     ("/consent_history", "Consents and opt-outs, oldest first"),
     ("/contacts", "Messages and other contacts, newest first"),
@@ -15,12 +18,25 @@ const SECTIONS: [(&str, &str); 12] = [
     ("/adapters/test_recipients", "Entries in the list of test recipients"),
     ("/adapters/erasure_requests", "Requests for erasure"),
     ("/facts", "Events reported to other systems"),
-    ("/state", "Internal state"),
 ];
+/// The fields of contacts, decisions and facts that are references, scores or counters.
+const TECHNICAL_FIELDS: [&str; 8] = [
+    "decision_id",
+    "contact_id",
+    "request_id",
+    "response_id",
+    "playbook",
+    "lineage",
+    "counts",
+    "subject_hash",
+];
+const CLOSING: &str =
+    "Internal references, scores and counters are left out here. The same export as JSON has them.";
 
 /// Renders the whole export.
 pub fn render(export: &Json) -> String {
     let mut rest = export.clone();
+    simplify(&mut rest);
     let mut take = |path: &str| rest.pointer_mut(path).map(Json::take).unwrap_or_default();
     let customer = scalar(&take("/customer"));
     let at = scalar(&take("/exported_at"));
@@ -38,7 +54,41 @@ pub fn render(export: &Json) -> String {
         lines.extend([String::new(), heading.clone(), "-".repeat(heading.len())]);
         lines.extend(if is_empty(&content) { vec!["None.".to_owned()] } else { outline(&content) });
     }
+    lines.extend([String::new(), CLOSING.to_owned()]);
     lines.join("\n") + "\n"
+}
+
+fn simplify(export: &mut Json) {
+    export["state"] = Json::Null;
+    for decision in export["decisions"].as_array_mut().into_iter().flatten() {
+        let offer = |item: &Json| {
+            let reasons =
+                item["reasons"].as_array().into_iter().flatten().map(|reason| reason["text"].clone());
+            json!({"offer": item.get("title").unwrap_or(&item["offer"]), "because": Json::from_iter(reasons)})
+        };
+        let offers = Json::from_iter(decision["items"].as_array().into_iter().flatten().map(offer));
+        *decision = json!({"at": decision["at"], "channel": decision["channel"], "context": decision["context"], "offers": offers});
+    }
+    if let Some(facts) = export["facts"].as_array_mut() {
+        // They have a section of their own.
+        facts.retain(|fact| fact["type"] != "rapport.decision");
+        for fact in facts {
+            *fact = json!({"time": fact["time"], "type": fact["type"], "customer": fact["subject"], "data": fact["data"]});
+        }
+    }
+    remove_technical_fields(&mut export["contacts"]);
+    remove_technical_fields(&mut export["facts"]);
+}
+
+fn remove_technical_fields(value: &mut Json) {
+    match value {
+        Json::Object(fields) => {
+            fields.retain(|name, _| !TECHNICAL_FIELDS.contains(&name.as_str()));
+            fields.values_mut().for_each(remove_technical_fields);
+        }
+        Json::Array(items) => items.iter_mut().for_each(remove_technical_fields),
+        _ => {}
+    }
 }
 
 fn outline(value: &Json) -> Vec<String> {
@@ -67,7 +117,10 @@ fn outline(value: &Json) -> Vec<String> {
 
 fn scalar(value: &Json) -> String {
     match value {
-        Json::String(text) => printable(text),
+        Json::String(text) => match Timestamp::parse(text).filter(|_| text.ends_with('Z')) {
+            Some(time) => time.to_jiff().strftime("%-d %B %Y, %H:%M:%S UTC").to_string(),
+            None => printable(text),
+        },
         Json::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
         other => other.to_string(),
     }

@@ -39,6 +39,9 @@ pub struct MatchesAnswer {
 pub struct ErasureRequestsAnswer {
     /// The oldest first; at most 1,000.
     pub requests: Vec<ErasureRequest>,
+    /// The open requests beyond these.
+    #[serde(default)]
+    pub omitted: usize,
 }
 
 /// A customer's request to be erased.

@@ -68,6 +68,12 @@ pub struct WaitingDispatch {
 }
 
 impl WaitingDispatch {
+    /// `None` for a message that leaves as soon as its channel takes it. Its `next_at` is only when it expires.
+    pub fn next_attempt(&self) -> Option<Time> {
+        let awaits_channel = matches!(&*self.reason, "gateway_down" | "queue_full" | "retry");
+        Some(self.next_at).filter(|at| !awaits_channel || Some(*at) != self.give_up_at)
+    }
+
     /// Converts a customer's pending dispatch to its API form.
     pub fn new(customer: &str, pending: PendingDispatch) -> Self {
         WaitingDispatch {

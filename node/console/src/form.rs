@@ -6,12 +6,13 @@ mod multipart;
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, with_code_spans};
 use crate::numbers;
+use actix_web::http::StatusCode;
 use actix_web::web::Query;
 use bytes::Bytes;
 pub use field::Field;
 use maud::{Html, html};
 use node_api::playbook::MistakeAnswer;
-pub use node_tables::ids::unique_slug;
+use node_web::error::Problem;
 use std::cell::RefCell;
 
 /// The field that carries the browser's anti-forgery token.
@@ -23,6 +24,21 @@ pub const CONFIRMED_FIELD: &str = "confirmed";
 /// With more offers than this, a text field for the id replaces the drop-down list.
 pub const OFFERS_MAX: usize = 500;
 const REQUIRED: &str = "This field is required.";
+
+/// Words the refusal of a form that is too large for its user.
+pub fn explain_refusal(problem: Problem) -> Problem {
+    if problem.code() != "body_too_large" {
+        return problem;
+    }
+    let detail = "a form takes up to 8 MB, and nothing of this one was used. Split the file, or load it with `rapport import`";
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail)
+}
+
+/// Derives an unused id from a name in any script.
+pub fn unique_slug(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    // German umlauts are spelled out, which a general transliteration does not do.
+    node_tables::ids::unique_slug(&deunicode::deunicode(&node_tables::ids::spell_out(name)), is_taken)
+}
 
 /// A compiler's error and its fix, as the message of a field.
 pub fn describe_error(diagnostic: &MistakeAnswer) -> String {

@@ -42,8 +42,9 @@ use actix_web::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, REFERRER_POLICY,
 };
 use actix_web::middleware::{Next, from_fn};
-use actix_web::{HttpResponse, web};
+use actix_web::{HttpMessage, HttpResponse, web};
 use api_client::LocalApi;
+use node_web::RefusedForm;
 use node_web::feature::Feature;
 use node_web::page_session::CONSOLE_PREFIX;
 use page_context::PageContext;
@@ -98,7 +99,11 @@ async fn show_errors(
     next: Next<impl actix_web::body::MessageBody + 'static>,
 ) -> Result<ServiceResponse<actix_web::body::BoxBody>, actix_web::Error> {
     Box::pin(playbook::working_draft::load(&request)).await;
-    let mut response = next.call(request).await?.map_into_boxed_body();
+    let refused = request.extensions_mut().remove::<RefusedForm>();
+    let mut response = match refused {
+        Some(RefusedForm(problem)) => request.error_response(form::explain_refusal(problem)),
+        None => next.call(request).await?.map_into_boxed_body(),
+    };
     let error = response.response().error().filter(|_| !response.status().is_redirection());
     if let Some(detail) = error.map(ToString::to_string)
         && let Ok(context) = PageContext::new(response.request())

@@ -108,11 +108,24 @@ fn health(cluster: &ClusterAnswer) -> Html {
     problems.extend(unhealthy.map(|health| format!("Node {}", health.warning)));
     let gateways = cluster.gateways.iter().filter(|gateway| !gateway.up);
     problems.extend(gateways.map(|gateway| format!("The gateway of {} does not respond", gateway.channel)));
+    let untried = || cluster.gateways.iter().filter(|gateway| gateway.up && gateway.answered_at.is_none());
+    problems.extend(untried().filter(|gateway| gateway.waiting > 0).map(|gateway| {
+        format!(
+            "Messages wait for the gateway of {}, which has not responded since this node started",
+            gateway.channel
+        )
+    }));
     problems.extend(cluster.token_warnings.iter().cloned());
     problems.extend(cluster.configuration_warnings.iter().map(|warning| capitalize(warning)));
     problems.extend(cluster.access_warning.as_deref().map(capitalize));
     if problems.is_empty() {
-        return ui::notice(Tone::Good, "All nodes and gateways are healthy.");
+        let text = match untried().next() {
+            Some(_) => {
+                "All nodes are healthy. No gateway has failed, but some were not used since this node started."
+            }
+            None => "All nodes and gateways are healthy.",
+        };
+        return ui::notice(Tone::Good, text);
     }
     ui::notice(
         Tone::Bad,

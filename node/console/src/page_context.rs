@@ -8,11 +8,12 @@ use crate::layout::MenuItem;
 use crate::playbook::working_draft;
 use crate::sign_in::outage_text;
 use crate::submission;
+use crate::table::download::{self, CsvFile};
 use crate::ui::{self, Confirm, Tone};
 use actix_web::dev::Payload;
 use actix_web::error::InternalError;
 use actix_web::http::StatusCode;
-use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, SET_COOKIE};
+use actix_web::http::header::{CONTENT_TYPE, SET_COOKIE};
 use actix_web::{FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
 use aws_lc_rs::hmac;
 use maud::{Html, html};
@@ -25,7 +26,7 @@ use node_web::error::Problem;
 use node_web::page_session::{CONSOLE_PREFIX, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::future::{Ready, ready};
 use std::rc::Rc;
 use subtle::ConstantTimeEq;
@@ -47,7 +48,7 @@ pub struct PageContext {
     pub formatter: Formatter,
     csrf_token: String,
     is_new_csrf_token: bool,
-    csv: Cell<Option<(String, String)>>,
+    csv_files: RefCell<Vec<CsvFile>>,
 }
 
 /// The decoded `{id}` of a page's path.
@@ -83,7 +84,7 @@ impl PageContext {
             caller,
             csrf_token,
             is_new_csrf_token,
-            csv: Cell::default(),
+            csv_files: RefCell::default(),
         })
     }
 
@@ -185,14 +186,12 @@ impl PageContext {
 
     /// Responds with a page or fragment, or with a CSV file if the user requested a table's download.
     pub fn respond(&self, page: &Html) -> HttpResponse {
-        if let Some((name, csv)) = self.csv.take() {
-            return HttpResponse::Ok()
-                .content_type("text/csv; charset=utf-8")
-                .insert_header((
-                    CONTENT_DISPOSITION,
-                    format!("attachment; filename=\"{}.csv\"", encode(&name)),
-                ))
-                .body(csv);
+        let mut files = self.csv_files.take();
+        if self.query().text("csv") == download::ALL && !files.is_empty() {
+            return download::archive(&files);
+        }
+        if let Some(file) = files.pop() {
+            return download::single(file);
         }
         let response = layout::response(page);
         if self.is_new_csrf_token {
@@ -204,7 +203,7 @@ impl PageContext {
 
     /// Makes [`Self::respond`] send this file.
     pub fn attach_csv(&self, name: &str, csv: String) {
-        self.csv.set(Some((name.to_owned(), csv)));
+        self.csv_files.borrow_mut().push((name.to_owned(), csv));
     }
 
     /// An empty value removes the cookie.

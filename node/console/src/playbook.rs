@@ -71,7 +71,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/versions/{number}", web::post().to(publications::act))
         .route("/settings/versions/id/{id}/impact", web::get().to(impact::fragment))
         .route(
-            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies|lifecycle}",
+            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|call-reasons|replies|lifecycle}",
             web::get().to(setting::lists::show),
         )
         .route("/settings/general", web::get().to(general::show))

@@ -17,6 +17,7 @@ mod audiences;
 mod new_experiment;
 mod partners;
 mod period;
+mod programmes;
 mod report;
 mod revenue;
 mod stages;
@@ -31,11 +32,12 @@ pub use use_cases::use_case_table;
 use crate::api_client::ApiError;
 use crate::formatting::format_decimal;
 use crate::page_context::PageContext;
+use crate::table::download;
 use crate::ui::{self, Header};
 use actix_web::web;
 use maud::{Html, html};
 use node_api::report::{KpisAnswer, KpisQuery, ResultsAnswer, ResultsQuery};
-use node_api::url::encode;
+use node_api::url::{encode, with_query};
 use node_web::page_session::CONSOLE_PREFIX;
 use period::Period;
 
@@ -81,7 +83,13 @@ fn reports_header(context: &PageContext, tab: &str) -> Html {
         _ => format!("{CONSOLE_PREFIX}/reports/{}{query}", label.to_lowercase()),
     });
     let tabs = Vec::from_iter(TABS.into_iter().zip(links));
-    html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }
+    let export = html! { @if tab == TABS[0] {
+        @let pairs = context.query();
+        @let pairs = pairs.pairs().iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        @let pairs = Vec::from_iter(pairs.chain([("csv", download::ALL)]));
+        a.button download href=(with_query(context.request.path(), &pairs)) { "Export all tables" }
+    } };
+    html! { (Header::new("Reports").actions(export)) (ui::tabs(&tabs, tab)) }
 }
 
 async fn load_kpis(context: &PageContext, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {

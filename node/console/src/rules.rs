@@ -170,6 +170,7 @@ impl RuleField {
     fn summary(&self, context: &PageContext) -> Html {
         html! {
             @match &self.rule {
+                Ok(rule) if rule.trim().is_empty() && self.reach_request.audience.is_some() => p.rule-sentence { "No further conditions" },
                 Ok(rule) => p.rule-sentence {
                     bdi { (self.vocabulary(context).map_or_else(|| rule.clone(), |vocabulary| vocabulary.sentence(rule))) }
                 },

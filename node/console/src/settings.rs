@@ -20,6 +20,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("strategy", "Strategy", "The KPI, the learning objective and levers. See what a change would do first."),
     ("contact-policy", "Contact policy", "Frequency caps, quiet hours and suppression after a rejection."),
     ("pauses", "Sales pauses", "Conditions that suspend selling, such as an open complaint."),
+    ("call-reasons", "Call reasons", "What agents can choose during a call, and the event that each sends."),
     ("replies", "Reply keywords", "Words with which customers accept, decline or opt out."),
     ("attributes", "Attributes", "What is known about each customer."),
     ("events", "Events", "What your systems report, and what it changes."),

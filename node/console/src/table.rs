@@ -1,9 +1,11 @@
 //! The table behind every list: search, status filter, sorting, paging, row actions and CSV download.
 //!
 //! Its state is in the page's query (`ID.q`, `ID.status`, `ID.sort`, `ID.page`), so it needs no script and no route of its own. With
-//! `csv=ID` the page's handler runs as usual, and [`PageContext::respond`] sends the file instead of the page.
+//! `csv=ID` the page's handler runs as usual, and [`PageContext::respond`] sends the file instead of the page. With `csv=all` it sends
+//! the files of all tables as one archive.
 
 mod cell;
+pub mod download;
 
 use crate::form::Form;
 use crate::formatting::format_count;
@@ -51,6 +53,7 @@ struct Grid<'a> {
     empty: Option<Html>,
     hides_download: bool,
     has_total: bool,
+    note: String,
 }
 
 impl<'a, T> Table<'a, T> {
@@ -138,6 +141,12 @@ impl<'a, T> Table<'a, T> {
         self
     }
 
+    /// Adds a line below the rows, such as why they don't add up.
+    pub fn note(mut self, note: &str) -> Self {
+        self.grid.note = note.to_owned();
+        self
+    }
+
     /// Renders the table as a card.
     pub fn render(self, context: &PageContext) -> Html {
         self.grid.render(context)
@@ -196,7 +205,7 @@ impl Grid<'_> {
         let view = View { id: &self.id, query: context.query(), path };
         let (mut rows, statuses) = self.filter(view.get("q"), view.get("status"));
         let count = rows.len();
-        if view.query.text("csv") == self.id {
+        if [&self.id, download::ALL].contains(&view.query.text("csv")) {
             self.sort(&mut rows, view.sort(), count);
             context.attach_csv(&self.id, self.csv(&rows));
             return html! {};
@@ -215,6 +224,7 @@ impl Grid<'_> {
                     (ui::empty("No matches", "Try other words or another filter.", ""))
                 } @else {
                     (self.body(&view, &rows[start..end]))
+                    @if !self.note.is_empty() { p.quiet.small.table-note { (self.note) } }
                 }
                 @if count > page_rows {
                     div.pager {

@@ -4,9 +4,10 @@ use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
+use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
-use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Resource, Tour};
+use node_runtime::embedding::{NoteRow, NoteTable, PageNote, Resource, Tour, TourStop};
 use node_web::access::rights::Right;
 
 /// `GET /console/demo/{name}`
@@ -54,9 +55,13 @@ pub fn page_guide(context: &PageContext) -> Html {
 
 fn current_stop(context: &PageContext, tour: &Tour) -> Html {
     let requested = context.request.uri().path_and_query().map(|target| target.as_str());
-    let Some(index) = tour.stops.iter().position(|stop| stop.link.split('#').next() == requested) else {
-        return html! {};
+    // A form of the stop's page is sent without its query.
+    let is_form = context.request.method() == Method::POST;
+    let is_current = |stop: &TourStop| {
+        stop.link.split('#').next() == requested
+            || is_form && stop.link.split('?').next() == Some(context.request.path())
     };
+    let Some(index) = tour.stops.iter().position(is_current) else { return html! {} };
     let stop = &tour.stops[index];
 
     html! {

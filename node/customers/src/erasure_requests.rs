@@ -68,13 +68,14 @@ pub(crate) async fn add(
     for request in requests.iter_mut().filter(|_| !caller.has_right(Right::SeeCustomer)) {
         requested_id.as_str().clone_into(&mut request.customer);
     }
-    Ok(reply::json(&ErasureRequestsAnswer { requests }))
+    Ok(reply::json(&ErasureRequestsAnswer { requests, omitted: 0 }))
 }
 
 /// `GET /v1/customers/{id}/erasure-request`
 pub(crate) async fn show(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
     Ok(reply::json(&ErasureRequestsAnswer {
         requests: decode_open_requests(&core, &load_rows(&core, &customer).await?)?,
+        omitted: 0,
     }))
 }
 
@@ -95,8 +96,9 @@ pub(crate) async fn remove(
 /// `GET /v1/erasure-requests`
 pub(crate) async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnswer> {
     let mut requests = read_all(&core).await?;
+    let omitted = requests.len().saturating_sub(LISTED_MAX);
     requests.truncate(LISTED_MAX);
-    Ok(reply::json(&ErasureRequestsAnswer { requests }))
+    Ok(reply::json(&ErasureRequestsAnswer { requests, omitted }))
 }
 
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {

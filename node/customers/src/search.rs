@@ -48,7 +48,7 @@ fn spellings(address: &str, kind: Option<AddressKind>, input: &str) -> Vec<Strin
             Vec::from(["+", "", "00", "tel:+", "msisdn:"].map(|prefix| format!("{prefix}{digits}")))
         }
         Some(AddressKind::Email) => Vec::from(["", "mailto:"].map(|prefix| format!("{prefix}{address}"))),
-        None => Vec::new(),
+        None => vec![input.to_uppercase(), input.to_lowercase()],
     };
     // A national number that is stored as it is dialled.
     let is_number = input.chars().all(|ch| ch.is_ascii_digit() || " ()-./".contains(ch));

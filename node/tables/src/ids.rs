@@ -12,6 +12,20 @@ pub fn attribute_id(column: &str, is_taken: impl Fn(&str) -> bool) -> String {
 
 /// Derives an unused id from a name: `Friday weekend push` becomes `friday-weekend-push`.
 pub fn unique_slug(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let ascii = spell_out(name);
+    let words = ascii.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let mut stem = words.collect::<Vec<_>>().join("-");
+    stem.truncate(ID_BYTES_MAX);
+    let stem = if stem.is_empty() { "item" } else { stem.trim_end_matches('-') };
+    let numbered = (2..100_000).map(|number| format!("{stem}-{number}"));
+    std::iter::once(stem.to_owned())
+        .chain(numbered)
+        .find(|id| !is_taken(id))
+        .unwrap_or_else(|| stem.to_owned())
+}
+
+/// The name in lower case, without the common accents. Stored mappings name their columns by it, so it must not change.
+pub fn spell_out(name: &str) -> String {
     const TRANSLITERATIONS: [(&str, &str); 14] = [
         ("äæ", "ae"),
         ("öøœ", "oe"),
@@ -28,18 +42,9 @@ pub fn unique_slug(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
         ("úùû", "u"),
         ("źżž", "z"),
     ];
-    let ascii = TRANSLITERATIONS.iter().fold(name.to_lowercase(), |name, (letters, replacement)| {
+    TRANSLITERATIONS.iter().fold(name.to_lowercase(), |name, (letters, replacement)| {
         name.replace(|ch: char| letters.contains(ch), replacement)
-    });
-    let words = ascii.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let mut stem = words.collect::<Vec<_>>().join("-");
-    stem.truncate(ID_BYTES_MAX);
-    let stem = if stem.is_empty() { "item" } else { stem.trim_end_matches('-') };
-    let numbered = (2..100_000).map(|number| format!("{stem}-{number}"));
-    std::iter::once(stem.to_owned())
-        .chain(numbered)
-        .find(|id| !is_taken(id))
-        .unwrap_or_else(|| stem.to_owned())
+    })
 }
 
 #[cfg(test)]

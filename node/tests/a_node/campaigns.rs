@@ -35,6 +35,7 @@ mod late_activation;
 mod stale_pages;
 mod future_dated;
 mod result_pages;
+mod sums;
 
 use crate::opt_outs::site::ok;
 use crate::{Json, json};

@@ -149,8 +149,12 @@ async fn identify_caller(
 
 /// Whether a browser requests `/`. It is redirected to the console, which prompts for a token.
 fn is_browser_at_root(request: &ServiceRequest) -> bool {
-    let accepts_pages = |accept: &HeaderValue| accept.as_bytes().starts_with(b"text/html");
-    request.path() == "/" && request.headers().get(ACCEPT).is_some_and(accepts_pages)
+    request.path() == "/" && accepts_pages(request)
+}
+
+/// Whether a browser has sent the request, to show its response as a page.
+pub(crate) fn accepts_pages(request: &ServiceRequest) -> bool {
+    request.headers().get(ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
 }
 
 /// Resolves a secret to a stored token, or verifies it as a single sign-on JWT.

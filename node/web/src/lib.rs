@@ -65,7 +65,7 @@ use crate::page_session::CONSOLE_PREFIX;
 use crate::routes::RouteTable;
 use crate::slow_clients::BufferBudget;
 use actix_web::body::{BoxBody, MessageBody};
-use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
 use actix_web::http::Method;
 use actix_web::http::header::{AcceptEncoding, CONNECTION, HeaderName, HeaderValue, ORIGIN};
 use actix_web::middleware::Next;
@@ -400,8 +400,18 @@ pub async fn observe_request(
 async fn accept_request(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
     admission::admit(core, request).await?;
     encodings::inflate_body(request)?;
-    enforce_page_limits(core, request).await.map_err(|problem| problem.response().into())
+    match enforce_page_limits(core, request).await {
+        Err(problem) if page_session::is_page(request.path()) && admission::accepts_pages(request) => {
+            request.set_payload(Payload::None);
+            request.extensions_mut().insert(RefusedForm(problem));
+            Ok(())
+        }
+        result => result.map_err(|problem| problem.response().into()),
+    }
 }
+
+/// The request extension of a browser's form that is beyond its limits. The console shows it instead of running the page's handler.
+pub struct RefusedForm(pub Problem);
 
 /// Enforces the limits of pages, which are not in the route table.
 async fn enforce_page_limits(core: &Core, request: &mut ServiceRequest) -> Result<(), Problem> {

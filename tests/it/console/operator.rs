@@ -12,7 +12,7 @@ fn an_operator_finds_rejected_events_and_pauses_sending() {
     let wrong = json!({"specversion": "1.0", "id": "=w-1", "source": "/shop", "type": "shop.unheard.of", "subject": "c-1"});
     assert_eq!(client.send_event(&wrong).rejected, 1);
     browser.open("/console/operations");
-    browser.see("All nodes and gateways are healthy");
+    browser.see("are healthy");
     browser.press("Live events");
     browser.see("shop.unheard.of");
     browser.see("Declare the type under");

@@ -25,7 +25,7 @@ offers:
     rules: {applicable: "has(c.reason) && c.reason == 'cancel'"}
 "#;
 
-fn sign_in(browser: &Browser, client: &Client, role: &str, path: &str) {
+pub fn sign_in(browser: &Browser, client: &Client, role: &str, path: &str) {
     let token = client.json("POST", "/v1/access/tokens", &json!({"name": role, "role": role})).ok();
     browser.open("/console/sign-in");
     browser.fill("Token", token["token"].as_str().unwrap());

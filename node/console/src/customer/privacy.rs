@@ -3,7 +3,7 @@
 use super::actions::button;
 use super::{api_path, search};
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, channel, humanize};
+use crate::formatting::{capitalize, channel, format_count, humanize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -139,7 +139,13 @@ pub(super) async fn requests(context: &PageContext) -> Html {
     match context.api.get::<ErasureRequestsAnswer>("/v1/erasure-requests").await {
         Err(error) => error_notice("Erasure requests", &error),
         Ok(open) => Table::new("erasure-requests", &open.requests)
-            .title("Erasure requests")
+            .title(&match open.omitted {
+                0 => "Erasure requests".to_owned(),
+                omitted => format!(
+                    "The oldest of {} erasure requests",
+                    format_count((open.requests.len() + omitted) as u64)
+                ),
+            })
             .column("Customer", customer)
             .column("Requested", |request| Cell::time(&context.formatter, request.at))
             .status(

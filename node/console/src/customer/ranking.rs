@@ -72,9 +72,6 @@ fn explain(context: &PageContext, preview: &ExplanationAnswer) -> Html {
         (scores(context, preview))
         p.quiet {
             (capitalize(arm(&decision.arm))) ", based on " (basis(&decision.basis)) ". " (formula)
-            @if decision.items.windows(2).any(|pair| pair[0].priority < pair[1].priority) {
-                " A lower priority can come first through a pin, a journey, an earlier recommendation or exploration."
-            }
         }
         (exclusions(&preview.candidates))
     }
@@ -114,8 +111,21 @@ fn scores(context: &PageContext, preview: &ExplanationAnswer) -> Html {
         .shown_if_any(|item| (item.context_weight - 1.0).abs() > f64::EPSILON || !item.hidden.is_empty())
         .column("Boost", |item| weight(item.lever))
         .shown_if_any(|item| (item.lever - 1.0).abs() > f64::EPSILON)
-        .column("Priority", |item| if item.hidden.is_empty() { number(item.priority) } else { hidden() })
+        .column("Priority", |item| {
+            let cell = if item.hidden.is_empty() { number(item.priority) } else { hidden() };
+            cell.note(why_ahead(&preview.decision, item).unwrap_or_default())
+        })
         .render(context)
+}
+
+/// Why an offer comes before one of a higher priority, if it does.
+fn why_ahead(decision: &DecisionAnswer, item: &ItemAnswer) -> Option<&'static str> {
+    decision.items.get(item.rank).filter(|next| item.hidden.is_empty() && next.priority > item.priority)?;
+    Some(match &*decision.arm {
+        _ if decision.pinned.is_some() && item.rank == 1 => "Ahead because it is pinned",
+        "test" => "Ahead in order to learn about it",
+        _ => "Ahead because it was just recommended, or a journey or the context puts it first",
+    })
 }
 
 fn exclusions(candidates: &[CandidateAnswer]) -> Html {

@@ -97,7 +97,7 @@ fn search(context: &PageContext, form: &Form) -> Html {
     html! {
         (Header::new("Customers").description("Find a caller to see their best offer, history and consent.").actions(import::link(context)))
         form.card.narrow action={ (CONSOLE_PREFIX) "/customers" } role="search" {
-            (field.hint("Spaces, dashes and capital letters do not matter.").required().input("search"))
+            (field.hint("Small letters also find an ID in capitals. Spaces and dashes in a phone number do not matter.").required().input("search"))
             div.actions { button.primary { "Search" } }
         }
     }

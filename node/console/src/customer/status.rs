@@ -44,7 +44,7 @@ pub(super) fn upcoming(
                 }
             }
             @for message in queued {
-                li { "A message waits, next try " (formatter.timestamp(message.next_at)) }
+                li { "A message waits, at the latest until " (formatter.timestamp(message.next_at)) }
             }
             @for message in deferred {
                 li { (capitalize(&channel(&message.channel))) " message, deferred until " (formatter.timestamp(message.next_at)) }

@@ -67,7 +67,10 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         })
         .column("Channel", |message| Cell::text(capitalize(&channel(&message.channel))))
         .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))
-        .column("Next attempt", |message| Cell::time(&context.formatter, message.next_at));
+        .column("Next attempt", |message| match message.next_attempt() {
+            Some(at) => Cell::time(&context.formatter, at),
+            None => Cell::text("As soon as the gateway takes it"),
+        });
     let body = html! {
         div data-sample="queued" {
             @if !is_complete { (progress(&context, coverage.scanned, scan_time)) }

@@ -166,7 +166,9 @@ fn editor_path(section: &str, id: &str) -> Option<String> {
             Some(format!("{CONSOLE_PREFIX}/{section}/id/{}/edit", encode(id)))
         }
         "caps" | "holdouts" | "calendar" | "experiments" | "tags" | "events" | "outcomes" | "partners"
-        | "layouts" | "orders" => Some(format!("{CONSOLE_PREFIX}/settings/edit/{section}/{}", encode(id))),
+        | "layouts" | "orders" | "pauses" | "call_reasons" => {
+            Some(format!("{CONSOLE_PREFIX}/settings/edit/{section}/{}", encode(id)))
+        }
         _ => None,
     }
 }

@@ -181,11 +181,8 @@ impl<'a> Editor<'a> {
         }
 
         let name = form.text("title");
-        // A proposal with the same name is replaced, so that a second click creates no second one.
-        let is_taken = |id: &str| {
-            playbook.offer(id).is_some()
-                || partner_offers.iter().any(|offer| offer.id == id && partner::title(offer) != name)
-        };
+        let is_taken =
+            |id: &str| playbook.offer(id).is_some() || partner_offers.iter().any(|offer| offer.id == id);
         let new_id = || match (context.caller.partner(), form.text("new_id")) {
             (Some(partner), _) => form::unique_slug(&format!("{partner} {name}"), is_taken),
             (_, "") => form::unique_slug(name, is_taken),

@@ -13,6 +13,7 @@ use maud::{Html, html};
 use node_api::playbook_edit::ItemChange;
 use node_api::uses::{Breakage, NO_OFFERS_LEFT};
 use node_api::value::plain_text;
+use playbook::contents::ANY_CHANNEL;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
@@ -212,7 +213,7 @@ fn rows(context: &PageContext, section: &str, before_after: [&Json; 2]) -> Vec<R
             views.each_ref().map(|view| Setting::from_section(section)?.describe(context, view, &path));
         let texts = [0, 1].map(|side: usize| {
             descriptions[side].as_ref().map_or_else(
-                || format_value(context, &path, values[side]),
+                || format_value(context, &path, default_text(&views[side], &path).unwrap_or(values[side])),
                 |description| description.2.clone(),
             )
         });
@@ -225,6 +226,15 @@ fn rows(context: &PageContext, section: &str, before_after: [&Json; 2]) -> Vec<R
     let mut rows = Vec::from_iter(diffs.into_iter().map(row));
     rows.sort_by_key(|(index, _)| *index);
     rows.into_iter().map(|(_, row)| row).collect()
+}
+
+/// The text for all channels, if `path` leads into that of a channel which has none of its own.
+fn default_text<'a>(item: &'a Json, path: &[&str]) -> Option<&'a Json> {
+    let (owner, rest) = path.split_at(path.iter().position(|key| *key == "content")? + 1);
+    let (channel, field) = rest.split_first()?;
+    let texts = inputs::value_at(item, owner);
+    let default = texts.get(ANY_CHANNEL).filter(|_| texts.get(channel).is_none())?;
+    Some(if default.is_string() { default } else { inputs::value_at(default, field) })
 }
 
 fn table(context: &PageContext, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Html {

@@ -75,6 +75,7 @@ enum Options {
     Attributes,
     Events,
     Stages,
+    CallReasons,
     Amounts,
     Metrics,
     Subjects,
@@ -235,6 +236,11 @@ impl Options {
                 let stages = playbook.life_cycle.iter().flat_map(|life_cycle| &life_cycle.stages);
                 stages.map(|stage| to_option(&stage.name)).collect()
             }
+            Options::CallReasons => playbook
+                .call_reasons
+                .iter()
+                .map(|reason| (reason.title.to_string(), reason.id.to_string()))
+                .collect(),
             Options::Amounts => {
                 let fields = playbook.events.values().flat_map(|event| &event.data);
                 let numbers =
@@ -279,6 +285,7 @@ mod tests {
         "quiet_hours.match.",
         "quiet_hours.from",
         "quiet_hours.until",
+        "context_weights.call_reason",
         "tags.min",
         "tags.max",
         "events.fields.",

@@ -1,8 +1,8 @@
 //! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
 use super::counted::{self, Figures};
-use super::period::{Period, format_day};
-use super::{rate, report_path, revenue};
+use super::period::format_day;
+use super::{rate, revenue};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, id_label, percent};
 use crate::page_context::PageContext;
@@ -12,7 +12,6 @@ use jiff::ToSpan;
 use jiff::civil::Date;
 use maud::{Html, html};
 use node_api::report::{KpiAnswer, KpiOutcomeAnswer, KpisAnswer};
-use playbook::base::origin::Programme;
 use std::collections::BTreeMap;
 
 /// The days from `from` to `to` in buckets of `step` days: the first day of each, and its sums of `counts`.
@@ -120,34 +119,6 @@ pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) ->
     columns(table, context).with_total().empty(empty_state()).render(context)
 }
 
-/// Sums the figures by origin into one row for each journey and campaign. Empty if there is none.
-pub(super) fn by_programme(context: &PageContext, origins: &[KpiAnswer]) -> Html {
-    let mut sums = BTreeMap::<(&str, &str), Figures>::new();
-    for row in origins.iter().filter(|row| is_active(row)) {
-        let key = match Programme::from_origin_key(&row.id) {
-            Some(Programme::Journey(id)) => ("journey", id),
-            Some(Programme::Campaign(run)) => ("campaign", run),
-            None => ("", ""),
-        };
-        let sum = sums.entry(key).or_default();
-        *sum = sum.plus(Figures::from_kpis(row));
-    }
-    if sums.keys().all(|(kind, _)| kind.is_empty()) {
-        return html! {};
-    }
-
-    let rows = Vec::from_iter(sums);
-    let table =
-        Table::new("programmes", &rows).title("By programme").column("Programme", |((kind, id), _)| {
-            match *kind {
-                "" => Cell::text("Offers outside journeys and campaigns"),
-                _ => Cell::link(id_label(id), report_path(kind, id) + &Period::query(context))
-                    .note(capitalize(kind)),
-            }
-        });
-    counted::columns(table, context, |(_, figures)| Some(*figures), |_| false).with_total().render(context)
-}
-
 /// False for the row of decisions without an offer.
 pub(super) fn is_active(row: &KpiAnswer) -> bool {
     let responses = row.clicked + row.accepted + row.rejected + row.unsubscribed;
@@ -179,6 +150,7 @@ pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Html {
         })
         .column("Worth", |(_, outcome)| Cell::money(&context.formatter, outcome.worth))
         .column("Survey score", |(_, outcome)| number(is_survey(outcome).then_some(outcome.mean), 0))
+        .note("Each counts on the day of its event. One event can be several outcomes, so there is no total.")
         .render(context)
 }
 

@@ -341,9 +341,16 @@ async fn setup_card(context: &PageContext, experiment: &Experiment, report: &Res
     ui::card("Setup", body)
 }
 
+/// An arm's texts. One without any shows those that the others replace, unless one of them has been adopted since.
 async fn arm_previews(context: &PageContext, experiment: &Experiment, arm: &ExperimentArm) -> Html {
+    let variants = || experiment.arms.iter().filter(|arm| !arm.content.is_empty());
+    let shown = match variants().next() {
+        Some(variant) if arm.content.is_empty() && !variants().any(|arm| is_in_use(context, arm)) => variant,
+        _ => arm,
+    };
+
     let mut previews = Vec::new();
-    for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
+    for text in tested_text::arm_texts(shown).iter().filter(|_| context.may(Right::SeePlaybooks)) {
         let channel_id = tested_text::channel(context, text.key, text.channel);
         let request = MessagePreview {
             offer: text.key.into(),

@@ -114,8 +114,10 @@ impl ListResults {
             (_, Some(reached), _) => {
                 let group = if reached.uplift.has_own_control { "control" } else { "shared control" };
                 let control = reached.control().map(|control| format!(" · {group} {}", control.describe()));
+                let counts_rounds = reached.group(OPTIMISED).is_some_and(|group| group.counts_rounds);
+                let unit = if counts_rounds { ", once per round" } else { "" };
                 Cell::number(reached.goal.count as f64, reached.treated().describe())
-                    .note(id_label(&reached.goal.id) + &control.unwrap_or_default())
+                    .note(id_label(&reached.goal.id) + unit + &control.unwrap_or_default())
             }
             _ => Cell::none(),
         }
@@ -192,12 +194,14 @@ pub(super) fn headline(context: &PageContext, uplift: &Uplift, actions: &Html) -
             }
         }
     };
+    let counts_rounds = uplift.report.groups.iter().any(|group| group.counts_rounds);
+    let customers_title = if counts_rounds { "Customers, once per round" } else { "Customers" };
     let control = reached.control();
     let control_title = if uplift.has_own_control { "Control group" } else { "Shared control group" };
 
     let body = html! {
         div.headline.goal {
-            (side("Customers", reached.treated(), reached.revenue(context)))
+            (side(customers_title, reached.treated(), reached.revenue(context)))
             @if let Some(control) = control { (side(control_title, control, None)) }
         }
         (reached.comparison())
@@ -321,7 +325,7 @@ impl<'a> Reached<'a> {
         html! {
             p {
                 (lift.verdict.badge()) " " strong { (lift.format_difference(lift.lift)) } " against the control group"
-                @if treated.customers != self.goal.customers { ", among " (pluralize(treated.customers, "comparable customer")) }
+                @if treated.customers != self.goal.customers { ", among " (format_count(treated.customers)) " comparable " (treated.unit()) }
                 span.quiet { " (95 % interval: " (lift.format_interval()) ")" }
                 @if let Some(share) = detectable.filter(|_| lift.verdict.kind == ResultWord::TooEarly) {
                     ". Groups of this size detect " (lift.format_difference(share)) " or more."

@@ -2,6 +2,7 @@
 
 use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
 use super::period::{Period, WITH_WEEKS, format_day, format_day_range, period_name};
+use super::trend::first_incomplete_day;
 use super::{activity, money, rate, relative_change, revenue, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
@@ -246,12 +247,16 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Html {
         div { @for outcome in counted { (id_label(&outcome.id)) ", " } "with or without marketing" }
     };
 
+    let awaits_sales = current.sales_delay_days.max(previous.sales_delay_days) > 1
+        && first_incomplete_day(context, [current, previous]) <= overview.current.to;
+
     html! {
         div.figures.counted {
             @if earned != 0.0 || earlier_earned != 0.0 { (ui::figure("Revenue", money(context, earned), revenue_note)) }
             (tile("Sent", |totals| totals.sent, ""))
             @if current.clicked + previous.clicked > 0 { (tile("Clicked", |totals| totals.clicked, "")) }
-            @if current.accepted + previous.accepted > 0 { (tile("Accepted", |totals| totals.accepted, "")) }
+            @if awaits_sales { (ui::figure("Accepted", format_count(current.accepted), "The last days' sales are still to arrive")) }
+            @else if current.accepted + previous.accepted > 0 { (tile("Accepted", |totals| totals.accepted, "")) }
             (tile("Unsubscribed", |totals| totals.unsubscribed, &(pluralize(current.opt_outs, "opt-out") + " in all")))
             (ui::figure("Cost", cost_text, cost_note))
         }

@@ -12,7 +12,7 @@ use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{covariate_options, message, working_draft};
-use crate::ui::{self, Header};
+use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
 use node_api::message_test::MessagePreview;
@@ -180,7 +180,16 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
     }
     let id = form.text("new_id");
     let summary = format!("Start the experiment {}", form.required("name"));
-    let edits = vec![ItemEdit::create("experiments", id, build_item(&form, &text_test, id))];
+    let mut edits = vec![ItemEdit::create("experiments", id, build_item(&form, &text_test, id))];
+    if form.has("until") && *form.text("until") < *context.formatter.now().date().to_string() {
+        form.fail("until", "This day has passed. Choose a later one, or none.");
+    }
+    // A test that has ended is still enabled, and no two enabled tests may vary one text.
+    for (ended, _) in other_tests(&context, &form).filter(|(_, is_running)| !is_running) {
+        let mut item = change::item(&context, Some(&form), "experiments", &ended.id).await?;
+        item["enabled"] = false.into();
+        edits.push(ItemEdit::replace("experiments", &ended.id, item));
+    }
     if form.is_valid() {
         match change::submit(
             &context,
@@ -209,6 +218,18 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
         }
     }
     page(&context, &form, &text_test).await
+}
+
+/// The enabled tests of the same offer or step, and whether each is running.
+fn other_tests<'a>(context: &'a PageContext, form: &'a Form) -> impl Iterator<Item = (&'a Experiment, bool)> {
+    let tests = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
+    let others = tests
+        .filter(|test| test.enabled && test.varies(form.text("offer")) && *test.id != *form.text("new_id"));
+    others.map(|test| {
+        let is_stopped =
+            context.core.node.playbook().is_some_and(|active| active.experiment_stop(&test.id).is_some());
+        (test, !is_stopped && test.until.is_none_or(|until| (context.core.clock)() < until))
+    })
 }
 
 /// Builds the experiment from the form's values. Records field errors in the form.
@@ -335,6 +356,12 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
         form method="post" action={ (CONSOLE_PREFIX) "/experiments/new" } {
             (header().description(description).actions(&review))
             (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
+            @for (test, _) in other_tests(context, form).filter(|(_, is_running)| *is_running) {
+                (ui::notice(Tone::Warn, html! {
+                    "The experiment " a href=(report_path("experiment", &test.id)) { bdi { (id_label(&test.id)) } }
+                    " still tests this text. Press “Stop” on its page before you start another."
+                }))
+            }
             @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }
             div.columns {
                 div { (ui::card("Texts", variants)) (ui::card("What to find out", measure)) }

@@ -30,5 +30,7 @@ pub(super) async fn table(context: &PageContext, period: &Period) -> Html {
         .column("Partner", |(partner, _)| Cell::text(id_label(partner)))
         .column("Leads", |(_, (leads, _))| Cell::count(*leads))
         .column("Owes", |(_, (_, amount))| Cell::money(&context.formatter, Some(*amount)))
+        .with_total()
+        .note("A lead is an acceptance, on its own day. A partner's sale that comes as an event counts among the outcomes, on that event's day.")
         .render(context)
 }

@@ -1,7 +1,9 @@
 //! Loads the figures that lists and item pages show: those of a campaign's whole lifetime, and of the selected period for anything else.
 
+use super::activity::dates;
 use super::counted::Figures;
 use super::period::{Period, RECENT};
+use super::trend::first_incomplete_day;
 use super::{load_kpis, load_previous, load_report, relative_change, signed};
 use crate::api_client::ApiError;
 use crate::layout::error_notice;
@@ -10,7 +12,7 @@ use crate::table::Cell;
 use futures_util::{StreamExt, stream};
 use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::{KpisAnswer, ResultsAnswer};
+use node_api::report::{KpiAnswer, KpisAnswer, ResultsAnswer};
 use node_web::access::rights::Right;
 use playbook::base::origin::Programme;
 use std::collections::BTreeMap;
@@ -43,7 +45,7 @@ pub struct PeriodFigures {
 /// Each offer's acceptances in a period and in the one before.
 #[derive(Default)]
 pub struct SalesChanges {
-    /// `None` for an offer that lacks some days.
+    /// `None` for an offer that lacks some days, or whose sales have yet to arrive.
     sales: BTreeMap<String, Option<[u64; 2]>>,
 }
 
@@ -54,11 +56,17 @@ impl SalesChanges {
             return SalesChanges::default();
         };
 
+        // Without a tenth of the days, steady sales would look like a fall.
+        let days = dates(current);
+        let is_nearly_complete = |row: &KpiAnswer| {
+            row.sales_delay_days == 0 || days[days.len() * 9 / 10] < first_incomplete_day(context, [row])
+        };
+
         let mut sales = BTreeMap::<String, Option<[u64; 2]>>::new();
         for (index, kpis) in [&previous, current].into_iter().enumerate() {
             for row in &kpis.items {
                 let counts = sales.entry(row.id.clone()).or_insert(Some([0, 0]));
-                *counts = counts.filter(|_| !row.is_partial);
+                *counts = counts.filter(|_| !row.is_partial && is_nearly_complete(row));
                 counts.iter_mut().for_each(|counts| counts[index] = row.accepted);
             }
         }

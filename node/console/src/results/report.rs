@@ -5,7 +5,7 @@ use super::lift::{self, Lift};
 use super::period::{LIFETIME, Period, WITH_WEEKS, format_day_range};
 use super::trend::ComparedDays;
 use super::uplift::Uplift;
-use super::{activity, goal, load_kpis, load_previous, load_report, partners, reports_header};
+use super::{activity, goal, load_kpis, load_previous, load_report, partners, programmes, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize, id_label, pluralize};
@@ -24,6 +24,10 @@ use node_web::access::rights::Right;
 
 const SHARED_CONTROL_WARNING: &str = "This control group also lacks other marketing, so the differences are not the effect of this \
                                       item alone, and must not be added up over items.";
+
+const CAMPAIGN_GROUPS_NOTE: &str = "Both groups have everybody who was eligible, even if a cap, a rejection or an opt-out then excluded them. \
+                                    Otherwise they would not be comparable. The campaign's own page counts those under that reason, so its \
+                                    Sent and its control group are smaller.";
 
 /// `GET /console/reports`
 pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -69,7 +73,7 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
                     (figures.tiles(&context, None, pluralize(figures.reached, "impression") + " in all channels", None))
                 }
                 @if let Some(compared) = previous.as_ref().and_then(|previous| ComparedDays::new(&context, &days, previous)) { (compared.sentence()) }
-                @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
+                @if let Some(report) = &report { (programme_effect(&context, report, segment, &period)) }
                 @if let Some(segment) = segment {
                     @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
                     @let name = segment_name(&context, segment);
@@ -93,13 +97,11 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
 async fn by_programme_and_partner(context: &PageContext, period: &Period) -> Html {
     let (origins, partners) =
         join(load_kpis(context, period, "origin"), partners::table(context, period)).await;
-    html! {
-        @match origins {
-            Ok(origins) => (activity::by_programme(context, &origins.items)),
-            Err(error) => (error_notice("The figures by programme", &error)),
-        }
-        (partners)
-    }
+    let programmes = match origins {
+        Ok(origins) => programmes::table(context, period, &origins.items).await,
+        Err(error) => error_notice("The figures by programme", &error),
+    };
+    html! { (programmes) (partners) }
 }
 
 /// The report of the universal holdout, if there is one.
@@ -123,14 +125,26 @@ pub(super) fn programme_days(report: &ResultsAnswer) -> String {
     days.map_or_else(|| "all time".to_owned(), |(from, to)| format_day_range(from, to))
 }
 
-fn programme_effect(context: &PageContext, report: &ResultsAnswer, segment: Option<&str>) -> Html {
+fn programme_effect(
+    context: &PageContext,
+    report: &ResultsAnswer,
+    segment: Option<&str>,
+    period: &Period,
+) -> Html {
     let groups =
         segment.map_or(&report.groups[..], |id| report.segments.get(id).map_or(&[][..], |groups| groups));
     let subject = segment.map_or_else(|| "All customers".to_owned(), |id| segment_name(context, id));
-    let title = format!("{subject} against the control group, {}", programme_days(report));
+    let days = programme_days(report);
+    let treated = Vec::from_iter(groups.iter().filter(|group| group.id == OPTIMISED));
+    let net_value = Table::new("net-value", &treated).column("Period", |_| Cell::text(&days));
+
     html! {
         (caveats(report))
-        (ui::card(&title, lift::effect(context, report, groups)))
+        @if period.from != report.from {
+            (ui::notice(Tone::Info, format!("The control group is measured by month, quarter and year, so the next figures cover {days}.")))
+        }
+        (ui::card(&format!("{subject} against the control group, {days}"), lift::effect(context, report, groups)))
+        @if context.query().has("csv") { (lift::net_columns(net_value, context, |group| group.net_value.as_ref()).render(context)) }
         (lift::table(context, &Lift::all(report, groups), None))
     }
 }
@@ -247,6 +261,8 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
         .optional_count("Orders", |group| group.orders)
         .optional_count("Failed orders", |group| group.failed_orders)
         .column("Cost", |group| Cell::money(&context.formatter, group.cost))
+        .with_total()
+        .note(if *report.kind == *"campaign" { CAMPAIGN_GROUPS_NOTE } else { "" })
         .render(context)
 }
 
@@ -268,6 +284,8 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Html {
         .column(customers_title(report), |(_, group)| Cell::count(group.customers))
         .column("Accepted", |(_, group)| Cell::count(group.accepted))
         .shown_if_any(|(_, group)| group.accepted > 0);
-    let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);
+    let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref())
+        .note("A customer can be in several segments, so there is no total.")
+        .render(context);
     collapsible(context, &["segments"], "Segments and audiences, with intervals", &table)
 }

@@ -1,7 +1,8 @@
 //! Revenue: the amounts of the outcomes that are sums of money received.
 
+use super::counted::treated_groups;
 use crate::page_context::PageContext;
-use node_api::report::{KpiAnswer, unit_label};
+use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer, unit_label};
 use playbook::outcomes::OutcomeDefinition;
 use playbook::{Formula, Playbook};
 use std::collections::BTreeMap;
@@ -19,13 +20,25 @@ pub(super) fn outcomes(context: &PageContext) -> Vec<&OutcomeDefinition> {
     playbook.results.gains().filter(|outcome| is_money(playbook, outcome)).collect()
 }
 
-/// The revenue of all customers. Outcomes of one source may count the same sales, so only the largest of them is added.
+/// The revenue of all customers.
 pub(super) fn total(outcomes: &[&OutcomeDefinition], activity: &KpiAnswer) -> f64 {
+    sum(outcomes, |id| Some(activity.outcomes.get(id)?.amount))
+}
+
+/// The revenue of a report's customers outside its control groups. `None` if no outcome is revenue.
+pub(super) fn of_report(context: &PageContext, report: &ResultsAnswer) -> Option<f64> {
+    let outcomes = outcomes(context);
+    let of_group = |group: &GroupAnswer| sum(&outcomes, |id| group.outcomes.get(id)?.amount);
+    (!outcomes.is_empty()).then(|| treated_groups(report).map(of_group).sum())
+}
+
+/// Outcomes of one source may count the same sales, so only the largest of them is added.
+fn sum(outcomes: &[&OutcomeDefinition], amount_of: impl Fn(&str) -> Option<f64>) -> f64 {
     let mut by_source = BTreeMap::new();
     for outcome in outcomes {
-        let Some(counted) = activity.outcomes.get(&*outcome.id) else { continue };
-        let largest = by_source.entry(&outcome.source).or_insert(counted.amount);
-        *largest = largest.max(counted.amount);
+        let Some(amount) = amount_of(&outcome.id) else { continue };
+        let largest = by_source.entry(&outcome.source).or_insert(amount);
+        *largest = largest.max(amount);
     }
     by_source.values().fold(0.0, |sum, amount| sum + amount)
 }

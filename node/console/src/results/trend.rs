@@ -9,6 +9,7 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
+use jiff::ToSpan;
 use maud::{Html, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::report::{ChangeAnswer, KpiAnswer, KpisAnswer};
@@ -70,8 +71,13 @@ async fn section_for(context: &PageContext, kind: &str, id: &str, period: &Perio
 
     let compared = previous.as_ref().and_then(|previous| ComparedDays::new(context, &days, previous));
     let action = html! { @if kind == "offer" && let Some(compared) = &compared { (compared.why_button(context, id)) } };
+    let totals = previous.iter().chain([&days]).map(|kpis| &kpis.total);
+    let first_incomplete = first_incomplete_day(context, totals);
+    let awaits_sales =
+        first_incomplete < context.formatter.now().date().to_string() && first_incomplete <= days.to;
     let body = html! {
         @if let Some(compared) = &compared { (compared.sentence()) }
+        @if awaits_sales { p { "Sales from " (format_day(&first_incomplete, "%-d %b")) " on are usually still to arrive, so those days are not compared." } }
         div.halves { @for metric in &metrics { div { (chart(*metric, &days, previous.as_ref())) } } }
         p.quiet.small {
             "The dashes are the days of the previous period."
@@ -89,7 +95,8 @@ async fn section_for(context: &PageContext, kind: &str, id: &str, period: &Perio
     }
 }
 
-/// The complete days of a period, and as many of the previous one. Today would always look like a fall.
+/// The complete days of a period, and as many of the previous one. Today would always look like a fall, and so would the days whose
+/// sales have yet to arrive.
 pub(super) struct ComparedDays<'a> {
     /// The period and its days; the later one first.
     periods: [(&'a KpisAnswer, Vec<String>); 2],
@@ -98,9 +105,9 @@ pub(super) struct ComparedDays<'a> {
 impl<'a> ComparedDays<'a> {
     /// `None` if no day is complete.
     pub fn new(context: &PageContext, kpis: &'a KpisAnswer, previous: &'a KpisAnswer) -> Option<Self> {
-        let today = context.formatter.now().date().to_string();
+        let first_incomplete = first_incomplete_day(context, [&kpis.total, &previous.total]);
         let [mut later, mut earlier] = [kpis, previous].map(dates);
-        later.retain(|date| *date < today);
+        later.retain(|date| *date < first_incomplete);
         later.truncate(earlier.len());
         earlier.truncate(later.len());
         (!later.is_empty()).then_some(ComparedDays { periods: [(kpis, later), (previous, earlier)] })
@@ -148,6 +155,15 @@ impl<'a> ComparedDays<'a> {
         why::Comparison { from: later[0].clone(), to, earlier_from: earlier[0].clone() }
             .button(context, offer)
     }
+}
+
+/// The first day that still lacks sales, going by how late those of these figures have arrived.
+pub(super) fn first_incomplete_day<'a>(
+    context: &PageContext,
+    figures: impl IntoIterator<Item = &'a KpiAnswer>,
+) -> String {
+    let delay = figures.into_iter().map(|figures| figures.sales_delay_days).max().unwrap_or(0);
+    context.formatter.now().date().saturating_sub(i64::from(delay).days()).to_string()
 }
 
 fn chart((label, count): Metric, days: &KpisAnswer, previous: Option<&KpisAnswer>) -> Html {
@@ -202,6 +218,7 @@ fn funnels(context: &PageContext, channels: &[KpiAnswer]) -> Html {
         .optional_count("Accepted", |row| row.accepted)
         .column("Acceptance rate", |row| activity::rate_cell(row))
         .shown_if_any(|row| row.funnel.accepted > 0)
+        .with_total()
         .empty(activity::empty_state())
         .render(context)
 }

@@ -62,6 +62,13 @@ impl Uplift {
             .map(|net| Cell::number(lift::round_to_cents(net.total), money(context, net.total)))
     }
 
+    /// The net incremental value, with a note if it may be chance.
+    pub(super) fn estimate_cell(&self, context: &PageContext) -> Option<Cell> {
+        let total = self.measured_group()?.net_value.as_ref()?.total;
+        let cell = Cell::number(lift::round_to_cents(total), money(context, total));
+        Some(if self.decided_value().is_some() { cell } else { cell.note("Undecided") })
+    }
+
     /// The net incremental value, collapsed until it is decided, and the lift of each metric. Empty without its own control group.
     pub(super) fn section(&self, context: &PageContext) -> Html {
         let report = &self.report;

@@ -113,6 +113,9 @@ impl RuleVocabulary<'_> {
             [root, id] if root == "t" && self.playbook.tag(id).is_some() => {
                 self.tag(&path.join(".")).map(|tag| tag.text.to_string())
             }
+            [root, rest @ ..] if root == "data" && !rest.is_empty() => {
+                Some(format!("the event's {}", humanize(&rest.join(" "))))
+            }
             [_, rest @ ..] if !rest.is_empty() => Some(humanize(&rest.join(" "))),
             _ => Some(path.join(" ")),
         }

@@ -34,6 +34,11 @@ fn with_terms(test: impl Fn(&RuleVocabulary<'_>)) {
 }
 
 #[test]
+fn an_events_field_is_named_as_such_even_if_the_event_is_unknown() {
+    with_terms(|terms| assert_eq!(terms.sentence("data.product != 'x'"), "The event's product is not “x”"));
+}
+
+#[test]
 fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
     with_terms(|terms| {
         let check = |rule: &str, sentence: &str| {

@@ -1,6 +1,6 @@
 //! Sends the event of a call's reason. Agents have no other way to send events.
 
-use crate::events::sink::apply_event;
+use crate::events::sink::apply_and_list;
 use actix_web::web;
 use engine::inputs::event::Event;
 use node_api::call::CallBody;
@@ -32,7 +32,7 @@ pub async fn post(core: web::Data<Core>, customer: CustomerId, body: Body<CallBo
         let source = format!("/calls/{reason}").into();
         let event =
             Event { id: (*call_id).into(), source, kind: (**kind).into(), at: None, data: Value::Null };
-        apply_event(&core, &customer, event).await?;
+        apply_and_list(&core, &customer, event, Ok(())).await?;
     }
     Ok(())
 }

@@ -47,26 +47,19 @@ pub async fn post(
             return batch_result(tally);
         }
     };
-    let recent = core.state::<RecentEvents>();
-    let now = (core.clock)();
     let result = match event.event {
         Ok((customer, event)) => {
-            let id = event.id.clone();
-            let kind = event.kind.clone();
-            let result = match check_type(&caller, &event) {
-                Ok(()) => apply_event(&core, &customer, event).await,
-                Err(error) => Err(Problem::forbidden("forbidden", error.detail)),
-            };
-            match &result {
-                Ok(_) => recent.record_accepted(now, &customer, &id, &kind),
-                Err(error) => {
-                    recent.record_rejected(now, &customer, (&id, &kind), (error.code(), &error.to_string()));
-                }
-            }
-            result
+            let allowed =
+                check_type(&caller, &event).map_err(|error| Problem::forbidden("forbidden", error.detail));
+            apply_and_list(&core, &customer, event, allowed).await
         }
         Err((id, error)) => {
-            recent.record_unreadable(now, id.as_deref(), error.code, &error.detail);
+            core.state::<RecentEvents>().record_unreadable(
+                (core.clock)(),
+                id.as_deref(),
+                error.code,
+                &error.detail,
+            );
             Err(error.into())
         }
     };
@@ -78,12 +71,29 @@ pub async fn post(
     result.map(|_| ())
 }
 
-/// Applies one event. A duplicate counts as success.
-pub(crate) async fn apply_event(
+/// Applies one event if it is `allowed`, and adds it to the recent ones.
+pub(crate) async fn apply_and_list(
     core: &Core,
     customer: &CustomerId,
     event: Event,
+    allowed: Result<(), Problem>,
 ) -> Result<EventOutcome, Problem> {
+    let (id, kind, now) = (event.id.clone(), event.kind.clone(), (core.clock)());
+    let result = match allowed {
+        Ok(()) => apply_event(core, customer, event).await,
+        Err(refusal) => Err(refusal),
+    };
+
+    let recent = core.state::<RecentEvents>();
+    match &result {
+        Ok(_) => recent.record_accepted(now, customer, &id, &kind),
+        Err(error) => recent.record_rejected(now, customer, (&id, &kind), (error.code(), &error.to_string())),
+    }
+    result
+}
+
+/// A duplicate counts as success.
+async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
     let kind = event.kind.clone();
     let at = event.at;
     let reply = if event.kind == RETIRED_EVENT {

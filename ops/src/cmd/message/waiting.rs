@@ -71,7 +71,7 @@ impl WaitSummary {
         let mut table =
             Table::new(&["since", "customer", "channel", "about", "why", "tries>", "next", "contact", ""]);
         for message in &self.oldest {
-            let WaitingDispatch { since, customer, channel, attempts, next_at, contact_id, .. } = message;
+            let WaitingDispatch { since, customer, channel, attempts, contact_id, .. } = message;
             let reason = message.reason.replace('_', " ");
             let error = show_or(&message.last_error, "");
             table.push(&[
@@ -81,7 +81,7 @@ impl WaitSummary {
                 &subject(message),
                 &reason,
                 attempts,
-                next_at,
+                &show_or(&message.next_attempt(), "when the gateway takes it"),
                 contact_id,
                 &error,
             ]);

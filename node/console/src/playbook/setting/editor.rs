@@ -227,8 +227,8 @@ impl<'a> Editor<'a> {
         let mut view = self.view.clone();
         if self.id.is_none() && self.is_named() {
             let name = form.required("name");
-            if !name.contains(|ch: char| ch.is_ascii_alphabetic()) && form.has("name") {
-                form.fail("name", "Use Latin letters: the name becomes an ID.");
+            if !name.contains(char::is_alphabetic) && form.has("name") {
+                form.fail("name", "Use letters: the name becomes an ID.");
             }
             match self.setting.section {
                 "tags" => view["text"] = name.into(),

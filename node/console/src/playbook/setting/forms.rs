@@ -61,6 +61,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         ])],
     },
     Setting {
+        section: "call_reasons", noun: "call reason", list: ("Call reasons", "settings/call-reasons"), required: &["title"], template: "{}",
+        groups: &[("On the agent's page", &[
+            ("title", "Button", Text, "Such as Wants to cancel."),
+            ("event", "A click sends the event", Optional(Options::Events), "Only an event without required fields."),
+        ])],
+    },
+    Setting {
         section: "replies", noun: "reply keywords", list: ("Reply keywords", "settings/replies"), required: &[], template: "{}",
         groups: &[("Keywords, separated by commas", &[
             ("yes", "Accept the offer", List, "Such as YES, OK."),
@@ -136,10 +143,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         ],
     },
     Setting {
-        section: "context_weights", noun: "context weight", list: ("Strategy", "settings/strategy"), required: &["when"], template: "{}",
+        section: "context_weights", noun: "context weight", list: ("Strategy", "settings/strategy"), required: &[], template: "{}",
         groups: &[
             ("Weight", &[
-                ("when", "Applies when", Condition, "A rule such as c.reason == 'cancel'."),
+                ("call_reason", "Reason for the call", Optional(Options::CallReasons), "Those of Settings → Call reasons."),
+                ("when", "Applies when", Condition, "A rule such as c.channel == 'app'. It may be empty beside a reason."),
                 ("weight", "Percent on top of the priority", Number, "Below 0 it lowers it."),
                 ("first", "Comes first", Select(NO_YES), "Ahead of all other offers, except a pinned one."),
             ]),

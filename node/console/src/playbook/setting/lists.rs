@@ -26,7 +26,7 @@ use playbook::outcomes::OutcomeSource;
 use playbook::vouchers::voucher_pool_name;
 use serde_json::Value as Json;
 
-/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies|lifecycle}`
+/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels|pauses|call-reasons|replies|lifecycle}`
 pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let setting = SETTINGS
@@ -42,6 +42,7 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
         "partners" => partners(&context, playbook),
         "layouts" => layouts(&context, playbook),
         "pauses" => pauses(&context, playbook),
+        "call_reasons" => call_reasons(&context, playbook),
         "replies" => replies(&context).await?,
         _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
     };
@@ -198,6 +199,19 @@ fn pauses(context: &PageContext, playbook: &Playbook) -> Html {
         .empty(ui::empty(
             "No sales pauses",
             "A pause suspends offers while a condition holds, such as an open complaint.",
+            "",
+        ))
+        .render(context)
+}
+
+fn call_reasons(context: &PageContext, playbook: &Playbook) -> Html {
+    Table::new("call-reasons", &playbook.call_reasons)
+        .column("Reason", |reason| Cell::text(&reason.title))
+        .column("Sends the event", |reason| Cell::text(reason.event.as_deref().unwrap_or_default()))
+        .actions(|reason| edit::link(context, "call_reasons", &reason.id))
+        .empty(ui::empty(
+            "No call reasons",
+            "Agents choose one to see the offers for it. Give each a weight under Strategy.",
             "",
         ))
         .render(context)

@@ -29,6 +29,14 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
                 put("local", list(entries(&item["local"]).skip(1).cloned()));
             }
         }
+        "context_weights" => {
+            let when = plain_text(&item["when"]);
+            let reason = when.strip_prefix("c.reason == '").and_then(|rest| rest.strip_suffix('\''));
+            if let Some(reason) = reason.filter(|reason| !reason.contains('\'')) {
+                put("call_reason", reason.into());
+                put("when", Json::Null);
+            }
+        }
         "experiments" if item["ramp"].is_number() => {
             put("share", item["ramp"].as_f64().map(|percent| number(percent / 100.0)).into());
             put("ramp", Json::Null);
@@ -80,7 +88,7 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
 /// Converts an edited view back to an item. `before` is the item that the view was made from.
 pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     let mut item = view.clone();
-    for key in ["fields", "min", "max", "translated_footers"] {
+    for key in ["fields", "min", "max", "translated_footers", "call_reason"] {
         set(&mut item, &[key], Json::Null);
     }
     let mut put = |key: &str, value: Json| set(&mut item, &Vec::from_iter(key.split('.')), value);
@@ -112,6 +120,10 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             put("local", list(first.map(Json::from).into_iter().chain(entries(&view["local"]).cloned())));
             put("from", Json::Null);
             put("until", Json::Null);
+        }
+        "context_weights" if !text("call_reason").is_empty() => {
+            let further = view["when"].as_str().map(|rule| format!(" && ({rule})")).unwrap_or_default();
+            put("when", format!("c.reason == '{}'{further}", text("call_reason")).into());
         }
         // The treatment under the old salt has changed the attribute.
         "holdouts" | "experiments"

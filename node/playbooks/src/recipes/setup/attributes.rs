@@ -144,9 +144,11 @@ impl Attributes {
         mapping.notes.push(format!("column {}: the customer's id{hint}", table.id().0));
 
         for (name, rule) in table.export.columns().iter().zip(&mut mapping.rules) {
-            if let Some(id) = ids.get(name).copied().or(schema.field(name).filter(|field| *field == "as_of"))
-            {
-                *rule = json!({"tag": id});
+            // An export has all that is known, so an empty cell says that an earlier value no longer holds.
+            if let Some(id) = ids.get(name) {
+                *rule = json!({"tag": id, "empty": "unset"});
+            } else if schema.field(name) == Some("as_of") {
+                *rule = json!({"tag": "as_of"});
             }
         }
         mapping
