@@ -403,7 +403,7 @@ groups:
         annotations:
           summary: "The store of {{ $labels.instance }} may still contain bytes of erased customers"
           description: >-
-            Its file is too large to rewrite online. Stop the node and run `rapport store compact`.
+            Wiping its unused space has failed, or is still running. `rapport job list` shows the error of the job `wipe`.
           runbook_url: docs/how-to/erase-a-customer.md#data-that-can-remain
 
       - alert: RapportSendingPaused

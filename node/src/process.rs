@@ -6,6 +6,7 @@
 //! Reading order: start and stop (here), the initial playbook (`first_playbook`), cluster `membership`, and a node on a [`background`]
 //! thread.
 
+mod authentication;
 mod first_playbook;
 mod health;
 mod membership;
@@ -24,8 +25,6 @@ use node_runtime::jobs::{Job, Jobs, StopPhase};
 use node_runtime::options::{NodeOptions, StoreKind};
 use node_runtime::start_wait::StartWait;
 use node_runtime::{telemetry, time_zones, version};
-use node_web::access::admin_token::{access_error, ensure_admin_token};
-use node_web::access::auth_mode::AuthMode;
 use node_web::feature::{Setup, States};
 use node_web::server::serve_http;
 use node_web::{CoreDependencies, node_header};
@@ -49,7 +48,6 @@ use node_runtime::store::{NodeStore, retention};
 use node_web::Core;
 use node_web::api_tls::ApiTls;
 use node_web::starting::StartGate;
-use std::io::Write;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
@@ -134,6 +132,8 @@ impl Node {
         let mut states = States::default();
 
         check_staging(&node_store, &options).await?;
+        let check_access = async || authentication::check_store(&options, address, &*store).await;
+        node_store.retry_at_start(&options, &wait, check_access).await?;
         if node_store.scylla().is_some() {
             let check = async || check_directory(&options, &store, &clock).await;
             Box::pin(node_store.retry_at_start(&options, &wait, check)).await?;
@@ -188,7 +188,7 @@ impl Node {
         if let Some(member) = &member {
             member.release_shards_until_loaded(&core);
         }
-        node_store.retry_at_start(&core.options, &wait, async || start_authentication(&core).await).await?;
+        node_store.retry_at_start(&core.options, &wait, async || authentication::start(&core).await).await?;
         gate.open(&core);
 
         if let Some(member) = &member {
@@ -413,42 +413,6 @@ fn notify_jobs_on_changes(core: &Arc<Core>) {
     core.store.on_record_change(Box::new(move |key| {
         weak.upgrade().inspect(|core| core.announce_change(key));
     }));
-}
-
-/// Loads the tokens, provisions the admin token, and logs the authentication mode.
-async fn start_authentication(core: &Core) -> Result<(), NodeError> {
-    let access = &core.access;
-    access.init().await.map_err(access_error)?;
-    if let Some(token) = ensure_admin_token(access, core.options.admin_token_file.as_deref()).await? {
-        print_admin_token(&token);
-    }
-    if let Some(warning) = plaintext_peers::warning(core) {
-        warn!(message = warning);
-    }
-    match (access.auth_mode(), access.warning()) {
-        (_, Some(warning)) => warn!(message = warning),
-        (AuthMode::Loopback, None) => {
-            info!(
-                "programs on this machine may do everything without a token; requests that come through a proxy need one"
-            );
-        }
-        (AuthMode::Required | AuthMode::Open, None) => {
-            info!("every request needs a token, except for /healthz and /readyz");
-        }
-    }
-    Ok(())
-}
-
-/// Prints to stdout rather than the log, which is retained and shipped elsewhere.
-fn print_admin_token(token: &str) {
-    let text = format!(
-        "Admin token for this store, shown only once:\n\n    {token}\n\nUse it as RAPPORT_TOKEN, and create \
-         others with `rapport access token create`.\n"
-    );
-    if let Err(error) = std::io::stdout().lock().write_all(text.as_bytes()) {
-        warn!(%error, "the admin token could not be shown: write one of your own into a file, name it as \
-            admin_token_file, and start again");
-    }
 }
 
 /// Runs a node on this thread until SIGTERM or SIGINT, then stops it.

@@ -357,7 +357,6 @@ mod tests {
         check("access token list --json", true);
         check("access token revoke t-1", true);
         check("access token rotate t-1", true);
-        check("access close", true);
         check("audit --who ann --customer c-1 --from 2026-03-01T00:00:00Z --limit 20 --json", true);
         check("audit --out audit.ndjson", true);
         check("cluster status --server https://h:1", true);

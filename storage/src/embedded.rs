@@ -5,8 +5,8 @@
 //! may open the directory. A failed flush stops the store until it is opened again (`flush`).
 //!
 //! SQLite's `secure_delete` zeroes deleted data, but not the stale copies that rebuilding a page leaves in its unused space.
-//! Erased data can remain there until the page is rebuilt or the file is rewritten, online by [`Embedded::rewrite`] or offline by
-//! [`Embedded::compact`]. [`Embedded::may_contain_erased_data`] tracks this.
+//! Erased data can remain there until [`Embedded::wipe`] has zeroed that space, or [`Embedded::compact`] has rewritten the closed file.
+//! [`Embedded::may_contain_erased_data`] tracks this.
 
 mod directory;
 mod disk;
@@ -21,6 +21,7 @@ mod latest;
 mod facts;
 mod delete_expired;
 mod erasure_marker;
+mod wipe;
 mod readers;
 mod checkpoint;
 mod calls;
@@ -43,7 +44,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
-use writer::{QueuedWrite, Write};
+use tokio::time::Instant;
+use writer::{QueuedWrite, WipeStep, Write, WriteOutcome};
 
 /// The SQLite store. Dropping it finishes queued writes and closes it.
 pub struct Embedded {
@@ -194,21 +196,27 @@ impl Embedded {
         self.marker.is_set()
     }
 
-    /// The size of the main database file.
+    /// Removes all traces of the customers who were erased before the call. It works in short steps, and leaves the writer to others four
+    /// fifths of the time. Safe to interrupt.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) if the file's metadata cannot be read.
-    pub fn file_bytes(&self) -> Result<u64, StoreError> {
-        let size = std::fs::metadata(&self.file).map(|metadata| metadata.len());
-        size.map_err(|error| StoreError::Unavailable(format!("{}: {error}", self.file.display())))
-    }
-
-    /// Rewrites the open store's file, removing all traces of erased customers. Blocks other writes for about a second per 150
-    /// MB, and needs memory equal to the file's size. Safe to interrupt.
-    ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) if nothing was done; [`MaybeApplied`](StoreError::MaybeApplied) if old
+    /// Errors: [`Unavailable`](StoreError::Unavailable) if it did not finish; [`MaybeApplied`](StoreError::MaybeApplied) if old
     /// copies may remain in the write-ahead log.
-    pub async fn rewrite(&self) -> Result<(), StoreError> {
-        self.write(Write::Rewrite).await.map(drop)
+    pub async fn wipe(&self) -> Result<(), StoreError> {
+        let erasure_count = self.marker.erasure_count();
+        // A split renumbers pages, and can move one behind the first pass.
+        for _ in 0..2 {
+            let mut page = 1;
+            loop {
+                let started = Instant::now();
+                let WriteOutcome::WipedUntil(next) = self.write(Write::Wipe(WipeStep::From(page))).await?
+                else {
+                    break;
+                };
+                page = next;
+                tokio::time::sleep(4 * started.elapsed()).await;
+            }
+        }
+        self.write(Write::Wipe(WipeStep::Finish { erasure_count })).await.map(drop)
     }
 
     /// Checks that the store accepts writes: tests the free space, and makes a probe write if the last write failed.

@@ -97,25 +97,21 @@ fn operator_issues_tokens_and_no_secret_is_logged() {
 }
 
 #[test]
-fn enabling_authentication_on_an_existing_store_locks_nobody_out() {
+fn a_store_from_before_tokens_is_served_to_no_stranger_unless_an_option_says_so() {
     let home = embedded(&versions().pop().expect("a release"));
-    let node = home.start();
-    let status = ["cluster", "status", "--server", node.server()];
-    assert!(rapport_with("", &status).assert_success().stdout.contains("rapport access close"));
-    assert!(node.log().contains("rapport access close"), "{}", node.log());
-    let close = ["access", "close", "--server", node.server()];
-    let refused = rapport_with("", &close);
-    assert!(refused.exit_code == 1 && refused.stderr.contains("--role admin"), "{refused:?}");
-    let admin = create_token("", &node, "admin");
-    let proxied = |token: &str| {
+    let proxied = |node: &Node, token: &str| {
         let bearer = format!("Bearer {token}");
         let headers = [("x-forwarded-for", "10.0.0.7"), ("authorization", &*bearer)];
         node.client().send("GET", "/v1/cluster", &headers, b"").status
     };
-    assert_eq!(proxied("of-somebody-else"), 200, "it may be meant for the proxy");
-    rapport_with(&admin, &close).assert_success();
-    assert_eq!((proxied("of-somebody-else"), proxied(&admin)), (401, 200));
-    rapport_with("", &status).assert_success();
+
+    let node = home.start();
+    let admin = create_token("", &node, "admin");
+    assert_eq!((proxied(&node, "of-somebody-else"), proxied(&node, &admin)), (401, 200));
+    node.terminate();
+
+    let node = home.with_settings(&[("RAPPORT_ACCESS", "open")]).start();
+    assert_eq!(proxied(&node, "of-somebody-else"), 200, "it may be meant for the proxy");
 }
 
 /// With a shared CQL server, a change at one node applies at the other.

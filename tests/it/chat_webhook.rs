@@ -17,8 +17,10 @@ fn a_stopped_file_is_posted_once_in_each_chats_format() {
             let is_valid = body.pointer(text).is_some() && body.as_object().unwrap().len() == field_count;
             if is_valid { 200 } else { 400 }
         });
-        let home =
-            Home::with(&[("attention_webhook", &chat.url("chat")), ("attention_webhook_format", format)]);
+        let home = Home::with(&[
+            ("RAPPORT_ATTENTION_WEBHOOK", &chat.url("chat")),
+            ("RAPPORT_ATTENTION_WEBHOOK_FORMAT", format),
+        ]);
         let node = home.start();
         let opt_in = json!({"customer": "ann", "purpose": "marketing", "channel": "any", "state": "perhaps"});
         node.client().lines("/v1/imports/consents", &opt_in.to_string());

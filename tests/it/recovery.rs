@@ -2,6 +2,7 @@
 
 use crate::harness::{Client, CommandOutput, Gateway, Home, Node, command, rapport, until};
 use crate::scylla::keyspace;
+use node::Environment;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -98,6 +99,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     client.json("POST", "/v1/campaigns", &run).ok();
     until("the first messages", || (gateway.received().len() >= 3).then_some(()));
     client.json("POST", "/v1/holds", &json!({"scope": "channel", "id": "sms", "reason": "backup"})).ok();
+    let backup_began = (Environment::system().clock)().to_string();
     let node = back_up(&home, node, text(&backup));
     let client = node.client();
     let before_backup = keys(&gateway, 0);
@@ -149,19 +151,24 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     client.send("DELETE", "/v1/holds/channel:sms", &[], b"").ok();
     let holds = client.get("/v1/holds").ok();
     assert_eq!((&holds["holds"][0]["hold"], &holds["holds"][0]["by"]), (&json!("all"), &json!("recovery")));
+    let early_resume = rapport(&["message", "resume", "all", "--server", node.server()]);
+    assert!(early_resume.exit_code == 1 && early_resume.stderr.contains("store replay"), "{early_resume:?}");
     accept(client, returned);
-    let replay = |key: &str| replay(&node, key, &[&journal, &early]);
+    let is_keyspace = !home.path().join("data/store.db").exists();
+    let since = if is_keyspace { vec!["--since", &backup_began] } else { Vec::new() };
+    let replay = |key: &str| replay(&node, key, &[&since[..], &[text(&journal), text(&early)]].concat());
     let refused = replay("another key than that of the nodes");
     assert!(refused.exit_code == 2 && refused.stderr.contains("RAPPORT_JOURNAL_KEY"), "{refused:?}");
     let done = replay(KEY).assert_success().json();
     let counts = ["consents", "erased", "revoked", "vouchers"].map(|count| done[count].as_u64().unwrap());
     assert_eq!(counts, [7, 2, 1, 1], "{done}");
     assert_eq!(client.get("/v1/erasure-requests").ok(), open_requests);
-    let again = replay(KEY).assert_success().json();
+    let again = self::replay(&node, KEY, &[text(&journal), text(&early)]);
     assert_eq!(
-        ["consents", "erased", "revoked", "vouchers"].map(|count| again[count].as_u64().unwrap()),
+        ["consents", "erased", "revoked", "vouchers"].map(|count| again.json()[count].as_u64().unwrap()),
         [0; 4]
     );
+    assert_eq!(again.stderr.contains("--since"), is_keyspace, "{again:?}");
     assert_eq!(gateway.received().len(), sent_before, "nothing leaves before the release");
     assert_eq!(client.view(returned)["orders"][0]["state"], "waiting", "no code is issued either");
 
@@ -183,7 +190,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     assert_eq!(client.send("GET", "/v1/facts", &[("authorization", &bearer)], b"").status, 401);
 
     fs::write(&early, "{\"cut\n").unwrap();
-    let damaged = self::replay(&node, KEY, &[&early]);
+    let damaged = self::replay(&node, KEY, &[text(&early)]);
     assert!(damaged.exit_code == 1 && damaged.stderr.contains("early.ndjson: line 1"), "{damaged:?}");
 }
 
@@ -233,11 +240,11 @@ fn voucher(client: &Client, id: &str) -> String {
     code_of(client, id)
 }
 
-fn replay(node: &Node, key: &str, files: &[&Path]) -> CommandOutput {
+fn replay(node: &Node, key: &str, args: &[&str]) -> CommandOutput {
     let mut replay = command();
     replay
         .args(["store", "replay", "--json", "--server", node.server()])
-        .args(files)
+        .args(args)
         .env("RAPPORT_JOURNAL_KEY", key);
     let output = replay.output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());

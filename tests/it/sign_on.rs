@@ -210,7 +210,11 @@ fn the_steps_for_keycloak_work_with_a_real_one() {
     let (_, back, _) = theirs.open(&action, Some("username=ann&password=any"));
     let (status, _, text) = ours.open(&back, None);
     assert_eq!(status, 303, "{text}");
-    assert_eq!(get_with_token(&node, "/v1/customers/c-1", &ours.0["rapport_session"]).status, 200);
+    assert_eq!(
+        get_with_token(&node, "/v1/customers/c-1", &ours.0["rapport_session"]).status,
+        401,
+        "no token"
+    );
 
     // The realm accepts each refresh token once.
     for _ in 0..2 {

@@ -526,7 +526,7 @@ fn compile_sections(
     coverage::apply(source, &mut playbook, diagnostics);
     stages::classify_moves(&mut playbook);
     tags::check_personalising(source, &playbook, diagnostics);
-    addresses::warn_of_unshared_opt_outs(source, &playbook, diagnostics);
+    addresses::check_shared_opt_outs(source, &playbook, diagnostics);
     tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.plan_families = PlanFamilies::new(&playbook.offers, &playbook.tags);

@@ -153,11 +153,3 @@ pub struct MadeTokenAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site_secret: Option<String>,
 }
-
-/// The authentication mode.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct DoorAnswer {
-    /// `tokens`: a token is always required. `loopback`: required except from local programs. `open`: never
-    /// required.
-    pub access: &'static str,
-}

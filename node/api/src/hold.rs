@@ -11,6 +11,15 @@ use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// How a hold is released.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseQuery {
+    /// Release the hold of a restore although no journal was replayed, which is otherwise refused with `replay_needed`.
+    #[serde(default)]
+    pub force: bool,
+}
+
 /// The author of a hold if the caller names none.
 const DEFAULT_AUTHOR: &str = "somebody";
 

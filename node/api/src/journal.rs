@@ -12,10 +12,13 @@ pub const LINES_MAX: usize = 200;
 #[serde(deny_unknown_fields)]
 pub struct JournalLines {
     /// One JSON fact per line, as a feed wrote it. An erasure needs a `subject`: the stored customer that matches one of its hashes.
-    #[schemars(length(min = 1, max = 200))]
+    #[schemars(length(max = 200))]
     pub lines: Vec<String>,
     /// Erasures from this time on are repeated, even if the store has recorded them as done.
     pub since: Option<Time>,
+    /// With these lines, which may be none, the whole journal is applied. Unless one is rejected, the hold of a restore can then be released.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last: bool,
 }
 
 /// The result of a replay.

@@ -185,6 +185,10 @@ pub const OPERATION: Remedies = &[
         "Correct what `detail` names. To start the campaign as it is, add `--force`, or `force=true` over HTTP.",
     ),
     (
+        "replay_needed",
+        "Run `rapport store replay`. Without a journal, import the opt-outs since the backup, and then resume with `--force`.",
+    ),
+    (
         "loses_protection",
         "Keep the ids that `detail` names. If the loss is intended, repeat the request with `accept_breaks`.",
     ),
@@ -258,7 +262,6 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "may_have_been_sent",
     "merge_id_taken",
     "method_not_allowed",
-    "needs_admin_token",
     "no_backtest",
     "no_preferred_channel",
     "no_preflight",

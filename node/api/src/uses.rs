@@ -116,7 +116,7 @@ pub struct Breakage {
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
     /// `offer_stops`, `offer_starts`, `no_offers_left`, `large_price_change`, `new_phase`,
-    /// `disturbs_model`, `changed_default`, `first_round`, `indicator_incomplete` or `indicator_missing`.
+    /// `disturbs_model`, `changed_default`, `new_destination`, `first_round`, `indicator_incomplete` or `indicator_missing`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

@@ -3,6 +3,7 @@
 //! Each thread has a second copy of the route table without authentication, which the user has already passed. The routes'
 //! permissions, masking and auditing still apply.
 
+use crate::shown_customers::ShownCustomers;
 use actix_http::{Payload, Request};
 use actix_service::{IntoServiceFactory, Service, ServiceFactory};
 use actix_web::body::{BoxBody, to_bytes_limited};
@@ -130,7 +131,7 @@ impl PageClient {
         let payload = body.map_or(Payload::None, |body| Payload::from(Bytes::from(body)));
         let mut request = Request::with_payload(payload);
         let head = request.head_mut();
-        (head.method, head.uri, head.peer_addr) = (method, uri, self.page.peer_addr());
+        (head.method, head.uri, head.peer_addr) = (method.clone(), uri, self.page.peer_addr());
         head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
         for name in FORWARDED_HEADERS {
             if let Some(value) = self.page.headers().get(&name) {
@@ -147,6 +148,7 @@ impl PageClient {
         let body = body.ok().and_then(Result::ok);
         let body = body.ok_or_else(|| ApiError::internal("the response is too large for a page"))?;
         if status.is_success() {
+            ShownCustomers::add_call(&self.page, &method, path, &body);
             Ok(body)
         } else {
             Err(ApiError { status, problem: Box::new(parse(&body).unwrap_or_default()) })

@@ -133,6 +133,11 @@ impl Form {
         Some((self.text(name), &contents[..]))
     }
 
+    /// Whether it uploads a file, or carries one from an earlier step.
+    pub fn has_file(&self) -> bool {
+        self.pairs().iter().any(|(name, _)| name.ends_with("contents") || self.file(name).is_some())
+    }
+
     pub fn idempotency_key(&self) -> &str {
         self.text(IDEMPOTENCY_FIELD)
     }

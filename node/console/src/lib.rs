@@ -15,6 +15,7 @@ mod form;
 mod table;
 mod settings;
 mod page_context;
+mod shown_customers;
 mod submission;
 mod assets;
 mod sign_in;

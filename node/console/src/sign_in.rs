@@ -90,7 +90,10 @@ pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<Htt
     {
         sign_on.revoke(&session.refresh_token).await;
     }
-    page_session::end(&request);
+    if page_session::end(&context.core, &request).await.is_err() {
+        let text = "This browser is signed out. The store is unavailable, so a copy of its session would stay valid.";
+        return Ok(redirect_with_error(&context, "", text));
+    }
     Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")))
 }
 
@@ -185,7 +188,7 @@ async fn start_session(context: &PageContext, session: Session, return_path: &st
     // Prevent an open redirect to another site.
     let return_path =
         if is_page(return_path.split('?').next().unwrap_or_default()) { return_path } else { CONSOLE_PREFIX };
-    match page_session::replace(&context.core, &context.request, session).await {
+    match page_session::begin(&context.core, &context.request, session).await {
         Ok(()) => layout::redirect_to(return_path),
         Err(error) => failure_response(context, return_path, error),
     }

@@ -1,13 +1,14 @@
 //! Post/Redirect/Get for every form, so that Back, Forward and Reload never repeat an action or lose a page.
 //!
 //! The response to a `POST` is stored where all nodes can read it, and the browser is redirected to the stored copy. A copy may show
-//! a customer or a new token, so it is encrypted with a key that only the browser has. While the store is unavailable, forms are
+//! a customer or a new token, so it is encrypted with a key that only the browser has, and that customer's erasure deletes it. While the store is unavailable, forms are
 //! answered directly, because operators need the console most during an outage.
 
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout;
 use crate::page_context::{NOTICE_COOKIE, PageContext};
+use crate::shown_customers::ShownCustomers;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
@@ -76,6 +77,9 @@ pub async fn redirect(
 
 /// Fails if this form has been submitted with the same values before, which [`redirect`] turns into the first result.
 pub async fn claim(context: &PageContext, form: &Form) -> Result<(), ApiError> {
+    if form.has_file() {
+        ShownCustomers::add_file(&context.request);
+    }
     if form.idempotency_key().is_empty() || !context.has_session() {
         return Ok(());
     }
@@ -138,7 +142,8 @@ async fn serve_stored(context: PageContext, id: &str) -> HttpResponse {
     let stored = match load(&context, id).await {
         Ok(Some(stored)) => stored,
         Ok(None) => {
-            let detail = "The result of a form is kept for 12 hours, for the browser that sent it. Nothing was sent again.";
+            let detail = "The result of a form is kept for 12 hours, for the browser that sent it, or until a customer in it is erased. \
+                          One with a file is kept for 10 minutes. Nothing was sent again.";
             return layout::error_page(&context, StatusCode::GONE, detail);
         }
         Err(error) => {
@@ -177,7 +182,9 @@ async fn store(context: &PageContext, id: &str, head: &HttpResponse<()>, body: &
     let headers = head.headers().iter().map(|(name, value)| (name.to_string(), text(value.as_bytes())));
     let response =
         StoredResponse { status: head.status().as_u16(), headers: headers.collect(), body: text(body) };
-    response_row(context, id).write(&response).await.is_ok()
+    let shown = ShownCustomers::of(&context.request);
+    let row = response_row(context, id).naming(shown.customers());
+    if shown.is_incomplete { row.brief() } else { row }.write(&response).await.is_ok()
 }
 
 /// Returns `None` if the response has expired, or belongs to another browser or user.

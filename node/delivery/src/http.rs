@@ -35,7 +35,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/channel-tests", "testChannel", Publish, channel_tests::test)
         .summary("Test a channel's connection, also with unpublished edits. Sends no message.")
-        .errors(&[400, 404, 409, 413, 422, 503]),
+        .errors(&[400, 403, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/holds", "listHolds", Hold, holds::list)
         .summary("List holds (sending pauses), with start, author and reason.")
         .errors(&[503]),
@@ -53,7 +53,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 404, 409, 413, 503]),
     route!(Delete, "/v1/holds/{hold}", "releaseSending", Release, holds::release)
         .summary("Release a hold. Queued messages are checked again before they are sent.")
-        .errors(&[400, 404, 503]),
+        .errors(&[400, 404, 409, 503]),
     route!(Get, "/v1/blocklists", "listBlocklists", Report, blocklists::list)
         .summary("List blocklists and whether each is up to date.")
         .errors(&[429, 503]),

@@ -69,6 +69,11 @@ impl Allowlist {
         Allowlist { protected: paths.map(Path::to_owned).collect(), ..self }
     }
 
+    /// Whether `allowed_hosts` is set.
+    pub fn restricts_hosts(&self) -> bool {
+        !self.hosts.is_empty()
+    }
+
     /// The files and hosts that a destination sends to. Reads the file system.
     pub fn targets(&self, destination: &Destination) -> Vec<OutboundTarget> {
         match destination {

@@ -3,6 +3,7 @@
 pub(crate) mod candidates;
 pub(crate) mod build_features;
 pub(crate) mod destinations;
+pub mod new_destinations;
 pub mod endpoints;
 pub(crate) mod text_limit;
 pub(crate) mod learning_windows;

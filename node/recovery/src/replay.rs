@@ -12,7 +12,9 @@ use node_api::time::Time;
 use node_customers::erasure_requests;
 use node_customers::identity::erase_customer;
 use node_delivery::addresses::Addresses;
+use node_delivery::gateway::holds::HoldRegistry;
 use node_delivery::vouchers::VoucherPools;
+use node_runtime::options::StoreKind;
 use node_runtime::routing::Priority;
 use node_web::admission::audit_change;
 use node_web::customer::record_consents;
@@ -29,6 +31,9 @@ use serde_json::Value as Json;
 
 /// Facts in flight. Their order does not matter: consents are ordered by their times, blocklist entries by their versions.
 const FACTS_IN_FLIGHT_MAX: usize = 16;
+/// The tables of a keyspace are copied at different moments.
+const NEEDS_SINCE: &str = "the keyspace records this erasure as complete, but its snapshot may still hold the customer; \
+    replay with --since and a time before the backup began";
 
 /// The effect of replaying one fact.
 enum ReplayEffect {
@@ -68,8 +73,8 @@ pub async fn replay(
     core: web::Data<Core>,
     body: Body<JournalLines>,
 ) -> ApiResult<JournalAnswer> {
-    let JournalLines { lines, since } = body.read(&core).await?;
-    if !(1..=LINES_MAX).contains(&lines.len()) {
+    let JournalLines { lines, since, is_last } = body.read(&core).await?;
+    if lines.len() > LINES_MAX || lines.is_empty() && !is_last {
         return Err(Problem::bad_request("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
     }
     let results = stream::iter(&lines).map(|line| apply(&core, line, since)).buffered(FACTS_IN_FLIGHT_MAX);
@@ -88,6 +93,9 @@ pub async fn replay(
                 response.rejected.push(RejectedFact { index, detail: problem.to_document().detail });
             }
         }
+    }
+    if is_last && response.rejected.is_empty() {
+        core.state::<HoldRegistry>().note_replay().await?;
     }
     let JournalAnswer { consents, erased, revoked, .. } = response;
     audit_change(&request, None, Some(format!("{consents} consents, {erased} erased, {revoked} revoked")));
@@ -109,6 +117,9 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<ReplayEff
             }
             let is_due = since.is_some_and(|since| fact.time >= since);
             if !is_due && journal::is_erased_since(core, customer.as_str(), fact.time.0).await? {
+                if since.is_none() && core.options.store == StoreKind::Scylla {
+                    return Err(Problem::bad_request("bad_request", NEEDS_SINCE));
+                }
                 return Ok(ReplayEffect::Nothing);
             }
             erase_customer(core, &customer).await.map(|_| ReplayEffect::Erased)

@@ -33,7 +33,7 @@ pub struct NodeOptions {
     /// node is not exposed by accident.
     pub http: String,
     /// The authentication mode. `auto`: a token is required, except from local programs when `http` listens
-    /// only on loopback; a store that predates authentication stays open until `rapport access close`.
+    /// only on loopback. Beyond loopback, a store that predates tokens needs one of the other modes.
     /// `tokens`: always required. `open`: disabled, for nodes behind an authenticating proxy. Default auto.
     pub access: AccessMode,
     /// A file with an admin token. It is read if it exists; otherwise the node writes a new token to it,
@@ -215,7 +215,7 @@ pub struct NodeOptions {
     pub waiting_bytes_max: usize,
     /// Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
     /// events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
-    /// time. Default 0: 512 for each of `thread_count`, and at least 4096, for the calls that wait during a failover.
+    /// time. Default 0: 2048 for each of `thread_count`, from 4096 to 65536, for the calls that wait during a failover.
     pub in_flight_max: usize,
     /// Maximum customer timers fired per second, such as journey steps and message retries. Default 0: 1000 for each of
     /// `thread_count`, and at least 2000, so that the backlog after a day of downtime leaves capacity for requests.
@@ -257,11 +257,6 @@ pub struct NodeOptions {
     pub attention_webhook_format: Option<WebhookFormat>,
     /// How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
     pub audit_days: u32,
-    /// Up to this size of the embedded store's file, in bytes, the node rewrites it within an hour after
-    /// customers were erased, so that not even unused space holds anything of them; other writes wait
-    /// meanwhile, about a second for 150 MB. Above it an operator compacts the stopped node's store. Default
-    /// 268435456 (256 MiB); 0 never does.
-    pub rewrite_bytes_max: u64,
     /// Days after which an open erasure request is reported as overdue. Default 28, which is within the GDPR's one month.
     pub erasure_due_days: u32,
     /// Minimum free bytes on the disk of the embedded store. Below it a write is refused, and nothing of it
@@ -412,7 +407,6 @@ impl Default for NodeOptions {
             attention_webhook_file: None,
             attention_webhook_format: None,
             audit_days: 730,
-            rewrite_bytes_max: 256 << 20,
             erasure_due_days: 28,
             free_disk_bytes_min: 64 << 20,
             log: "info".into(),

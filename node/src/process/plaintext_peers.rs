@@ -1,11 +1,10 @@
 //! The peer port requires no token, so without TLS any access to it bypasses HTTP authentication.
 
 use node_runtime::error::NodeError;
-use node_runtime::options::NodeOptions;
+use node_runtime::options::{AccessMode, NodeOptions};
 use node_runtime::store::NodeStore;
 use node_web::Core;
 use node_web::access::auth_mode::AuthMode;
-use node_web::access::token_registry::TokenRegistry;
 
 /// Refuses to create a cluster that requires tokens but exposes a plaintext peer port. Existing clusters still start.
 pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) -> Result<(), NodeError> {
@@ -15,7 +14,7 @@ pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) 
         Some(store) => store.cluster().await?.is_some(),
         None => !shared.activations().await?.is_empty(),
     };
-    if !exists && TokenRegistry::will_require_tokens(&*shared, options.access).await? {
+    if !exists && options.access != AccessMode::Open {
         Err(NodeError::Options(describe(address)))
     } else {
         Ok(())

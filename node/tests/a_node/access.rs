@@ -369,7 +369,7 @@ mod slow {
         for role in ROLES.map(|role| if role == "partner" { "partner:x" } else { role }) {
             let (_, secret) = token(&client, &json!({"name": role, "role": role}));
             let known = Role::parse(role).unwrap();
-            for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
+            for route in ROUTES.iter() {
                 let reply = call_with_token(
                     &client,
                     &secret,

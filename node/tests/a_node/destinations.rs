@@ -169,7 +169,8 @@ fn hubs_are_confined_listed_removed_and_audited() {
     let register = |client: &RawClient, url: &str| {
         call_with_token(client, &operator, "POST", HUB, &json!({"callback": url}))
     };
-    let earlier = register(&client, "http://127.0.0.2:9/earlier").json();
+    let earlier = json!({"callback": "http://127.0.0.2:9/earlier"});
+    let earlier = call_with_token(&client, ADMIN, "POST", HUB, &earlier).json();
     node.stop().unwrap();
 
     let (node, client) =

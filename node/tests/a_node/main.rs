@@ -76,6 +76,7 @@ mod slow {
     pub mod destinations;
     pub mod erasures;
     pub mod sign_on;
+    mod safe_defaults;
     pub mod wrong_clock;
 }
 

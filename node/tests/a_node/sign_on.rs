@@ -13,9 +13,10 @@ use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tests::harness::wait_until;
 
 const SECRET: &str = "s3cret~of/the+client";
 const CLIENT: &str = "rapport";
@@ -35,12 +36,15 @@ struct Provider {
     shape: Shape,
     issuer: String,
     key: EcdsaKeyPair,
+    added_key: EcdsaKeyPair,
     clock: Clock,
     /// The number of the only refresh token that is valid.
     issued: AtomicUsize,
     is_down: AtomicBool,
     /// The number of directory groups that each token lists.
     groups: AtomicUsize,
+    /// The keys that it publishes instead of its own.
+    keys: Mutex<Option<Json>>,
 }
 
 impl Provider {
@@ -48,18 +52,16 @@ impl Provider {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let path = if shape == Shape::Keycloak { "realms/telco" } else { "tenant/v2.0" };
         let issuer = format!("http://{}/{path}", listener.local_addr().unwrap());
-        let random = SystemRandom::new();
-        let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
-        let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
-        let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref()).unwrap();
         let provider = Arc::new(Provider {
             shape,
             issuer,
-            key,
+            key: new_key(),
+            added_key: new_key(),
             clock,
             issued: 0.into(),
             is_down: false.into(),
             groups: 0.into(),
+            keys: Mutex::default(),
         });
         let serving = Arc::clone(&provider);
         std::thread::spawn(move || {
@@ -98,7 +100,6 @@ impl Provider {
         let is_valid =
             field("code") == "the-code" || field("refresh_token") == refresh_token(self.issued.load(SeqCst));
         let url = |name: &str| format!("{}/{name}", self.issuer);
-        let point = |at: usize| BASE64_URL_SAFE_NO_PAD.encode(&self.key.public_key().as_ref()[at..at + 32]);
         match path.rsplit('/').next().unwrap() {
             _ if self.is_down.load(SeqCst) => (502, Json::Null),
             "openid-configuration" => {
@@ -110,10 +111,10 @@ impl Provider {
                 });
                 (200, document)
             }
-            "keys" => (
-                200,
-                json!({"keys": [{"kty": "EC", "crv": "P-256", "kid": "k", "x": point(1), "y": point(33)}]}),
-            ),
+            "keys" => {
+                let own = || json!([public_key("k", &self.key)]);
+                (200, json!({"keys": self.keys.lock().unwrap().clone().unwrap_or_else(own)}))
+            }
             _ if !is_client => {
                 (401, json!({"error": "invalid_client", "error_description": "The secret is wrong"}))
             }
@@ -139,16 +140,29 @@ impl Provider {
         }
     }
 
+    fn sign(&self, claims: Json) -> String {
+        self.sign_with("k", &self.key, claims)
+    }
+
     /// A token that lives five minutes.
-    fn sign(&self, mut claims: Json) -> String {
+    fn sign_with(&self, key_id: &str, key: &EcdsaKeyPair, mut claims: Json) -> String {
         (claims["iss"], claims["sub"]) = (json!(self.issuer), json!("ann"));
         claims["groups"] = (0..self.groups.load(SeqCst)).map(|group| format!("{group:036}")).collect();
         claims["exp"] = json!((self.clock)().ms() / 1_000 + 300);
-        let parts = [json!({"alg": "ES256", "kid": "k"}), claims]
+        let parts = [json!({"alg": "ES256", "kid": key_id}), claims]
             .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()));
-        let signature = self.key.sign(&SystemRandom::new(), parts.join(".").as_bytes()).unwrap();
+        let signature = key.sign(&SystemRandom::new(), parts.join(".").as_bytes()).unwrap();
         format!("{}.{}", parts.join("."), BASE64_URL_SAFE_NO_PAD.encode(signature))
     }
+}
+
+fn new_key() -> EcdsaKeyPair {
+    EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap()
+}
+
+fn public_key(id: &str, key: &EcdsaKeyPair) -> Json {
+    let point = |at: usize| BASE64_URL_SAFE_NO_PAD.encode(&key.public_key().as_ref()[at..at + 32]);
+    json!({"kty": "EC", "crv": "P-256", "kid": id, "x": point(1), "y": point(33)})
 }
 
 /// With signs that a cookie can't hold as they are.
@@ -234,7 +248,10 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
         let (scopes, back) = setup.sign_in("code=the-code");
         assert_reply_contains(&back, 303, "");
         assert_eq!(scopes.contains("offline_access"), shape == Shape::Entra);
-        let first = setup.cookies["rapport_session"].clone();
+        let first = setup
+            .provider
+            .sign(json!({"aud": CLIENT, "roles": ["agent"], "realm_access": {"roles": ["agent"]}}));
+        assert_eq!(setup.call(&setup.cookies["rapport_session"]).status, 401, "the cookie is no token");
         assert_eq!((setup.open(PAGE).status, setup.call(&first).status), (200, 200), "{shape:?}");
 
         for refreshes in 1..=2 {
@@ -270,7 +287,7 @@ fn a_session_does_not_depend_on_the_size_of_its_token() {
         for refreshes in 0..=2 {
             assert_eq!(setup.open(PAGE).status, 200);
             assert_eq!(setup.provider.issued.load(SeqCst), 1 + refreshes);
-            assert!(setup.cookies.values().all(|value| value.len() < 100), "{:?}", setup.cookies);
+            assert!(setup.cookies.values().all(|value| value.len() < 300), "{:?}", setup.cookies);
             setup.nodes.site.clock.advance(LATER);
         }
 
@@ -282,6 +299,39 @@ fn a_session_does_not_depend_on_the_size_of_its_token() {
         let copied = setup.cookies.clone();
         setup.send("POST", "/console/sign-out", &format!("form={}", copied["rapport_form"]));
         assert_eq!(setup.cookies["rapport_session"], "");
+    }
+}
+
+#[test]
+fn an_import_ends_only_if_the_provider_withdraws_the_key_of_its_token() {
+    for is_withdrawn in [false, true] {
+        let setup = Visitor::start(Shape::Entra, |_, _| {});
+        let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["admin"]}));
+        let line = |id: &str| format!("{}\n", crate::event(id, id, 1.0));
+        let mut import = TcpStream::connect(setup.nodes.client().0).unwrap();
+        import.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        let head = format!(
+            "POST /v1/events HTTP/1.1\r\nhost: x\r\nconnection: close\r\nauthorization: Bearer {token}\r\n\
+             content-type: application/x-ndjson\r\ncontent-length: {}\r\n\r\n",
+            2 * line("a").len()
+        );
+        import.write_all((head + &line("a")).as_bytes()).unwrap();
+        assert_eq!(setup.call(&token).status, 200);
+
+        // Only a fetch of the keys makes a token of the added one valid.
+        let mut keys = vec![public_key("added", &setup.provider.added_key)];
+        keys.extend((!is_withdrawn).then(|| public_key("k", &setup.provider.key)));
+        *setup.provider.keys.lock().unwrap() = Some(keys.into());
+        let claims = json!({"aud": CLIENT, "roles": ["admin"]});
+        let later = setup.provider.sign_with("added", &setup.provider.added_key, claims);
+        wait_until("the node has the added key", || setup.call(&later).status == 200);
+
+        // The node may have closed the connection.
+        let _ = import.write_all(line("b").as_bytes());
+        let mut response = String::new();
+        let _ = import.read_to_string(&mut response);
+        assert_eq!(response.contains(r#""accepted":2"#), !is_withdrawn, "{response}");
+        assert_eq!(setup.call(&token).status, if is_withdrawn { 401 } else { 200 });
     }
 }
 

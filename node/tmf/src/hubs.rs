@@ -5,6 +5,8 @@ use super::ids::{self, IdPath};
 use actix_web::{HttpRequest, web};
 use node_facts::hubs;
 use node_facts::hubs::{HUBS_MAX, Hub};
+use node_playbooks::versions::new_destinations;
+use node_web::access::caller::Caller;
 use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -17,10 +19,11 @@ path_parameter!(ApiPath, "api", "the API");
 /// `POST /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
-/// 400 `bad_request`, 403 `host_not_allowed`, 409 `too_many_hubs`, or 404 `unknown_resource` for an unknown API.
+/// 400 `bad_request`, 403 `host_not_allowed` or `forbidden`, 409 `too_many_hubs`, or 404 `unknown_resource` for an unknown API.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     ApiPath(api): ApiPath,
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
@@ -42,6 +45,13 @@ pub async fn create(
     };
     audit_subject(&request, format!("hub {} to {}", hub.id, hub.address()));
     core.require_allowed_host(callback)?;
+    let registered = hubs::all(&*core.store).await?;
+    new_destinations::require_rights_for_hub(
+        &caller,
+        &core,
+        callback,
+        registered.iter().map(|hub| &*hub.callback),
+    )?;
     let Some(hub) = hubs::add(&*core.store, hub, (core.clock)()).await? else {
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
         return Err(Problem::conflict("too_many_hubs", detail));

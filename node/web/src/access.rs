@@ -10,6 +10,7 @@ pub mod auth_mode;
 pub mod token_registry;
 pub mod admin_token;
 pub mod sign_on;
+mod signed_out;
 pub mod caller;
 pub(crate) mod audit;
 pub mod pseudonyms;

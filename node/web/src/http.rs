@@ -48,9 +48,6 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/access/tokens/{id}/rotate", "rotateToken", Access, access::rotate)
         .summary("Rotate a token. The old one stays valid for a day.")
         .errors(&[400, 404, 409, 503]),
-    route!(Post, "/v1/access/close", "closeAccess", Access, access::enable_authentication)
-        .summary("Enable authentication on all nodes of a store that predates it. Requires an admin token.")
-        .errors(&[409, 503]),
     route!(Get, "/v1/audit", "listAudit", Audit, audit::list)
         .partial()
         .summary("Read the audit log, newest first: user, role, action, customer and result.")

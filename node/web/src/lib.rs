@@ -126,6 +126,7 @@ pub struct Core {
     pub access: TokenRegistry,
     /// The provider of single sign-on, if there is one.
     pub sign_on: Option<SignOn>,
+    session_key: page_session::SessionKey,
     pub audit: AuditLog,
     pub traffic: traffic::Traffic,
     pub event_counts: event_days::UnsavedCounts,
@@ -183,6 +184,7 @@ impl Core {
             outbound: Arc::new(TransportSettings::new(outbound)),
             access: TokenRegistry::new(Arc::clone(&store), Arc::clone(&clock), options.access, is_loopback),
             sign_on: SignOn::from_options(&options, &clock)?,
+            session_key: page_session::SessionKey::default(),
             buffer_budget: BufferBudget::new(&options).into(),
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),

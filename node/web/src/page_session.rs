@@ -1,13 +1,20 @@
-//! Console sessions: one cookie holds the user's token, and with single sign-on another holds the refresh token. Nodes keep no session
-//! state, so any of them can serve the next page. Tokens that are too long for a cookie go into a [`SealedRow`], and the cookie holds its key.
+//! Console sessions: one cookie holds the user's token, and with single sign-on another holds the refresh token. Both are [sealed](seal)
+//! with the session's id, so any node can serve the next page, and a sign-out only lists that id. Tokens that are too long for a cookie go
+//! into a [`SealedRow`], and the cookie holds its key. Until `ClusterVersion::V7`, earlier nodes need the cookies unsealed.
 //!
 //! The cookies are sent only to the console, never to the API, and scripts can't read them. Forms carry a separate CSRF token, so other
 //! sites can't use the session.
 
+mod seal;
+
+pub use seal::{SessionKey, load_key};
+
 use crate::Core;
+use crate::access::caller::Caller;
 use crate::access::sign_on::code_flow::Session;
 use crate::access::token::{encode_hash, hash_secret, new_secret};
-use crate::access::token_registry::TokenError;
+use crate::access::token_registry::{AccessError, TokenError};
+use crate::admission::identify;
 use crate::request::percent_decoded;
 use crate::sealed_row::SealedRow;
 use actix_web::dev::{RequestHead, ServiceResponse};
@@ -15,6 +22,9 @@ use actix_web::http::header::{COOKIE, HeaderMap, SET_COOKIE};
 use actix_web::{HttpMessage, HttpRequest};
 use aws_lc_rs::hmac;
 use node_api::url::encode;
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::version::ClusterVersion;
+use seal::Sealed;
 use storage::StoreError;
 use tracing::info;
 
@@ -28,6 +38,10 @@ const REFRESH_COOKIE: &str = "rapport_refresh";
 const COOKIE_BYTES_MAX: usize = 3_800;
 /// Marks a session cookie that holds the secret of a stored session.
 const STORED_PREFIX: &str = "stored.";
+/// A session that is in use gets new cookies this often.
+const RENEW_AFTER_MS: i64 = HOUR_MS;
+/// The characters of a session's id, which need only be unique.
+const ID_CHARS: usize = 16;
 
 /// Why the provider of single sign-on could not confirm the session of a request.
 pub struct ProviderOutage(pub String);
@@ -46,7 +60,7 @@ pub async fn current(core: &Core, request: &HttpRequest) -> Option<Session> {
         return refreshed;
     }
 
-    let token = cookie(request.headers(), SESSION_COOKIE)?;
+    let token = value_of(core, request, SESSION_COOKIE)?;
     if core.sign_on.is_some()
         && let Some(secret) = token.strip_prefix(STORED_PREFIX)
     {
@@ -56,21 +70,54 @@ pub async fn current(core: &Core, request: &HttpRequest) -> Option<Session> {
         });
     }
 
-    let refresh_token = cookie(request.headers(), REFRESH_COOKIE).and_then(percent_decoded);
-    Some(Session { token: token.to_owned(), refresh_token: refresh_token.unwrap_or_default() })
+    let refresh_token = value_of(core, request, REFRESH_COOKIE).and_then(|value| percent_decoded(&value));
+    Some(Session { token, refresh_token: refresh_token.unwrap_or_default() })
 }
 
-/// Makes the response replace the browser's session.
+/// `None` if the cookie is missing, or its session has ended.
+fn value_of(core: &Core, request: &HttpRequest, name: &str) -> Option<String> {
+    let text = cookie(request.headers(), name)?;
+    if !text.starts_with(seal::PREFIX) {
+        return Some(text.to_owned());
+    }
+    let sealed = core.session_key.open(text)?;
+    (!core.access.has_session_ended(&sealed.session, sealed.renewed_at)).then_some(sealed.value)
+}
+
+fn sealed_session(core: &Core, request: &HttpRequest) -> Option<Sealed> {
+    core.session_key.open(cookie(request.headers(), SESSION_COOKIE)?)
+}
+
+/// Makes the response begin a session in the browser.
 ///
 /// # Errors
 /// A long session can't be stored, because the store has failed.
-pub async fn replace(core: &Core, request: &HttpRequest, session: Session) -> Result<(), TokenError> {
-    let mut cookies = Cookies { session: session.token.clone(), refresh: encode(&session.refresh_token) };
-    let is_long = cookies.session.len().max(cookies.refresh.len()) >= COOKIE_BYTES_MAX;
-    if is_long {
-        let secret = new_secret().map_err(TokenError::Unavailable)?;
+pub async fn begin(core: &Core, request: &HttpRequest, session: Session) -> Result<(), TokenError> {
+    replace(core, request, None, session).await
+}
+
+/// A session keeps its `id` when it is renewed, so that a sign-out also ends its earlier cookies.
+async fn replace(
+    core: &Core,
+    request: &HttpRequest,
+    id: Option<String>,
+    session: Session,
+) -> Result<(), TokenError> {
+    let secret = new_secret().map_err(TokenError::Unavailable)?;
+    let id = id.unwrap_or_else(|| encode_hash(&hash_secret(&secret))[..ID_CHARS].to_owned());
+    let seal = |value: String| {
+        if value.is_empty() || !ClusterVersion::V7.is_active() {
+            return Ok(value);
+        }
+        let content = Sealed { session: id.clone(), renewed_at: (core.clock)(), value };
+        core.session_key.seal(&content).map_err(TokenError::Unavailable)
+    };
+
+    let mut cookies =
+        Cookies { session: seal(session.token.clone())?, refresh: seal(encode(&session.refresh_token))? };
+    if cookies.session.len().max(cookies.refresh.len()) >= COOKIE_BYTES_MAX {
         stored_session(core, &secret).write(&session).await.map_err(|error| store_outage(&error))?;
-        cookies = Cookies { session: format!("{STORED_PREFIX}{secret}"), refresh: String::new() };
+        cookies = Cookies { session: seal(format!("{STORED_PREFIX}{secret}"))?, refresh: String::new() };
     }
 
     request.extensions_mut().insert(session);
@@ -78,9 +125,18 @@ pub async fn replace(core: &Core, request: &HttpRequest, session: Session) -> Re
     Ok(())
 }
 
-/// Makes the response remove the browser's session.
-pub fn end(request: &HttpRequest) {
+/// Makes the response remove the browser's session, and ends its copies. The token stays valid.
+///
+/// # Errors
+/// The store failed, so a copy may stay valid. The browser is signed out all the same.
+pub async fn end(core: &Core, request: &HttpRequest) -> Result<(), AccessError> {
     request.extensions_mut().insert(Cookies::default());
+    let is_signed_in = matches!(request.extensions().get(), Some(Caller::Authenticated(_)));
+    let has_outage = request.extensions().contains::<ProviderOutage>();
+    match sealed_session(core, request) {
+        Some(sealed) if is_signed_in || has_outage => core.access.sign_out(&sealed.session).await,
+        _ => Ok(()),
+    }
 }
 
 fn stored_session<'a>(core: &'a Core, secret: &str) -> SealedRow<'a> {
@@ -95,26 +151,42 @@ fn store_outage(error: &StoreError) -> TokenError {
 /// The token of the request's session, refreshed if it has expired. It is empty if the provider has ended the session.
 pub(crate) async fn token(core: &Core, request: &HttpRequest) -> Option<String> {
     let session = current(core, request).await?;
-    let Some(sign_on) = &core.sign_on else { return Some(session.token) };
-    if session.refresh_token.is_empty() || !sign_on.needs_refresh(&session.token).await {
-        return Some(session.token);
+    let refreshed = refresh(core, request, &session).await;
+
+    let sealed = sealed_session(core, request);
+    let is_due =
+        sealed.as_ref().is_none_or(|sealed| (core.clock)().since_ms(sealed.renewed_at) >= RENEW_AFTER_MS);
+    // Anybody can send an unsealed cookie, and only a valid one may cause a write.
+    let should_renew = refreshed.is_some()
+        || is_due && ClusterVersion::V7.is_active() && identify(core, &session.token).await.is_ok();
+
+    let session = refreshed.unwrap_or(session);
+    if should_renew
+        && let Err(error) = replace(core, request, sealed.map(|sealed| sealed.session), session.clone()).await
+    {
+        record_outage(request, error);
+    }
+    Some(session.token)
+}
+
+/// The next session, if the provider's token has expired. It is empty if the provider has ended it.
+async fn refresh(core: &Core, request: &HttpRequest, session: &Session) -> Option<Session> {
+    let sign_on = core.sign_on.as_ref().filter(|_| !session.refresh_token.is_empty())?;
+    if !sign_on.needs_refresh(&session.token).await {
+        return None;
     }
 
-    let next = match sign_on.refresh(&session).await {
-        Ok(next) => next,
+    match sign_on.refresh(session).await {
+        Ok(next) => Some(next),
         Err(TokenError::Refused(reason)) => {
             info!(why = reason, "the single sign-on provider ended a session");
-            Session::default()
+            Some(Session::default())
         }
         Err(error) => {
             record_outage(request, error);
-            return Some(session.token);
+            None
         }
-    };
-    if let Err(error) = replace(core, request, next.clone()).await {
-        record_outage(request, error);
     }
-    Some(next.token)
 }
 
 /// Records a [`ProviderOutage`], so that the page can distinguish it from an expired session.

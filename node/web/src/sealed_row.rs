@@ -1,17 +1,20 @@
 //! Data that the console keeps for one browser, where all nodes can read it. It is encrypted with a key that only that browser has.
 
 use crate::Core;
+use crate::personal_rows::RowWrites;
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hmac::Tag;
+use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 use storage::StoreError;
-use storage::row_store::{Row, RowRange};
+use storage::row_store::RowRange;
 use tokio::time::timeout;
 
 /// How long a row is stored: a working day.
 pub const RETENTION_MS: i64 = 12 * 3_600_000;
+const BRIEF_RETENTION_MS: i64 = 10 * 60_000;
 /// How long the console waits for the store.
 pub const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 const ROW_KEY: &str = "response";
@@ -22,6 +25,8 @@ pub struct SealedRow<'a> {
     core: &'a Core,
     partition: String,
     key: LessSafeKey,
+    customers: Vec<CustomerId>,
+    retention_ms: i64,
 }
 
 impl<'a> SealedRow<'a> {
@@ -29,7 +34,20 @@ impl<'a> SealedRow<'a> {
     pub fn new(core: &'a Core, id: &str, sign: impl FnOnce(&[u8]) -> Tag) -> Self {
         let partition = format!("console/{id}");
         let key = UnboundKey::new(&CHACHA20_POLY1305, sign(partition.as_bytes()).as_ref());
-        SealedRow { core, partition, key: LessSafeKey::new(key.expect("a signature has 32 bytes")) }
+        let key = LessSafeKey::new(key.expect("a signature has 32 bytes"));
+        SealedRow { core, partition, key, customers: Vec::new(), retention_ms: RETENTION_MS }
+    }
+
+    /// Makes an erasure of one of these customers delete the row.
+    #[must_use]
+    pub fn naming(self, customers: Vec<CustomerId>) -> Self {
+        SealedRow { customers, ..self }
+    }
+
+    /// For a row whose customers are unknown, so that no erasure finds it.
+    #[must_use]
+    pub fn brief(self) -> Self {
+        SealedRow { retention_ms: BRIEF_RETENTION_MS, ..self }
     }
 
     pub async fn write(self, value: &impl Serialize) -> Result<(), StoreError> {
@@ -38,15 +56,10 @@ impl<'a> SealedRow<'a> {
             .seal_in_place_append_tag(nonce(), Aad::empty(), &mut value)
             .expect("a page is within the cipher's limit");
 
-        let now_ms = (self.core.clock)().ms();
-        let row = Row {
-            partition: self.partition,
-            key: ROW_KEY.to_owned(),
-            version: now_ms * 1_000,
-            value,
-            expires_at_ms: Some(now_ms + RETENTION_MS),
-        };
-        let written = timeout(STORE_TIMEOUT, self.core.store.write_rows(vec![row], now_ms)).await;
+        let mut writes = RowWrites::new(self.core, 0);
+        writes.expires_at_ms = Some((self.core.clock)().ms() + self.retention_ms);
+        writes.put_shared(&self.customers, &self.partition, ROW_KEY, value);
+        let written = timeout(STORE_TIMEOUT, writes.commit()).await;
         written.map_err(|_| StoreError::MaybeApplied(TIMED_OUT.to_owned()))?
     }
 

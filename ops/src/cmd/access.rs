@@ -9,7 +9,6 @@ use node_api::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::url::encode;
 use playbook::Name;
 use playbook::base::timestamp::Timestamp;
-use serde::de::IgnoredAny;
 
 /// `rapport access`.
 #[derive(Debug, Subcommand)]
@@ -17,8 +16,6 @@ pub enum AccessCommand {
     /// Create, list, rotate and revoke tokens
     #[command(subcommand)]
     Token(TokenCommand),
-    /// Enable authentication on all nodes, for a store created before tokens existed
-    Close,
 }
 
 /// `rapport access token`.
@@ -100,14 +97,6 @@ pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
             token.print(
                 format,
                 &format!("revoked {id} of {}; every node rejects it within seconds", token.name),
-            );
-        }
-        AccessCommand::Close => {
-            let response = client.post_empty::<IgnoredAny>("/v1/access/close")?;
-            response.print(
-                format,
-                &"authentication enabled: within seconds every node requires tokens, \
-             according to its configuration",
             );
         }
     }

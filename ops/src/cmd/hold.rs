@@ -5,7 +5,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Show;
 use clap::{ArgGroup, Args};
-use node_api::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord};
+use node_api::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord, ReleaseQuery};
 use node_api::url::encode;
 use playbook::Name;
 
@@ -91,9 +91,10 @@ pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
 }
 
 /// Resumes sending.
-pub fn release(hold: &str, call: &CallArgs) -> Result<(), Failure> {
+pub fn release(hold: &str, query: &ReleaseQuery, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
-    let released = client.delete::<HoldAnswer>(&format!("/v1/holds/{}", encode(hold)))?;
+    let force = if query.force { "?force=true" } else { "" };
+    let released = client.delete::<HoldAnswer>(&format!("/v1/holds/{}{force}", encode(hold)))?;
     let effect = match &*released.scope {
         "experiment" => "The experiment resumes",
         _ => "Held messages are re-evaluated before they are sent, all within minutes",

@@ -8,6 +8,7 @@ use crate::cmd::hold::{self, HoldArgs};
 use crate::error::Failure;
 use crate::output::{Show, print_status, show_or};
 use clap::Subcommand;
+use node_api::hold::ReleaseQuery;
 use node_api::message_test::{MessageTest, MessageTestAnswer};
 use node_api::outbound::ResendAnswer;
 use node_api::url::{customer_path, encode};
@@ -22,6 +23,9 @@ pub enum MessageCommand {
     Resume {
         /// The pause, such as channel:sms; `rapport cluster status` lists them
         hold: String,
+        /// After a restore: resume although no journal was replayed
+        #[arg(long)]
+        force: bool,
     },
     /// List queued messages and why each is waiting
     Waiting {
@@ -68,7 +72,7 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     match command {
         MessageCommand::Pause(args) => hold::hold(args, call)?,
-        MessageCommand::Resume { hold } => hold::release(hold, call)?,
+        MessageCommand::Resume { hold, force } => hold::release(hold, &ReleaseQuery { force: *force }, call)?,
         MessageCommand::Waiting { channel } => waiting::run(channel.as_deref(), call)?,
         MessageCommand::Unsent(filter) => unsent::list(filter, call)?,
         MessageCommand::Test { offer, to, customer, channel } => {

@@ -154,7 +154,7 @@ impl WriterStatements<'_> {
             }
             Write::Probe => self.probe.execute([]).map(|_| Ok(WriteOutcome::Written)),
             Write::PurgeExpired(cutoffs) => Ok(Ok(WriteOutcome::Purged(self.purge.step(*cutoffs)?))),
-            Write::Rewrite => Ok(Err(StoreError::Unavailable("the file is rewritten automatically".into()))),
+            Write::Wipe(_) => Ok(Err(StoreError::Unavailable("pages are wiped outside any group".into()))),
         }
     }
 

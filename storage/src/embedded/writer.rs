@@ -86,8 +86,8 @@ pub(super) enum Write {
     },
     /// Tests whether the disk accepts writes, without changing data.
     Probe,
-    /// Rewrites the file to reclaim deleted space. Runs outside any group.
-    Rewrite,
+    /// Runs outside any group.
+    Wipe(WipeStep),
 }
 
 impl Write {
@@ -113,7 +113,7 @@ impl Write {
             | Write::PurgeExpired(_)
             | Write::Compact { .. }
             | Write::Probe
-            | Write::Rewrite => i64::MIN,
+            | Write::Wipe(_) => i64::MIN,
         }
     }
 
@@ -137,6 +137,14 @@ impl Write {
     }
 }
 
+#[derive(Clone, Copy)]
+pub(super) enum WipeStep {
+    /// Wipes some pages from this one on.
+    From(u32),
+    /// Empties the log. `erasure_count` is that of the marker when the first step began.
+    Finish { erasure_count: u64 },
+}
+
 /// The result of a write that did not fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteOutcome {
@@ -144,6 +152,8 @@ pub(super) enum WriteOutcome {
     Erased(Erasure),
     Leased(u64),
     Purged(PurgeProgress),
+    /// More pages follow, from this one on.
+    WipedUntil(u32),
     /// Nothing was written, because the stored value was not the expected one.
     Mismatch,
 }
@@ -170,8 +180,8 @@ pub(super) fn run(
     while let Some((mut group, remaining)) = queue.take(group_max) {
         metrics::set_waiting_writes(remaining);
 
-        let is_rewrite = |queued: &mut QueuedWrite| matches!(queued.write, Write::Rewrite);
-        let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
+        let is_wipe = |queued: &mut QueuedWrite| matches!(queued.write, Write::Wipe(_));
+        let wipes: Vec<_> = group.extract_if(.., is_wipe).collect();
         let mut callers = group.len();
         let mut interactive_callers = 0;
         if !group.is_empty() {
@@ -190,8 +200,8 @@ pub(super) fn run(
             }
         }
 
-        if !rewrites.is_empty() {
-            rewrite(conn, rewrites, checkpoints, marker, disk);
+        for queued in wipes {
+            wipe(conn, queued, checkpoints, marker, disk);
         }
 
         // A few interactive callers are not expected back soon, and their writes never wait for bulk writes.
@@ -230,35 +240,36 @@ fn compact(
     results.iter().all(Result::is_ok)
 }
 
-/// Rewrites the file, and replies once the log with the old pages is empty. This thread also commits erasures, so clearing the
-/// marker cannot race with one. After a crash, the log is emptied on open.
-fn rewrite(
+/// The last step replies once the log with the old pages is empty. This thread also commits erasures, so clearing the marker cannot
+/// race with one. After a crash, the log is emptied on open.
+fn wipe(
     conn: &Connection,
-    requests: Vec<QueuedWrite>,
+    queued: QueuedWrite,
     checkpoints: &Checkpoints,
     marker: &ErasureMarker,
     disk: &Disk,
 ) {
-    // The log holds the whole file for a moment.
-    if let Err(error) = disk.flushes.check().and_then(|()| disk.check_space(file_bytes(conn))) {
-        return reject_all(requests, &error);
+    if let Err(error) = disk.flushes.check().and_then(|()| disk.check_space(0)) {
+        return reject_all(vec![queued], &error);
     }
 
-    let write_guard = checkpoints.begin_writing();
-    let outcome = conn.execute_batch("vacuum").inspect_err(|error| disk.flushes.observe_sqlite(error));
-    drop(write_guard);
-
-    if outcome.is_ok()
-        && let Err(error) = marker.clear()
-    {
-        error!(%error, "the erasure marker could not be removed; the file will be rewritten once more");
-    }
-
-    for queued in requests {
-        match &outcome {
-            Ok(()) => checkpoints.reply_after_truncation(queued.reply, WriteOutcome::Written),
-            Err(error) => drop(queued.reply.send(Err(to_store_error(error)))),
+    match queued.write {
+        Write::Wipe(WipeStep::From(first)) => {
+            let write_guard = checkpoints.begin_writing();
+            let next = super::wipe::step(conn, first).inspect_err(|error| disk.flushes.observe_sqlite(error));
+            drop(write_guard);
+            let outcome = next.map(|next| next.map_or(WriteOutcome::Written, WriteOutcome::WipedUntil));
+            drop(queued.reply.send(outcome.map_err(|error| to_store_error(&error))));
         }
+        Write::Wipe(WipeStep::Finish { erasure_count }) => {
+            if marker.erasure_count() == erasure_count
+                && let Err(error) = marker.clear()
+            {
+                error!(%error, "the erasure marker could not be removed; the file will be wiped once more");
+            }
+            checkpoints.reply_after_truncation(queued.reply, WriteOutcome::Written);
+        }
+        _ => unreachable!("only wipes are passed"),
     }
     checkpoints.on_commit(conn);
 }

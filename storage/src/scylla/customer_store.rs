@@ -201,15 +201,17 @@ impl Scylla {
             // The rows of a chain expire together.
             let grace_ms =
                 ChainLink::parse(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
-            let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
+            let retention_s = with_grace_s(self.options.decision_row_ttl_s, grace_ms);
+            let ttl_s = self.clock.ttl_s(retention_s);
 
             let key = &*row.decision_id;
             let time_bytes = row.at_ms.to_le_bytes().to_vec();
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionIndex, 0, key), time_bytes);
 
-            let inputs_ttl_s = self.chain_ttl_s(self.options.decision_inputs_ttl_s, grace_ms);
+            let inputs_retention_s = with_grace_s(self.options.decision_inputs_ttl_s, grace_ms);
+            let inputs_ttl_s = self.clock.ttl_s(inputs_retention_s);
             let (body, inputs) =
-                if inputs_ttl_s < ttl_s { row.split_inputs() } else { (&row.body[..], &[][..]) };
+                if inputs_retention_s < retention_s { row.split_inputs() } else { (&row.body[..], &[][..]) };
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::Decision, row.at_ms, key), body);
             if !inputs.is_empty() {
                 let row_key = (id, RowKind::DecisionInputs, row.at_ms, key);
@@ -217,11 +219,6 @@ impl Scylla {
             }
         }
         self.send(writes).await
-    }
-
-    fn chain_ttl_s(&self, ttl_s: i32, grace_ms: i64) -> i32 {
-        let grace_s = i32::try_from(grace_ms.max(0) / 1_000).unwrap_or(i32::MAX);
-        self.clock.ttl_s(ttl_s.saturating_add(grace_s))
     }
 
     async fn write_turn(
@@ -315,7 +312,7 @@ impl Scylla {
         let options = &self.options;
         let row_ttls_s = [
             options.contact_row_ttl_s,
-            self.chain_ttl_s(options.decision_row_ttl_s, CHAIN_GRACE_MS),
+            with_grace_s(options.decision_row_ttl_s, CHAIN_GRACE_MS),
             options.plan_row_ttl_s,
         ];
         let longest_s = row_ttls_s.into_iter().fold(options.fact_row_ttl_s, i32::max);
@@ -561,3 +558,7 @@ impl CustomerStore for Scylla {
 }
 
 const _: () = assert!(SLOTS as u64 + 1 == cell::SNAPSHOT_EVERY);
+
+fn with_grace_s(retention_s: i32, grace_ms: i64) -> i32 {
+    retention_s.saturating_add(i32::try_from(grace_ms.max(0) / 1_000).unwrap_or(i32::MAX))
+}

@@ -1,4 +1,4 @@
-//! Clamps TTLs to the servers' maximum expiry time.
+//! Keeps TTLs within the servers' maximum expiry time.
 //!
 //! Cassandra stores expiry as 31 bits of seconds and rejects a later one, which would fail the whole turn. The server's clock is
 //! read once and extrapolated.
@@ -31,7 +31,7 @@ impl ServerClock {
         self.now_us().div_euclid(1_000_000)
     }
 
-    /// Clamps the TTL of a row written now to the servers' maximum expiry.
+    /// The TTL of a row written now.
     pub fn ttl_s(&self, requested_s: i32) -> i32 {
         ttl_s(requested_s, self.now_s())
     }
@@ -42,10 +42,9 @@ impl ServerClock {
     }
 }
 
-/// Returns 0 (no expiry) once the maximum expiry has passed. That is harmless, because reads filter out expired rows.
+/// Returns 0 (no expiry) for a row that must outlive the maximum expiry. Reads filter out expired rows.
 fn ttl_s(requested_s: i32, now_s: i64) -> i32 {
-    let remaining_s = EXPIRY_MAX_S.saturating_sub(now_s).max(0);
-    requested_s.min(i32::try_from(remaining_s).unwrap_or(i32::MAX))
+    if i64::from(requested_s) <= EXPIRY_MAX_S.saturating_sub(now_s) { requested_s } else { 0 }
 }
 
 #[cfg(test)]
@@ -53,15 +52,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ttls_are_clamped_to_the_servers_maximum_expiry() {
+    fn no_row_expires_before_its_retention() {
         const TEN_YEARS_S: i32 = 315_360_000;
         let check = |requested_s: i32, now_s: i64, expected: i32| {
             assert_eq!(ttl_s(requested_s, now_s), expected, "{requested_s} at {now_s}");
         };
-        let last_unclamped_s = EXPIRY_MAX_S - i64::from(TEN_YEARS_S);
+        let last_s = EXPIRY_MAX_S - i64::from(TEN_YEARS_S);
         check(TEN_YEARS_S, 1_797_500_000, TEN_YEARS_S);
-        check(TEN_YEARS_S, last_unclamped_s, TEN_YEARS_S);
-        check(TEN_YEARS_S, last_unclamped_s + 1, TEN_YEARS_S - 1);
+        check(TEN_YEARS_S, last_s, TEN_YEARS_S);
+        check(TEN_YEARS_S, last_s + 1, 0);
         check(60, EXPIRY_MAX_S - 60, 60);
         check(60, EXPIRY_MAX_S, 0);
         check(60, i64::MAX, 0);

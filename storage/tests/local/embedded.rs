@@ -167,7 +167,7 @@ fn traces(dir: &Path, erased: &[u64]) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
+async fn an_erased_id_is_in_no_file_after_a_wipe() {
     const CUSTOMERS: std::ops::Range<u64> = 100_000..101_000;
     let erased: Vec<u64> = CUSTOMERS.step_by(3).collect();
     let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
@@ -194,14 +194,15 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     drop(store);
     let store = Arc::new(Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap());
     assert!(store.may_contain_erased_data(), "noted over a restart");
-    // Rewrite during concurrent reads and writes.
+    assert!(!traces(dir.path(), &erased).is_empty(), "SQLite leaves stale copies");
+    // Wipe during concurrent reads and writes.
     let other = customer(100_001);
     let (written, saved, read) =
-        tokio::join!(store.rewrite(), store.save(save(&customer(7), 1, 1)), store.load(&other));
+        tokio::join!(store.wipe(), store.save(save(&customer(7), 1, 1)), store.load(&other));
     assert_eq!((written, saved), (Ok(()), Ok(())));
     assert!(read.unwrap().is_some());
     assert_eq!(traces(dir.path(), &erased), Vec::<u64>::new());
-    assert!(!store.may_contain_erased_data() && store.file_bytes().unwrap() > 0);
+    assert!(!store.may_contain_erased_data());
     for n in CUSTOMERS {
         let there = store.load(&customer(n)).await.unwrap().map(|stored| stored.revision);
         assert_eq!(there, (n % 3 != CUSTOMERS.start % 3).then_some(4), "customer {n}");
@@ -211,6 +212,9 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     store.erase(&customer(100_001), Fence(1), 4).await.unwrap();
     assert!(store.may_contain_erased_data(), "the next erasure is noted again");
     store.close().unwrap();
+    let file = rusqlite::Connection::open(dir.path().join("store.db")).unwrap();
+    assert_eq!(file.query_row("pragma integrity_check", [], |row| row.get::<_, String>(0)).unwrap(), "ok");
+    drop(file);
     Embedded::compact(dir.path()).unwrap();
     assert!(!Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap().may_contain_erased_data());
 }

@@ -64,18 +64,16 @@ async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_non
 
 /// Cassandra refuses a write whose row would end in 2038 or later, and the customer with it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_with_an_excessive_ttl_is_stored_with_a_shorter_one() {
+async fn a_row_that_must_outlive_2038_is_stored_without_a_ttl() {
     tests::needs!("cql");
     let server = server();
     let twenty_years_s = 630_720_000;
     let options = ScyllaOptions { plan_row_ttl_s: twenty_years_s, ..keyspace(&server).await };
     let store = connect(&options).await;
     assert_eq!(store.save(turn(1)).await, Ok(()));
-    let left_s = 2_147_483_646 - store.server_clock_ms().await.unwrap() / 1000;
     let text = format!("SELECT TTL(body) FROM {}.customers LIMIT 1", options.keyspace);
     let rows = session(&options).await.query_unpaged(text, ()).await.unwrap().into_rows_result().unwrap();
-    let ttl_s = i64::from(rows.first_row::<(i32,)>().unwrap().0);
-    assert!((left_s - 200_000..left_s).contains(&ttl_s), "{ttl_s} of {left_s}");
+    assert_eq!(rows.first_row::<(Option<i32>,)>().unwrap(), (None,));
 }
 
 #[tokio::test(flavor = "multi_thread")]

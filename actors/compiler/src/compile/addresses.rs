@@ -13,8 +13,8 @@ use playbook::{LawfulBasisKind, Playbook, TagKind};
 /// Limited because each lookup reads the entries of all blocklists.
 const BLOCKLISTS_MAX: usize = 32;
 
-/// Warns of a channel that sends to the address of an SMS or e-mail channel, although that one's opt-outs do not cover it.
-pub fn warn_of_unshared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: &mut DiagnosticSink) {
+/// Refuses a channel that sends to the address of an SMS or e-mail channel, although that one's opt-outs do not cover it.
+pub fn check_shared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: &mut DiagnosticSink) {
     let is_mail = |name: &str| name.to_ascii_lowercase().contains("mail");
     // A call list has the number too, but is plainly another medium.
     for (name, raw) in source.channels.iter().filter(|(_, raw)| raw.columns.is_empty()) {
@@ -39,12 +39,12 @@ pub fn warn_of_unshared_opt_outs(source: &Source, playbook: &Playbook, diagnosti
         let fix = if playbook.is_sms(other) {
             "add sms: true if it sends text messages, or else sms: false"
         } else {
-            "give both to: {alias: email}, or a tag with mail in its id"
+            "give both to: {alias: email} or a tag with mail in its id, or add sms: false if it is another medium"
         };
         let message = format!(
             "channel {name} sends to the address of {other}, but opt-outs from {other} do not cover it"
         );
-        diagnostics.warning("unshared_opt_outs", raw.kind.at, message, fix);
+        diagnostics.error_with("unshared_opt_outs", raw.kind.at, message, fix);
     }
 }
 

@@ -2,11 +2,11 @@
 
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{channel, humanize};
+use crate::formatting::{capitalize, channel, humanize, with_code_spans};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
-use crate::ui::{self, Header, Tone};
+use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Html, html};
@@ -49,11 +49,13 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
 
 pub async fn resume(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
-    let notice = match context
-        .api
-        .send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &())
-        .await
-    {
+    let path = format!("/v1/holds/{}?force={}", encode(form.text("hold")), form.is_confirmed());
+    let notice = match context.api.send(Method::DELETE, &path, &()).await {
+        Err(error) if error.problem.code == "replay_needed" => {
+            let body = html! { p { (with_code_spans(&capitalize(error.detail()))) "." } };
+            let prompt = Confirm::danger("Resume without the journal?", body, "Resume anyway", super::PATH);
+            return Ok(context.confirm(&form, MenuItem::Operations, &prompt));
+        }
         Ok(()) if form.has("offer") => "The offer has resumed.",
         Ok(()) => "Sending has resumed.",
         Err(error) if error.status == 404 => "It had already been resumed.",

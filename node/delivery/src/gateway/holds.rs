@@ -17,6 +17,7 @@ use playbook::base::hold::{
     StoppedTerms, TermsAtStops,
 };
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::offer::Offer;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
@@ -94,6 +95,9 @@ struct StoredHolds {
     /// Since `ClusterVersion::V7`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     stopped_terms: TermsAtStops,
+    /// Whether the journal was replayed since the [`recovery_hold`] was set. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_replayed: bool,
 }
 
 /// Format version 1 is hex-encoded MessagePack, which the store's migration writes for the holds of earlier releases.
@@ -195,6 +199,8 @@ impl HoldRegistry {
     /// [`refresh`](Self::refresh).
     pub async fn hold_for_recovery(&self, reason: &str, at: Timestamp) -> Result<(), StoreError> {
         let edit = |stored: &mut StoredHolds| {
+            // The backup may be of a store that was itself waiting to resume.
+            stored.is_replayed = false;
             let holds = &mut stored.holds;
             if recovery_hold(holds).is_some() {
                 return;
@@ -210,6 +216,20 @@ impl HoldRegistry {
             stored.version += 1;
         };
         self.document().update(edit).await
+    }
+
+    /// Records that the whole journal was applied, after which the hold of a restore can be released.
+    pub async fn note_replay(&self) -> Result<(), StoreError> {
+        if !ClusterVersion::V7.is_active() {
+            return Ok(());
+        }
+        self.document().update(|stored| stored.is_replayed = recovery_hold(&stored.holds).is_some()).await
+    }
+
+    /// Whether `id` is the hold of a restore whose journal has not been replayed.
+    pub async fn awaits_replay(&self, id: &str) -> Result<bool, StoreError> {
+        let stored = self.document().get_or_default().await?;
+        Ok(!stored.is_replayed && recovery_hold(&stored.holds).is_some_and(|hold| hold.id() == id))
     }
 
     /// Call this before stopping an offer, so that its correction can be told from what customers have seen.
@@ -325,7 +345,7 @@ impl HoldRegistry {
 
     /// Applies stored holds to this node, unless it already has this version or a newer one.
     fn apply(&self, stored: StoredHolds, node: &NodeState) -> Arc<Holds> {
-        let StoredHolds { version, holds, run_deadlines, released_stops, stopped_terms } = stored;
+        let StoredHolds { version, holds, run_deadlines, released_stops, stopped_terms, .. } = stored;
         let mut applied = self.applied.lock();
         if version > applied.version {
             applied.version = version;

@@ -7,7 +7,9 @@ use node_api::limits::{NAME_BYTES_MAX, check_name};
 use node_outbound::allowlist::address;
 use node_outbound::transport::Transport;
 use node_playbooks::versions::active_files::try_edits;
+use node_playbooks::versions::new_destinations;
 use node_web::Core;
+use node_web::access::caller::Caller;
 use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -19,6 +21,7 @@ use std::time::Duration;
 pub async fn test(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     body: Body<ChannelTest>,
 ) -> ApiResult<ChannelTestAnswer> {
     let ChannelTest { channel, edits } = body.read(&core).await?;
@@ -29,6 +32,7 @@ pub async fn test(
     } else {
         Box::pin(try_edits(&core, &edits)).await?.playbook
     };
+    new_destinations::require_rights_for_channel(&caller, &core, &playbook, &channel)?;
     let unknown = || {
         let detail = format!("no channel {channel} sends messages; name one that is not inbound");
         Problem::invalid("unknown_channel", detail)

@@ -4,7 +4,9 @@ use crate::gateway::holds::{CustomerListChunk, HoldError, HoldRegistry, run_key}
 use actix_web::{HttpRequest, web};
 use compiler::text::suggestion_suffix;
 use engine::policy::holds::id_keys;
-use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
+use node_api::hold::{
+    HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer, ReleaseQuery,
+};
 use node_playbooks::Playbooks;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -96,8 +98,21 @@ pub async fn add_customers(
 }
 
 /// `DELETE /v1/holds/{hold}`
-pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResult<HoldAnswer> {
+///
+/// # Errors
+/// 404 `unknown_hold`, 409 `replay_needed`.
+pub async fn release(
+    core: web::Data<Core>,
+    query: web::Query<ReleaseQuery>,
+    HoldPath(hold): HoldPath,
+) -> ApiResult<HoldAnswer> {
     let registry = core.state::<HoldRegistry>();
+    if !query.force && registry.awaits_replay(&hold).await? {
+        let detail = "the store was restored, and lacks the opt-outs, erasures and revocations since its backup: these customers would \
+            be contacted. Run `rapport store replay` with the journal. Without one, import the opt-outs and blocklists from your other \
+            systems, repeat the erasures and revocations, and then resume with --force or force=true";
+        return Err(Problem::conflict("replay_needed", detail));
+    }
     let void_until = end_of_former_terms(&core, &hold).await?;
     registry.note_release_of_stop(&hold, (core.clock)(), void_until).await?;
     let released = registry.release(&hold, &core.node).await?;

@@ -12,6 +12,7 @@ use crate::publishing::named_drafts::Draft;
 use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages};
 use crate::versions::active_files::{active_id, load_files, rebase};
 use crate::versions::catalogue_versions::authored_id;
+use crate::versions::new_destinations;
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{Playbooks, ScheduledPlaybook};
 use actix_web::{HttpRequest, rt, web};
@@ -312,6 +313,11 @@ pub async fn publish(
     let context = DraftContext::read(&core).await?;
     audit_new_addresses(&request, &core, &playbook);
     require_import_rights(&caller, &core, &playbook)?;
+    // A draft that is behind may only have the address that was active when it began.
+    if new_destinations::require_rights(&caller, &core, &playbook).is_err() {
+        let merged = playbooks.check(playbooks.draft_files(&draft, &context.active).await?).await?;
+        new_destinations::require_rights(&caller, &core, &merged.playbook)?;
+    }
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
     if !query.accept_breaks {
         refuse_lost_protections(&breaks)?;

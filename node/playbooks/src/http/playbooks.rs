@@ -9,6 +9,7 @@ use crate::review::breaks::{Candidate, refuse_lost_protections, report_breakages
 use crate::versions::active_files::{active_id, check_base, keep_trees, uploaded_files};
 use crate::versions::catalogue_versions::authored_id;
 use crate::versions::destinations::new_addresses;
+use crate::versions::new_destinations;
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
@@ -135,6 +136,7 @@ pub async fn store(
             refuse_lost_protections(&response.breaks)?;
         }
         require_import_rights(caller, core, &accepted.playbook)?;
+        new_destinations::require_rights(caller, core, &accepted.playbook)?;
     }
 
     let order = ActivationOrder { id: id.to_string(), kind: OrderKind::Upload, by: publisher(caller) };
@@ -220,8 +222,11 @@ pub async fn activate(
     let scheduled_at = future_activation_time(&core, &playbook, query.at.as_deref())?;
     let order = ActivationOrder::from_query(&core, &id, &query, publisher(&caller)).await?;
     let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
-    if !query.accept_breaks && !matches!(order.kind, OrderKind::Rollback { .. }) {
-        refuse_lost_protections(&breaks)?;
+    if !matches!(order.kind, OrderKind::Rollback { .. }) {
+        new_destinations::require_rights(&caller, &core, &playbook)?;
+        if !query.accept_breaks {
+            refuse_lost_protections(&breaks)?;
+        }
     }
 
     let (id, activated) = match scheduled_at {

@@ -19,6 +19,7 @@ use crate::files::price_check::large_changes;
 use crate::publishing::named_drafts::Draft;
 use crate::publishing::phases::new_phases;
 use crate::review::model_warnings::model_warnings;
+use crate::versions::new_destinations;
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, run_blocking};
 use compiler::source::Source;
 use learning::active::PlaybookState;
@@ -122,6 +123,7 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let mut changed_defaults = Box::pin(defaults::find(playbooks, &active, &next)).await?;
     changed_defaults.extend(Box::pin(stage_rounds::find(core, &active, &next.playbook)).await?);
     let next = next.playbook;
+    changed_defaults.extend(new_destinations::breakages(core, &next));
     let changes = Box::pin(sample_changes(core, &active, &next)).await?;
 
     let lost_offers = Box::pin(lost_offers::find(core, &active, &next)).await;

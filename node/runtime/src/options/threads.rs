@@ -6,6 +6,12 @@ use storage::{BulkSession, ScyllaOptions};
 /// With no more threads than this, further ones would only add context switches.
 const SMALL_NODE_THREADS: usize = 2;
 
+/// A thread serves 500 calls a second in the capacity model. With three nodes, half as many again wait for a lost one, for up to six
+/// seconds, and events may use four fifths of the limit: 1,875.
+const FAILOVER_CALLS_PER_THREAD: usize = 2_048;
+/// Bounds the memory of waiting calls.
+const IN_FLIGHT_MAX: usize = 65_536;
+
 impl NodeOptions {
     /// Resolves the defaults that depend on the machine. The number of CPUs respects a container's limit.
     #[must_use]
@@ -18,7 +24,10 @@ impl NodeOptions {
         NodeOptions {
             thread_count,
             bulk_turns_max: or_default(self.bulk_turns_max, per_thread(8)),
-            in_flight_max: or_default(self.in_flight_max, per_thread(512).max(4_096)),
+            in_flight_max: or_default(
+                self.in_flight_max,
+                per_thread(FAILOVER_CALLS_PER_THREAD).clamp(4_096, IN_FLIGHT_MAX),
+            ),
             wakes_per_second_max: or_default(self.wakes_per_second_max, wakes_per_second),
             ..self
         }
@@ -79,11 +88,21 @@ mod tests {
 
         assert_eq!(limits(with_threads(1)), [8, 4_096, 2_000, 1, 1_024]);
         assert_eq!(limits(with_threads(2)), [16, 4_096, 2_000, 1, 1_024]);
-        assert_eq!(limits(with_threads(32)), [256, 16_384, 32_000, 32, 2_048]);
+        assert_eq!(limits(with_threads(32)), [256, 65_536, 32_000, 32, 2_048]);
+        assert_eq!(limits(with_threads(64))[1], 65_536);
 
         let set =
             NodeOptions { bulk_turns_max: 3, in_flight_max: 5, wakes_per_second_max: 7, ..with_threads(32) };
         assert_eq!(limits(set), [3, 5, 7, 32, 1_024]);
+    }
+
+    #[test]
+    fn the_loss_of_a_node_in_the_capacity_model_rejects_no_event() {
+        let (calls_per_node, wait_s) = (95_000 / 6, 6);
+        let room_for_events = limits(with_threads(32))[1] * 4 / 5;
+        for nodes in [3, 5, 6, 200] {
+            assert!(calls_per_node / (nodes - 1) * wait_s < room_for_events, "{nodes} nodes");
+        }
     }
 
     #[test]

@@ -54,7 +54,9 @@ pub(super) fn start_job(
     options: NodeOptions,
     clock: Clock,
 ) {
-    let embedded = store.embedded();
+    if let Some(embedded) = store.embedded() {
+        start_wiping(jobs, embedded);
+    }
     let store = store.as_dyn().for_bulk().unwrap_or_else(|| store.as_dyn());
     jobs.on_trusted_nodes(Job::periodic("retention", PURGE_INTERVAL), node, async move |_| {
         let mut removed = 0;
@@ -71,37 +73,21 @@ pub(super) fn start_job(
         if removed > 0 {
             info!(rows = removed, "purged expired rows");
         }
-        if let Some(embedded) = &embedded {
-            wipe_erased(embedded, options.rewrite_bytes_max).await;
-        }
         Ok(())
     });
 }
 
-/// Rewrites the store's file when customers were erased since the last time, unless the file is so large that
-/// other writes would wait too long.
-async fn wipe_erased(store: &Embedded, bytes_max: u64) {
-    metrics::set_erased_data_remains(store.may_contain_erased_data());
-    if !store.may_contain_erased_data() {
-        return;
-    }
-    let result = match store.file_bytes() {
-        Ok(bytes) if bytes > bytes_max => {
-            warn!(
-                bytes,
-                bytes_max,
-                "unused space may hold data of erased customers: stop the node and run `rapport store compact`"
-            );
-            return;
+/// Wipes the store's file if customers were erased since the last time. On a large file that outlasts a round of purging.
+fn start_wiping(jobs: &Jobs, store: Arc<Embedded>) {
+    jobs.on_every_node(Job::periodic("wipe", PURGE_INTERVAL), async move |_| {
+        metrics::set_erased_data_remains(store.may_contain_erased_data());
+        if store.may_contain_erased_data() {
+            store.wipe().await?;
+            metrics::set_erased_data_remains(false);
+            info!("wiped the store's unused space: no data of the customers erased before is left in it");
         }
-        Ok(_) => store.rewrite().await,
-        Err(error) => Err(error),
-    };
-    metrics::set_erased_data_remains(store.may_contain_erased_data());
-    match result {
-        Ok(()) => info!("rewrote the store: no data of erased customers is left in it"),
-        Err(error) => warn!(%error, "could not rewrite the store after erasures"),
-    }
+        Ok(())
+    });
 }
 
 #[cfg(test)]

@@ -199,16 +199,14 @@ fn a_playbook_is_checked_for_ways_around_opt_outs() {
             format!("tags: [{{id: phone, type: string}}]\noffers: [{{id: a, value: {{clv: 1}}}}]\n{more}");
         site.client.json("POST", "/v1/playbooks", &json!({"files": [{"name": "all.yaml", "text": text}]}))
     };
-    let warns = |first: &str, keys: &str| {
+    let is_refused = |first: &str, keys: &str| {
         let channels = format!(
             "channels: {{{first}: {{kind: file, path: a, to: t.phone}}, text: {{kind: file, path: b, to: t.phone, {keys}}}}}"
         );
-        ok(&publish(&channels)).json()["warnings"]
-            .to_string()
-            .contains("channel text sends to the address of")
+        publish(&channels).json()["mistakes"].to_string().contains("channel text sends to the address of")
     };
-    assert!(warns("sms", "") && warns("email", ""));
-    assert!(!warns("sms", "sms: true") && !warns("sms", "sms: false") && !warns("push", ""));
+    assert!(is_refused("sms", "") && is_refused("email", ""));
+    assert!(!is_refused("sms", "sms: true") && !is_refused("sms", "sms: false") && !is_refused("push", ""));
 
     let refusal = publish(
         "sources: [{id: crm, kind: folder, path: crm, rows: consents, mapping: {customer: id, columns: {dnd: {field: state}}}}]",

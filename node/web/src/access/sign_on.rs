@@ -61,7 +61,13 @@ pub struct SignOn {
     /// The time and result of the last key fetch.
     last_fetch: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
     refreshes: Mutex<code_flow::Refreshes>,
-    cache: Mutex<HashMap<u64, Arc<LoadedToken>>>,
+    cache: Mutex<HashMap<u64, Verified>>,
+}
+
+/// A token, and the key that has signed it.
+struct Verified {
+    token: Arc<LoadedToken>,
+    key: AlgorithmParameters,
 }
 
 impl SignOn {
@@ -94,7 +100,7 @@ impl SignOn {
             cached.record_use(now);
             return Ok(cached);
         }
-        let claims = self.verify(token).await?;
+        let (claims, key) = self.verify(token).await?;
         let stored = self.token_from_claims(&claims, &hash, now);
         if !stored.is_valid(now) {
             return Err(TokenError::Refused("it has expired; sign in again".to_owned()));
@@ -105,7 +111,7 @@ impl SignOn {
         let mut verified = LoadedToken::new(stored, None).ok_or(TokenError::Unknown)?;
         verified.unused_roles = unused_roles;
         verified.record_use(now);
-        Ok(self.insert_cached(verified, now))
+        Ok(self.insert_cached(verified, key, now))
     }
 
     /// Whether the provider issued this token and it has expired.
@@ -118,15 +124,15 @@ impl SignOn {
                 .verify(token)
                 .await
                 .ok()
-                .and_then(|claims| self.token_from_claims(&claims, &hash, now).expires_at),
+                .and_then(|(claims, _)| self.token_from_claims(&claims, &hash, now).expires_at),
         };
         expires_at.is_some_and(|at| at <= now.plus_ms(CLOCK_SKEW_S as i64 * 1_000))
     }
 
-    /// The claims of a token that the provider has issued for this node, expired or not.
-    async fn verify(&self, token: &str) -> Result<Claims, TokenError> {
+    /// The claims of a token that the provider has issued for this node, expired or not, and its key.
+    async fn verify(&self, token: &str) -> Result<(Claims, AlgorithmParameters), TokenError> {
         let header = decode_header(token).map_err(|_| TokenError::Unknown)?;
-        let key = match self.key(&header) {
+        let (key, parameters) = match self.key(&header) {
             Some(key) => key,
             None => {
                 self.refresh_keys(KEY_FETCH_INTERVAL_MIN).await.map_err(TokenError::Unavailable)?;
@@ -143,7 +149,7 @@ impl SignOn {
         validation.set_required_spec_claims(&["exp", "iss"]);
         let claims =
             decode::<Claims>(token, &key, &validation).map_err(|error| token_error(error.kind()))?.claims;
-        self.check_issuer_and_audience(&claims).map(|()| claims).map_err(TokenError::Refused)
+        self.check_issuer_and_audience(&claims).map(|()| (claims, parameters)).map_err(TokenError::Refused)
     }
 
     fn check_issuer_and_audience(&self, claims: &Claims) -> Result<(), String> {
@@ -177,20 +183,20 @@ impl SignOn {
         core.on_every_node(expiry, async |core, _| {
             if let Some(sign_on) = &core.sign_on {
                 let now = (core.clock)();
-                sign_on.evict(|token| !token.stored.is_valid(now));
+                sign_on.evict(|verified| !verified.token.stored.is_valid(now));
             }
             Ok(())
         });
     }
 
-    fn key(&self, header: &Header) -> Option<DecodingKey> {
+    fn key(&self, header: &Header) -> Option<(DecodingKey, AlgorithmParameters)> {
         let keys = Arc::clone(&self.keys.read());
         let mut matching = keys.keys.iter().filter(|key| {
             // Symmetric keys are not accepted for signatures.
             !matches!(key.algorithm, AlgorithmParameters::OctetKey(_))
                 && (header.kid.is_none() || key.common.key_id == header.kid)
         });
-        matching.next().and_then(|key| DecodingKey::from_jwk(key).ok())
+        matching.next().and_then(|key| Some((DecodingKey::from_jwk(key).ok()?, key.algorithm.clone())))
     }
 
     /// Fetches the provider's keys. Within `min_interval` of the last fetch, returns that result instead.
@@ -205,8 +211,7 @@ impl SignOn {
         let previous = std::mem::replace(&mut *self.keys.write(), Arc::new(keys.clone()));
         if *previous != keys {
             info!(issuer = self.issuer, keys = keys.keys.len(), "the single sign-on provider has new keys");
-            // A signing key may have been withdrawn, so all cached tokens have to be verified again.
-            self.evict(|_| true);
+            self.evict(|verified| keys.keys.iter().all(|key| key.algorithm != verified.key));
         }
         Ok(())
     }
@@ -241,29 +246,35 @@ impl SignOn {
         let cache = self.cache.lock();
         cache
             .get(&lookup_key(hash))
+            .map(|verified| &verified.token)
             .filter(|token| token.has_hash(hash) && token.stored.is_valid(now))
             .cloned()
     }
 
-    fn insert_cached(&self, verified: LoadedToken, now: Timestamp) -> Arc<LoadedToken> {
+    fn insert_cached(
+        &self,
+        verified: LoadedToken,
+        key: AlgorithmParameters,
+        now: Timestamp,
+    ) -> Arc<LoadedToken> {
         let verified = Arc::new(verified);
         let mut cache = self.cache.lock();
         if cache.len() >= CACHE_CAPACITY {
-            cache.retain(|_, token| token.stored.is_valid(now));
+            cache.retain(|_, verified| verified.token.stored.is_valid(now));
         }
         if cache.len() < CACHE_CAPACITY {
-            cache.insert(verified.key(), Arc::clone(&verified));
+            cache.insert(verified.key(), Verified { token: Arc::clone(&verified), key });
         }
         verified
     }
 
     /// Evicts matching tokens and aborts their in-flight requests.
-    fn evict(&self, should_evict: impl Fn(&LoadedToken) -> bool) {
+    fn evict(&self, should_evict: impl Fn(&Verified) -> bool) {
         let mut cache = self.cache.lock();
-        cache.retain(|_, token| {
-            let should_evict = should_evict(token);
+        cache.retain(|_, verified| {
+            let should_evict = should_evict(verified);
             if should_evict {
-                token.invalidate();
+                verified.token.invalidate();
             }
             !should_evict
         });

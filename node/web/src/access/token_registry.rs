@@ -4,6 +4,7 @@
 //! For permissions, see [`super::rights`].
 
 use crate::access::auth_mode::AuthMode;
+use crate::access::signed_out::SignedOut;
 use crate::access::token::{
     LoadedToken, SecretHash, StoredToken, encode_hash, hash_secret, lookup_key, new_id, new_secret,
 };
@@ -74,10 +75,13 @@ pub enum TokenError {
 struct TokenList {
     /// Incremented by every change.
     version: u64,
-    /// Whether remote callers need a token. False for a store that predates tokens.
+    /// False for a store that predates tokens, until a node starts with `access: tokens`.
     #[serde(rename = "is_closed")]
     requires_tokens: bool,
     tokens: Vec<StoredToken>,
+    /// Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "SignedOut::is_empty")]
+    signed_out: SignedOut,
 }
 
 /// A node's indexed copy of the token list.
@@ -102,32 +106,33 @@ impl TokenRegistry {
         TokenRegistry { store, clock, mode, is_loopback, snapshot: RwLock::default() }
     }
 
-    /// Loads the tokens. A store without any playbook is new, and requires tokens from the start.
+    /// Loads the tokens, and records that a new store, or one with `access: tokens`, requires them.
     pub async fn init(&self) -> Result<(), AccessError> {
-        let is_new = self.document().get().await?.is_none() && self.store.playbooks().await?.is_empty();
-        if is_new || self.mode == AccessMode::Tokens {
-            self.enable_authentication().await
-        } else {
-            self.refresh().await
+        if self.mode == AccessMode::Tokens || !Self::has_served_without_tokens(&*self.store).await? {
+            let require = &mut |list: &mut TokenList, _| {
+                list.requires_tokens = true;
+                Ok(())
+            };
+            return self.update(require).await;
         }
+        self.refresh().await
     }
 
-    /// Whether a node with this mode would require tokens after starting on the store. Writes nothing.
-    pub async fn will_require_tokens(store: &dyn Store, mode: AccessMode) -> Result<bool, StoreError> {
-        let requires_tokens = match Document::<TokenList>::new(store, ACCESS_KEY).get().await? {
-            Some(list) => list.requires_tokens,
-            None => store.playbooks().await?.is_empty(),
-        };
-        Ok(AuthMode::new(mode, requires_tokens, false) != AuthMode::Open)
+    /// Whether the store's clients may lack tokens: it predates them, or has lost their record.
+    pub async fn has_served_without_tokens(store: &dyn Store) -> Result<bool, StoreError> {
+        // In this order, since the first node writes the record before any playbook.
+        let is_new = store.playbooks().await?.is_empty();
+        let list = Document::<TokenList>::new(store, ACCESS_KEY).get().await?;
+        Ok(list.map_or(!is_new, |list| !list.requires_tokens))
     }
 
     pub fn auth_mode(&self) -> AuthMode {
-        AuthMode::new(self.mode, self.snapshot().list.requires_tokens, self.is_loopback)
+        AuthMode::new(self.mode, self.is_loopback)
     }
 
     /// A warning for operators about the auth mode, if any.
     pub fn warning(&self) -> Option<&'static str> {
-        self.auth_mode().warning(self.mode)
+        self.auth_mode().warning()
     }
 
     /// Reloads the tokens from the store.
@@ -319,13 +324,18 @@ impl TokenRegistry {
         warnings
     }
 
-    /// Enables authentication on every node, subject to each node's `access` option.
-    pub async fn enable_authentication(&self) -> Result<(), AccessError> {
-        self.update(&mut |list, _| {
-            list.requires_tokens = true;
+    /// Ends a console session on this node at once, and on the others within seconds.
+    pub(crate) async fn sign_out(&self, session: &str) -> Result<(), AccessError> {
+        self.update(&mut |list, now| {
+            list.signed_out.add(session, now);
             Ok(())
         })
         .await
+    }
+
+    /// Whether a session with this id, which was last renewed at `renewed_at`, has ended.
+    pub(crate) fn has_session_ended(&self, session: &str, renewed_at: Timestamp) -> bool {
+        self.snapshot().list.signed_out.has_ended(session, renewed_at, (self.clock)())
     }
 
     /// Registers this secret as an admin token, unless it was revoked; with `only_first`, only if no other admin token exists.
@@ -493,26 +503,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_old_store_stays_open_until_authentication_is_enabled() {
+    async fn an_old_store_is_known_as_such_until_a_node_requires_tokens() {
         let old: Arc<dyn Store> = Arc::new(Memory::default());
+        let is_old = async || TokenRegistry::has_served_without_tokens(&*old).await.expect("read");
+        assert!(!is_old().await);
+
         let playbook = PlaybookRow { id: "p".into(), stored_at_ms: 0, body: b"p".as_slice().into() };
         old.put_playbook(playbook).await.expect("stored");
-        for is_loopback in [true, false] {
-            let registry = open(&old, AccessMode::Auto, is_loopback).await;
-            assert_eq!(registry.auth_mode(), AuthMode::Open);
-            // Tokens are issued before authentication is enabled.
-            registry.create(spec("ingest"), "ann").await.expect("created");
-            assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.auth_mode(), AuthMode::Open);
-        }
-        let first = open(&old, AccessMode::Auto, false).await;
-        let second = open(&old, AccessMode::Auto, false).await;
-        first.enable_authentication().await.expect("enabled");
-        second.refresh().await.expect("read");
-        assert_eq!((first.auth_mode(), second.auth_mode()), (AuthMode::Required, AuthMode::Required));
+        open(&old, AccessMode::Auto, true).await.create(spec("ingest"), "ann").await.expect("created");
+        open(&old, AccessMode::Open, false).await;
+        assert!(is_old().await);
 
-        let new: Arc<dyn Store> = Arc::new(Memory::default());
-        assert_eq!(open(&new, AccessMode::Auto, true).await.auth_mode(), AuthMode::Loopback);
-        assert_eq!(open(&new, AccessMode::Auto, false).await.auth_mode(), AuthMode::Required);
+        open(&old, AccessMode::Tokens, false).await;
+        assert!(!is_old().await);
     }
 
     #[tokio::test]

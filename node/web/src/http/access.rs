@@ -11,7 +11,7 @@ use crate::reply::{self, ApiResult};
 use crate::request::Body;
 use crate::{Core, journal, path_parameter};
 use actix_web::{HttpRequest, web};
-use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use node_api::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::time::Time;
 use playbook::Timestamp;
 
@@ -75,17 +75,6 @@ pub async fn revoke(
     audit_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
     journal::record_revocation(&core, &id, (core.clock)()).await?;
     Ok(reply::json(&token_response(revoked, None)))
-}
-
-/// `POST /v1/access/close`: enables authentication. Requires a token, so that the caller is not locked out.
-pub async fn enable_authentication(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswer> {
-    if caller.token().is_none() {
-        let detail = "call this with an admin token, so that somebody still has access afterwards. `rapport \
-            access token create --role admin` creates one";
-        return Err(Problem::conflict("needs_admin_token", detail));
-    }
-    core.access.enable_authentication().await?;
-    Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().as_str() }))
 }
 
 fn token_response(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {

@@ -120,6 +120,13 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. } =
         replay.totals;
     let rejected = replay.rejected;
+    if rejected == 0 {
+        client.post::<JournalAnswer>(
+            "/v1/journal/replay",
+            &JournalLines { is_last: true, ..JournalLines::default() },
+        )?;
+    }
+    let force = if rejected == 0 { "" } else { " --force" };
     match format {
         OutputFormat::Json => print_json(&json!({
             "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
@@ -129,7 +136,7 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
             "{consents} consents recorded, {erased} customers erased, {revoked} tokens revoked, {blocklist_entries} blocklist \
              entries and {erasure_requests} changes to erasure requests written, {vouchers} voucher codes marked as issued; \
              {rejected} lines rejected\n\
-             `rapport message resume all` resumes sending"
+             `rapport message resume all{force}` resumes sending"
         )),
     }
     if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
@@ -221,7 +228,7 @@ impl<'a> Replay<'a> {
         if lines.is_empty() {
             return Ok(());
         }
-        let body = JournalLines { lines, since: self.since };
+        let body = JournalLines { lines, since: self.since, is_last: false };
         let response = self.client.post::<JournalAnswer>("/v1/journal/replay", &body)?.into_inner();
         self.totals.consents += response.consents;
         self.totals.erased += response.erased;
