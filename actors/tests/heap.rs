@@ -128,9 +128,14 @@ fn ranking_does_not_allocate_after_the_first_decision() {
         assert_eq!(way(), 13);
         HEAP.peak_usage() - before
     };
-    assert_eq!(taken(&mut || Kernel::for_current_thread().select(&case, None).list.len()), 0);
+    let mut rank_by_kernel = || {
+        let mut kernel = Kernel::for_current_thread();
+        kernel.prepare(&case);
+        kernel.rank(&case, None).list.len()
+    };
+    assert_eq!(taken(&mut rank_by_kernel), 0);
     assert!(
-        taken(&mut || FullScan.select(&case, None).list.len()) > 0,
+        taken(&mut || FullScan.rank(&case, None).list.len()) > 0,
         "the allocator sees what the plain walk takes"
     );
 }

@@ -6,7 +6,9 @@ use crate::history::{TODAY, buy};
 use engine::decision::context::DecisionContext;
 use engine::decision::ranking::full_scan::FullScan;
 use engine::decision::ranking::kernel::{Kernel, SumStrategy, VectorLevel};
-use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
+use engine::decision::{Basis, DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
+use engine::forecast::first_places::eligible_offers;
+use engine::profile::context::DecisionInputs;
 use engine::state::Customer;
 use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
@@ -17,6 +19,7 @@ use learning::interactions::InteractionBody;
 use learning::platt::Line;
 use learning::supplement::{TableExtension, TableSupplement, TierCheckResults, Touchpoint};
 use learning::{InteractionTable, TrainingExample};
+use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::msgpack;
 use playbook::base::value::Value;
@@ -83,10 +86,22 @@ pub fn difference(subject: &Subject, request: &DecisionRequest) -> Result<Decisi
 
     let (customer, moment) = inputs(subject);
     let cx = DecisionContext::new(&customer, &subject.active.playbook, request, &moment);
-    let firsts = [Kernel::for_current_thread().best(&cx), FullScan.select(&cx, None).list.first().copied()];
+    let firsts = [Kernel::for_current_thread().best(&cx), FullScan.rank(&cx, None).list.first().copied()];
     let [best, first] = firsts.map(|scored| format!("{scored:?}"));
     if best != first {
         return Err(format!("the best offer alone is {best}, and the first of the list {first}"));
+    }
+
+    let playbook = &subject.active.playbook;
+    let anywhere = DecisionRequest::new(ANY_CHANNEL, Direction::Inbound);
+    let rule_inputs = DecisionInputs::new(&customer, playbook, &anywhere, Basis::Full, moment.now);
+    let indexed = eligible_offers(&customer, &subject.active, moment.now, moment.revision);
+    for (offer, ix) in playbook.offers.iter().zip(0..) {
+        let is_eligible = offer.valid.to().is_none_or(|end| moment.now < end)
+            && offer.rules().all(|rule| rule.holds(&rule_inputs.with_offer(offer)) == Some(true));
+        if indexed.contains(ix) != is_eligible {
+            return Err(format!("the index and the rules differ on whether {} is eligible", offer.id));
+        }
     }
     Ok(scanned)
 }

@@ -193,12 +193,14 @@ fn the_underserved_are_counted_by_rule_and_offer_rates_by_group() {
         subject.tag("msisdn", Value::Text(format!("+49170{n}")));
         subject.tag("device", Value::Int(n % 2));
         subject.tag("debt", Value::Bool(n % 8 < 2));
-        preflight.count_coverage(&subject.customer(), subject.now);
+        let decisions = preflight.decide(&subject.customer(), subject.now);
+        preflight.count_coverage(&subject.customer(), &decisions, subject.now);
     }
     let mut unprofiled = Subject::new(playbook);
     unprofiled.consent("marketing", "any", ConsentState::Granted);
     unprofiled.tag("woman", Value::Bool(true));
-    preflight.count_coverage(&unprofiled.customer(), subject.now);
+    let decisions = preflight.decide(&unprofiled.customer(), subject.now);
+    preflight.count_coverage(&unprofiled.customer(), &decisions, subject.now);
     let report = preflight.report(Extent::All).coverage;
 
     assert_eq!(report.reasons, [("not_eligible".to_owned(), 100), ("profiling".to_owned(), 1)]);

@@ -188,6 +188,8 @@ struct TrainingSession<'a> {
     /// The entries that the last table was trained on, and the number of entries added since.
     trained_on: HashSet<Pointer>,
     new_entries: usize,
+    /// Until this session has trained: the watermark of the table that it found, whose entries need no training.
+    inherited_until: Option<Timestamp>,
     examples: Examples,
     histories: Histories,
     trials: Trials,
@@ -225,6 +227,7 @@ impl<'a> TrainingSession<'a> {
             matured_at: Timestamp::MIN,
             trained_on: HashSet::new(),
             new_entries: 0,
+            inherited_until: trained.map(|table| table.body.learned_at),
             examples: Examples::default(),
             histories: Histories::default(),
             trials: Trials::default(),
@@ -252,7 +255,7 @@ impl<'a> TrainingSession<'a> {
                 }
                 // The examples hold the scores of the previous history.
                 self.examples = Examples::default();
-                self.trained_on.clear();
+                (self.trained_on, self.inherited_until) = (HashSet::new(), None);
                 is_stale = true;
                 continue;
             }
@@ -334,8 +337,11 @@ impl<'a> TrainingSession<'a> {
             sleep(TICK).await;
         }
 
-        self.new_entries =
-            self.entries.iter().filter(|entry| !self.trained_on.contains(&entry.pointer)).count();
+        let is_new = |entry: &&Entry| {
+            !self.trained_on.contains(&entry.pointer)
+                && self.inherited_until.is_none_or(|until| entry.matures_at > until)
+        };
+        self.new_entries = self.entries.iter().filter(is_new).count();
         Ok(())
     }
 
@@ -400,6 +406,7 @@ impl<'a> TrainingSession<'a> {
     async fn publish(&mut self, active: &PlaybookState) -> Result<bool, StoreError> {
         let started = Instant::now();
         (self.trained_on, self.new_entries) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
+        self.inherited_until = None;
         self.cached_for.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
         let effects = self.train_effects(active).await?;
         let table = self.train(active).await?;

@@ -160,10 +160,19 @@ pub struct Selection {
 
 /// A ranking algorithm. All implementations give the same result and differ only in cost.
 pub trait Ranker {
-    /// Screens and ranks all offers.
-    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection;
+    /// Does the work that all rankings for `cx` share. The other methods must get the `cx` that was last prepared.
+    fn prepare(&mut self, cx: &DecisionContext<'_>);
 
-    /// Calls `visit` with what each of an offer's written affinities adds to its log-odds. `cx` must be the one last passed to `select`.
+    /// Ranks all offers.
+    fn rank(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection;
+
+    /// The best offer, if a context weight with `first` applies to it.
+    fn best_first(&mut self, cx: &DecisionContext<'_>) -> Option<usize> {
+        let best = self.rank(cx, None).list.first()?.ix;
+        cx.comes_first(&cx.inputs.playbook.offers[best]).then_some(best)
+    }
+
+    /// Calls `visit` with what each of an offer's written affinities adds to its log-odds.
     fn affinities<'a>(&self, cx: &'a DecisionContext<'_>, offer_ix: usize, visit: impl FnMut(Term<'a>, f64));
 }
 
@@ -189,7 +198,7 @@ pub fn decide_with(
     let key = recommendation_key(&cx);
     let leading = LeadingOffer::new(&cx, &key, ranker);
 
-    let mut selection = ranker.select(&cx, leading.lead);
+    let mut selection = ranker.rank(&cx, leading.lead);
     let SteeredChoice { choice, is_silent, trial } =
         choose_and_steer(&cx, &leading, &mut selection, env, ranker);
     let counterfactual = selection.counterfactual.filter(|ix| cx.is_counterfactual(&playbook.offers[*ix]));
@@ -414,7 +423,7 @@ fn explore_beyond_best(
     if best.iter().any(|candidate| candidate.ix == sampled_ix) {
         return None;
     }
-    let mut reselected = ranker.select(cx, Some(Lead::Chosen(&cx.inputs.playbook.offers[sampled_ix].id)));
+    let mut reselected = ranker.rank(cx, Some(Lead::Chosen(&cx.inputs.playbook.offers[sampled_ix].id)));
     if central::applies(cx) {
         reselected
             .list
@@ -560,12 +569,13 @@ pub(crate) struct LeadingOffer<'a> {
 
 impl<'a> LeadingOffer<'a> {
     /// In order of precedence: a pin, a context weight with `first`, a presented offer, the current top recommendation, the head of a
-    /// marketer's own list. All but a presented offer must pass the checks and have a positive value.
+    /// marketer's own list. All but a presented offer must pass the checks and have a positive value. Prepares `ranker` for `cx`.
     pub(crate) fn new(
         cx: &DecisionContext<'a>,
         key: &RecommendationKey<'_>,
         ranker: &mut impl Ranker,
     ) -> Self {
+        ranker.prepare(cx);
         let offers = &cx.inputs.playbook.offers;
         let may_be_shown = |id: &Name| {
             cx.inputs.playbook.offer_ix(id).is_some_and(|ix| arbitration::check_one(cx, ix).is_ok())
@@ -576,8 +586,7 @@ impl<'a> LeadingOffer<'a> {
         let mut best_first = None;
         let mut presented = None;
         if pinned.is_none() && !cx.first_scopes.is_empty() {
-            let best = ranker.select(cx, None).list.first().map(|best| &offers[best.ix]);
-            best_first = best.filter(|best| cx.comes_first(best)).map(|best| &best.id);
+            best_first = ranker.best_first(cx).map(|ix| &offers[ix].id);
             presented = presented::find_all(cx).find(|(_, scored)| cx.comes_first(&offers[scored.ix]));
         }
         if presented.is_none() && best_first.is_none() {

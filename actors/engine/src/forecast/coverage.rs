@@ -151,16 +151,22 @@ impl Coverage {
 
     /// Counts a customer, who must be refreshed to `now`. Returns the decision for each channel.
     pub fn count(&mut self, customer: &Customer, now: Timestamp) -> Vec<Decision> {
-        self.customers += 1;
         let env = DecisionEnv {
-            decision_id: format!("coverage-{}", self.customers),
+            decision_id: format!("coverage-{}", self.customers + 1),
             ..simulated_env(&self.active, now, self.revision)
         };
+        let decide_in = |request| decide(customer, &self.active.playbook, request, &env).decision;
+        let decisions = Vec::from_iter(self.requests.iter().map(decide_in));
+        self.count_decided(customer, &decisions, now);
+        decisions
+    }
+
+    /// Like [`Coverage::count`], with the customer's decision for each channel.
+    pub(super) fn count_decided(&mut self, customer: &Customer, decisions: &[Decision], now: Timestamp) {
+        self.customers += 1;
         let playbook = &*std::sync::Arc::clone(&self.active.playbook);
-        let decisions: Vec<Decision> =
-            self.requests.iter().map(|request| decide(customer, playbook, request, &env).decision).collect();
         let mut received: BTreeMap<&Name, [u64; 2]> = BTreeMap::new();
-        for decision in &decisions {
+        for decision in decisions {
             // Exploration may put another offer first, so pick the best by priority.
             let best = decision.items.iter().rev().max_by(|a, b| a.priority.total_cmp(&b.priority));
             for item in &decision.items {
@@ -170,7 +176,7 @@ impl Coverage {
         }
         let is_underserved = !received.keys().filter_map(|offer| playbook.offer(offer)).any(is_relevant);
         if is_underserved {
-            self.count_reasons(customer, &env, &decisions);
+            self.count_reasons(customer, &simulated_env(&self.active, now, self.revision), decisions);
         }
         received.retain(|offer, _| {
             if self.offers.len() < COUNTED_MAX {
@@ -187,7 +193,6 @@ impl Coverage {
             let group = groups.entry(if has_room { key } else { GroupKey::Other }).or_default();
             group.add(1, u64::from(is_underserved), received.iter().map(|(offer, counts)| (*offer, counts)));
         }
-        decisions
     }
 
     /// The report for the customers counted so far.

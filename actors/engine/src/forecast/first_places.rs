@@ -1,7 +1,9 @@
 //! The offers that could come first for a customer, and those that do under two models.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::decide;
 use crate::decision::ranking::arbitration::own_value;
+use crate::decision::ranking::kernel::Kernel;
 use crate::effects::Basis;
 use crate::forecast::offer_screen::simulated_env;
 use crate::forecast::preflight::channels;
@@ -21,17 +23,27 @@ use std::collections::BTreeMap;
 const SHIFTS_MAX: usize = 5;
 
 /// The offers that have not ended and whose rules hold, for a customer who consents to profiling.
-pub fn eligible_offers(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Bits {
+pub fn eligible_offers(
+    customer: &Customer,
+    active: &PlaybookState,
+    now: Timestamp,
+    revision: Revision,
+) -> Bits {
+    let playbook = &active.playbook;
+    let index = &playbook.index;
     let request = DecisionRequest::new(ANY_CHANNEL, Direction::Inbound);
-    let inputs = DecisionInputs::new(customer, playbook, &request, Basis::Full, now);
+    let mut cx = DecisionContext::new(customer, playbook, &request, &simulated_env(active, now, revision));
+    cx.inputs.basis = Basis::Full;
 
-    let mut eligible = Bits::empty(playbook.offers.len());
-    for (offer, ix) in playbook.offers.iter().zip(0..) {
-        if offer.valid.to().is_none_or(|end| now < end)
-            && offer.rules().all(|rule| rule.holds(&inputs.with_offer(offer)) == Some(true))
-        {
-            eligible.insert(ix);
-        }
+    let is_current = |ix: &u32| playbook.offers[*ix as usize].valid.to().is_none_or(|end| now < end);
+    let mut eligible = Bits::empty(index.offer_count);
+    for class in index.validity_classes.iter().filter(|class| is_current(&class.representative)) {
+        class.members.add_to(&mut eligible, index.offer_count);
+    }
+    index.rules.unindexed.iter().filter(is_current).for_each(|ix| eligible.insert(ix));
+
+    for unmet in Kernel::for_current_thread().unmet_rules(&cx) {
+        eligible.subtract(&unmet);
     }
     eligible
 }

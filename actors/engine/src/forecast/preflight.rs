@@ -9,7 +9,7 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::replacement::OwnedPlans;
 use crate::decision::stages::{extras, relations};
 use crate::decision::{DecisionEnv, decide};
-use crate::effects::Basis;
+use crate::effects::{Basis, Decision};
 use crate::forecast::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::forecast::coverage::{Coverage, CoverageReport};
 use crate::forecast::offer_screen::{OfferScreen, simulated_env};
@@ -206,16 +206,11 @@ impl Preflight {
         self.empty_tags.retain(|tag| customer.fresh_tag(*tag, playbook, now).is_none());
 
         let index = &playbook.index;
-        let mut unmet = Kernel::for_current_thread().unmet_rules(&cx);
+        let unmet = Kernel::for_current_thread().unmet_rules(&cx);
         self.eligible_offers.fill(index.offer_count);
         for ix in index.rules.unindexed.iter() {
             let offer = &playbook.offers[ix as usize];
             let inputs = inputs.with_offer(offer);
-            for (layer, unmet) in Layer::ALL.iter().zip(&mut unmet) {
-                if layer.rule(offer).is_some_and(|rule| rule.holds(&inputs) != Some(true)) {
-                    unmet.insert(ix);
-                }
-            }
             if unmet.iter().all(|unmet| !unmet.contains(ix))
                 && let Err(reason) = check_extras(offer, &inputs)
             {
@@ -289,12 +284,13 @@ impl Preflight {
     }
 
     /// Counts whether the customer is underserved, and which offers the customer's groups get.
-    pub fn count_coverage(&mut self, customer: &Customer, now: Timestamp) {
-        self.coverage.count(customer, now);
+    pub fn count_coverage(&mut self, customer: &Customer, decisions: &[Decision], now: Timestamp) {
+        self.coverage.count_decided(customer, decisions, now);
     }
 
-    /// Decides for the customer in every channel. Returns the number of decisions.
-    pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> u64 {
+    /// Decides for the customer in every channel, and counts the offers that are shown.
+    pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> Vec<Decision> {
+        let mut decisions = Vec::new();
         for channel in &self.channels {
             let decision_id = format!("preflight-{}", self.decisions);
             let env = DecisionEnv { decision_id, ..simulated_env(&self.active, now, self.revision) };
@@ -313,8 +309,9 @@ impl Preflight {
             if let Some(ix) = best.and_then(|best| index_of(&best.offer)) {
                 self.counts[ix].first += 1;
             }
+            decisions.push(decision);
         }
-        self.channels.len() as u64
+        decisions
     }
 
     /// The report for the customers counted so far.

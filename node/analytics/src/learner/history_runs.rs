@@ -26,7 +26,7 @@ use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::version::ClusterVersion;
-use playbook::{Name, Playbook, Timestamp};
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{ScanCursor, Store, StoreError};
@@ -260,7 +260,7 @@ async fn learn(
 ) -> Result<(Option<Arc<HistoryTable>>, HistoryReport), StoreError> {
     let kept_tags = active.playbook.tags.values().filter(|tag| run.kept_tags.contains(&tag.id));
     let kept_tags = Vec::from_iter(kept_tags.map(|tag| tag.number));
-    let sample = read_sample(core, run, &active.playbook, now).await;
+    let sample = read_sample(core, run, &active, now).await;
     let (sample, compared) = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
     let revision = Revision::for_version(ClusterVersion::active());
     let is_scheduled = run.is_scheduled;
@@ -284,19 +284,19 @@ async fn learn(
 async fn read_sample(
     core: &Core,
     run: &HistoryRun,
-    playbook: &Arc<Playbook>,
+    active: &PlaybookState,
     now: Timestamp,
 ) -> Result<(HistorySample, Vec<Customer>), Problem> {
-    let mut sample = HistorySample::new(Arc::clone(playbook));
+    let mut sample = HistorySample::new(Arc::clone(&active.playbook));
     let mut compared = Vec::new();
     let compared_max = if run.is_dry_run { COMPARED_MAX } else { 0 };
     let mut scanned = 0;
     let mut cursor = None;
     loop {
-        let playbook = Arc::clone(playbook);
+        let active = active.clone();
         let add = move |(sample, compared): &mut (HistorySample, Vec<Customer>), mut customer: Customer| {
             if !sample.is_full()
-                && let Some(history) = customer_history(&mut customer, sample, &playbook, now)
+                && let Some(history) = customer_history(&mut customer, sample, &active, now)
             {
                 sample.add(history);
                 compared.extend((compared.len() < compared_max).then_some(customer));
@@ -323,9 +323,10 @@ async fn read_sample(
 fn customer_history(
     customer: &mut Customer,
     sample: &HistorySample,
-    playbook: &Playbook,
+    active: &PlaybookState,
     now: Timestamp,
 ) -> Option<CustomerHistory> {
+    let playbook = &active.playbook;
     if customer.latest_purchases().is_empty()
         && customer.past_responses.is_empty()
         && !sample.needs_everybody()
@@ -339,6 +340,7 @@ fn customer_history(
 
     let purchases = customer.new_purchases(playbook, now);
     let responses = customer.past_responses.iter();
+    let revision = Revision::for_version(ClusterVersion::active());
     Some(CustomerHistory {
         hash: CustomerId::hash_of(customer.id()),
         tags: training_tags(customer, playbook, now),
@@ -348,7 +350,7 @@ fn customer_history(
             .collect(),
         last_reported_day: customer.holdings.last_reported_day(now),
         responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
-        eligible: sample.needs_eligibility().then(|| eligible_offers(customer, playbook, now)),
+        eligible: sample.needs_eligibility().then(|| eligible_offers(customer, active, now, revision)),
         values: if sample.needs_eligibility() { varying_values(customer, playbook, now) } else { Vec::new() },
     })
 }

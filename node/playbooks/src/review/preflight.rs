@@ -346,10 +346,12 @@ fn evaluate_customer(
     customer.refresh(preflight.playbook(), now);
     preflight.count_rules(&customer, now);
     preflight.count_reach(&customer, now);
-    preflight.count_coverage(&customer, now);
     let started = Instant::now();
-    let decisions = preflight.decide(&customer, now);
+    let decided = preflight.decide(&customer, now);
     let elapsed = started.elapsed();
+    preflight.count_coverage(&customer, &decided, now);
+
+    let decisions = decided.len() as u64;
     stats.decision_time += elapsed;
     stats.decisions += decisions;
     stats.decision_us_max = stats.decision_us_max.max(elapsed.as_secs_f64() * 1e6 / decisions.max(1) as f64);

@@ -136,7 +136,7 @@ impl LoggedDecision {
         let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
         let mut ranker = Kernel::for_current_thread();
         let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
-        let selection = ranker.select(&cx, leading.lead);
+        let selection = ranker.rank(&cx, leading.lead);
         let has_pressure = customer.contacts.findings().is_none_or(|summary| summary.pressure.is_some());
         let Some(options) = options(&cx, &selection).filter(|_| has_pressure) else { return Ok(None) };
         // A service offer that replaced withheld marketing was not chosen by the policy.

@@ -176,7 +176,7 @@ fn explore_below_silence(
         let position = arms::sample_offer_index(&format!("{}/marketing", cx.decision_id()), candidates.len());
         offer = candidates.get(position).copied()?;
     }
-    let scored = ranker.select(cx, Some(Lead::Chosen(&offer.id))).lead?;
+    let scored = ranker.rank(cx, Some(Lead::Chosen(&offer.id))).lead?;
     let probability = inversion_share(cx);
     let is_treated = is_sampled(cx, Some(non_exempt_offer(cx, &scored)?), probability);
     if is_treated {

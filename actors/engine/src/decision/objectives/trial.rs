@@ -59,7 +59,7 @@ impl Trial {
                 .then(|| DecisionContext::new(customer, playbook, request, env).without_assignments())?;
             let mut ranker = Kernel::for_current_thread();
             let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
-            let mut selection = ranker.select(&cx, leading.lead);
+            let mut selection = ranker.rank(&cx, leading.lead);
             let trial = choose_and_steer(&cx, &leading, &mut selection, env, &mut ranker).trial?;
             Some(Trial { is_treated: false, ..trial })
         };

@@ -21,7 +21,9 @@ use playbook::index::bits::Bits;
 pub struct FullScan;
 
 impl Ranker for FullScan {
-    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+    fn prepare(&mut self, _: &DecisionContext<'_>) {}
+
+    fn rank(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
         let screened = screen_all(cx);
         let ranking = rank(cx, &screened.survivors, ITEMS_MAX, lead);
         let mut withheld = WithheldCounts::default();

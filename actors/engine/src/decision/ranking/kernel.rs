@@ -35,6 +35,7 @@ use playbook::index::bits::Bits;
 use playbook::index::columns::Exceeded;
 use playbook::index::rows::ROW_FEATURES;
 use playbook::index::values::Factor;
+use playbook::layers::Layer;
 pub(crate) use screen::Excluded;
 use std::cell::RefCell;
 pub use vector_level::VectorLevel;
@@ -60,6 +61,10 @@ pub enum SumStrategy {
 pub struct Kernel {
     scratch: Scratch,
     strategy: SumStrategy,
+    /// What [`Ranker::prepare`] has excluded.
+    withheld: WithheldCounts,
+    /// Whether it has found offers that only a holdout excludes.
+    is_control: bool,
 }
 
 /// Working buffers. Only their capacity outlives a decision.
@@ -102,6 +107,8 @@ struct Scratch {
     offset_slack: f32,
     /// By class of scopes: upper bound of the logarithm of C, plus what the arm adds to that of L.
     context: Vec<f32>,
+    /// The offers that a ranking has yet to examine.
+    remaining: Bits,
     candidates: Vec<Candidate>,
     scored: Vec<ScoredOffer>,
     /// The best lower bounds, largest first.
@@ -154,7 +161,12 @@ impl Kernel {
 
     /// Creates a kernel with a fixed strategy and vector level, for comparing them.
     pub fn with_strategy(strategy: SumStrategy, level: VectorLevel) -> Kernel {
-        Kernel { scratch: Scratch { level, ..SCRATCH.take() }, strategy }
+        Kernel {
+            scratch: Scratch { level, ..SCRATCH.take() },
+            strategy,
+            withheld: WithheldCounts::default(),
+            is_control: false,
+        }
     }
 }
 
@@ -167,9 +179,10 @@ impl Drop for Kernel {
 }
 
 impl Kernel {
-    /// The first offer of [`Ranker::select`], without ranking the others.
+    /// The first offer of [`Ranker::rank`], without ranking the others.
     pub fn best(&mut self, cx: &DecisionContext<'_>) -> Option<ScoredOffer> {
-        self.select_up_to(1, cx, None).list.first().copied()
+        self.prepare(cx);
+        self.best_of(cx, |scratch, candidates| candidates.copy_from(&scratch.survivors))
     }
 
     /// Runs the stages before the ranking, and reports their exclusions in order.
@@ -185,56 +198,89 @@ impl Kernel {
         screen::drop_without_value(cx, index, &mut self.scratch, ignored, &mut observe);
     }
 
-    /// By layer, the indexed offers whose rule is not true.
+    /// By layer, the offers whose rule is not true.
     pub(crate) fn unmet_rules(&mut self, cx: &DecisionContext<'_>) -> [Bits; 3] {
-        let index = &cx.inputs.playbook.index;
+        let playbook = cx.inputs.playbook;
+        let index = &playbook.index;
         tag_scan::scan_tags(cx, index, &mut self.scratch);
 
-        std::array::from_fn(|layer| {
+        Layer::ALL.map(|layer| {
             let mut unmet = Bits::empty(index.offer_count);
-            if index.rules.used_layers[layer] {
-                unmet.union_with(&self.scratch.fail[layer]);
-                unmet.union_with(&self.scratch.unknown[layer]);
+            if index.rules.used_layers[layer as usize] {
+                unmet.union_with(&self.scratch.fail[layer as usize]);
+                unmet.union_with(&self.scratch.unknown[layer as usize]);
+            }
+            for ix in index.rules.unindexed.iter() {
+                let offer = &playbook.offers[ix as usize];
+                if layer
+                    .rule(offer)
+                    .is_some_and(|rule| rule.holds(&cx.inputs.with_offer(offer)) != Some(true))
+                {
+                    unmet.insert(ix);
+                }
             }
             unmet
         })
     }
 
-    fn select_up_to(&mut self, limit: usize, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+    /// The best of the offers that `fill` puts into the set.
+    fn best_of(
+        &mut self,
+        cx: &DecisionContext<'_>,
+        fill: impl FnOnce(&Scratch, &mut Bits),
+    ) -> Option<ScoredOffer> {
+        let mut candidates = std::mem::take(&mut self.scratch.remaining);
+        fill(&self.scratch, &mut candidates);
+
         let index = &cx.inputs.playbook.index;
-        let scratch = &mut self.scratch;
-        let mut withheld = WithheldCounts::default();
-        tag_scan::scan_tags(cx, index, scratch);
-        screen::screen(cx, index, scratch, &mut withheld, &mut |_, _: Excluded<'_>| {});
-        let is_control = !scratch.held_out.is_empty();
-        screen::drop_without_value(cx, index, scratch, &mut withheld, &mut |_, _: Excluded<'_>| {});
-        if is_control {
-            scratch.held_out.union_with(&scratch.survivors);
-        }
-        sums::prepare(index, scratch, self.strategy, is_control);
-        learned::prepare(cx, index, scratch);
-        best::compute_context_bounds(cx, index, scratch);
-        best::drop_not_finite(cx, index, scratch, &mut withheld);
-        let mut survivors = std::mem::take(&mut scratch.survivors);
-        let pool = CandidatePool::new(cx, &survivors);
-        let ranked = best::select_best(cx, index, scratch, &mut survivors, limit, lead, &mut withheld);
-        scratch.survivors = survivors;
-        let counterfactual = is_control.then(|| {
-            let mut candidates = std::mem::take(&mut scratch.held_out);
-            let ignored = &mut WithheldCounts::default();
-            let counterfactual = best::select_best(cx, index, scratch, &mut candidates, 1, None, ignored);
-            scratch.held_out = candidates;
-            counterfactual.list.first().map(|best| best.ix)
-        });
-        let lead = ranked.lead;
-        let list = ranked.list;
-        Selection { lead, list, withheld, counterfactual: counterfactual.flatten(), pool }
+        let ignored = &mut WithheldCounts::default();
+        let ranked = best::select_best(cx, index, &mut self.scratch, &mut candidates, 1, None, ignored);
+        self.scratch.remaining = candidates;
+        ranked.list.first().copied()
     }
 }
 
 impl Ranker for Kernel {
-    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
-        self.select_up_to(ITEMS_MAX, cx, lead)
+    fn prepare(&mut self, cx: &DecisionContext<'_>) {
+        let index = &cx.inputs.playbook.index;
+        let Kernel { scratch, withheld, .. } = self;
+        *withheld = WithheldCounts::default();
+        tag_scan::scan_tags(cx, index, scratch);
+        screen::screen(cx, index, scratch, withheld, &mut |_, _: Excluded<'_>| {});
+        self.is_control = !scratch.held_out.is_empty();
+        screen::drop_without_value(cx, index, scratch, withheld, &mut |_, _: Excluded<'_>| {});
+        if self.is_control {
+            scratch.held_out.union_with(&scratch.survivors);
+        }
+
+        sums::prepare(index, scratch, self.strategy, self.is_control);
+        learned::prepare(cx, index, scratch);
+        best::compute_context_bounds(cx, index, scratch);
+        best::drop_not_finite(cx, index, scratch, withheld);
+    }
+
+    fn rank(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+        let index = &cx.inputs.playbook.index;
+        let scratch = &mut self.scratch;
+        let mut withheld = self.withheld.clone();
+        let pool = CandidatePool::new(cx, &scratch.survivors);
+
+        let mut remaining = std::mem::take(&mut scratch.remaining);
+        remaining.copy_from(&scratch.survivors);
+        let ranked = best::select_best(cx, index, scratch, &mut remaining, ITEMS_MAX, lead, &mut withheld);
+        scratch.remaining = remaining;
+
+        let held_out = |scratch: &Scratch, candidates: &mut Bits| candidates.copy_from(&scratch.held_out);
+        let counterfactual =
+            self.is_control.then(|| self.best_of(cx, held_out)).flatten().map(|best| best.ix);
+        Selection { lead: ranked.lead, list: ranked.list, withheld, counterfactual, pool }
+    }
+
+    fn best_first(&mut self, cx: &DecisionContext<'_>) -> Option<usize> {
+        let first = |scratch: &Scratch, candidates: &mut Bits| {
+            *candidates = best::first_offers(cx, &cx.inputs.playbook.index, &scratch.survivors);
+        };
+        Some(self.best_of(cx, first)?.ix)
     }
 
     fn affinities<'a>(

@@ -13,13 +13,13 @@ use smallvec::SmallVec;
 const INLINE_ENTRIES: usize = 16;
 
 /// Accumulates the withheld offers of one decision.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct WithheldCounts {
     entries: SmallVec<WithheldEntry, INLINE_ENTRIES>,
     next_free_at: Option<Timestamp>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct WithheldEntry {
     code: &'static str,
     cap: Option<usize>,

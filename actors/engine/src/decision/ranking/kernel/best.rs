@@ -112,7 +112,8 @@ pub fn select_best<'a>(
     }
 
     if !cx.first_scopes.is_empty() {
-        let mut first = take_first(cx, index, remaining);
+        let mut first = first_offers(cx, index, remaining);
+        remaining.subtract(&first);
         let displaced =
             builder.list_first(cx, |builder| push_best(cx, index, scratch, &mut first, builder, withheld));
         if let Some(displaced) = displaced {
@@ -123,8 +124,8 @@ pub fn select_best<'a>(
     builder
 }
 
-/// Removes and returns the offers of context weights with `first`.
-fn take_first(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &mut Bits) -> Bits {
+/// Those of `remaining` that have a context weight with `first`.
+pub fn first_offers(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &Bits) -> Bits {
     let offers = &cx.inputs.playbook.offers;
     let is_in_scope =
         |offer: &u32| cx.first_scopes.iter().any(|scope| scope.includes(&offers[*offer as usize]));
@@ -135,7 +136,6 @@ fn take_first(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &mut Bits
     }
     first.intersect(remaining);
     first.subtract(&index.nothing_offers);
-    remaining.subtract(&first);
     first
 }
 
