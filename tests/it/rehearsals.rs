@@ -184,6 +184,9 @@ fn promised_rewards_end_a_budget_before_it_is_spent() {
     assert!(
         number(&figure(&report, "journey:stretch", "withheld_texts")["by"]["order_budget"]["value"]) > 0.0
     );
+    let withheld =
+        Vec::from_iter(report["days"].as_array().unwrap().iter().map(|day| number(&day["withheld_texts"])));
+    assert!(withheld.iter().all(|count| *count >= 0.0), "{withheld:?}");
 }
 
 #[test]

@@ -31,16 +31,19 @@ impl Run {
         playback.load_history(start, &mut |_, _| {});
 
         let mut tally = Tally::new(playbook);
-        let mut days = Vec::new();
-        for day in (0..period.day_count()).map(|offset| period.first.plus(offset)) {
+        let all_days = || (0..period.day_count()).map(|offset| period.first.plus(offset));
+        for day in all_days() {
+            tally.begin_day();
             let end = day.plus(1).start(zone);
             playback.play_live(end, period.delay_ms, &mut |customer, fact| tally.add(customer, fact))?;
-
-            let mut recent = std::mem::take(&mut tally.recent);
-            let total = |measure| (measure, scale(recent.remove(&measure).unwrap_or(0.0), sample.share));
-            days.push(DayTotals { day: day.to_string(), totals: Measure::ALL.map(total).into() });
             on_day();
         }
+
+        let day_totals = |(day, sums): (Day, &BTreeMap<Measure, f64>)| {
+            let total = |measure| (measure, scale(sums.get(&measure).copied().unwrap_or(0.0), sample.share));
+            DayTotals { day: day.to_string(), totals: Measure::ALL.map(total).into() }
+        };
+        let days = all_days().zip(&tally.days).map(day_totals).collect();
 
         let stage_day = |(day, counts): (&Day, &BTreeMap<Name, u64>)| {
             let stages = playbook.life_cycle.iter().flat_map(|life_cycle| &life_cycle.stages);

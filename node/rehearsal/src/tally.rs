@@ -13,8 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Tally {
     /// By programme, measure, and the reason or order; that is empty for a measure without any.
     amounts: BTreeMap<(Name, Measure, Name), BTreeMap<CustomerId, f64>>,
-    /// The sample's totals since they were last taken.
-    pub recent: BTreeMap<Measure, f64>,
+    /// The sample's totals of each day that has begun.
+    pub days: Vec<BTreeMap<Measure, f64>>,
+    /// The day on which a programme has last withheld a customer's text for a reason. If the text is sent after all, that day is corrected.
+    withheld_on: BTreeMap<(Name, Name, CustomerId), usize>,
     /// The journeys' steps at which somebody has arrived.
     visited_steps: BTreeSet<(Name, Name)>,
     /// The orders that take a reward back.
@@ -30,6 +32,11 @@ impl Tally {
         Tally { reversals: reversals.collect(), order_channels, ..Tally::default() }
     }
 
+    /// Call it before the day's facts are added.
+    pub fn begin_day(&mut self) {
+        self.days.push(BTreeMap::new());
+    }
+
     pub fn add(&mut self, customer: &CustomerId, fact: &Fact) {
         let Some(programme) = programme_of(fact) else { return };
         let body: CountedBody =
@@ -40,9 +47,19 @@ impl Tally {
         for (measure, by, amount) in
             self.amounts_of(fact, &body).into_iter().filter(|(.., amount)| *amount != 0.0)
         {
+            let mut day = self.days.len() - 1;
+            if measure == Measure::WithheldTexts {
+                let key = (programme.clone(), by.clone(), customer.clone());
+                if amount > 0.0 {
+                    self.withheld_on.insert(key, day);
+                } else {
+                    day = self.withheld_on.get(&key).copied().unwrap_or(day);
+                }
+            }
+
             let amounts = self.amounts.entry((programme.clone(), measure, by)).or_default();
             *amounts.entry(customer.clone()).or_default() += amount;
-            *self.recent.entry(measure).or_default() += amount;
+            *self.days[day].entry(measure).or_default() += amount;
         }
     }
 
