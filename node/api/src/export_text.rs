@@ -76,6 +76,7 @@ fn simplify(export: &mut Json) {
             *fact = json!({"time": fact["time"], "type": fact["type"], "customer": fact["subject"], "data": fact["data"]});
         }
     }
+    export.pointer_mut("/view/open_decisions").into_iter().for_each(remove_technical_fields);
     remove_technical_fields(&mut export["contacts"]);
     remove_technical_fields(&mut export["facts"]);
 }

@@ -339,6 +339,9 @@ offers:";
             json!([items.len(), items[0]["reason"], items[0]["loss"]["amount"]]),
             json!([1, "worse", 100 * left])
         );
+        let page = shop.setup.client().get("/console/offers/id/pass?attention=1").body;
+        assert!(String::from_utf8_lossy(&page).contains("against its own control group"));
+
         let stop = json!({"scope": "offer", "id": "pass", "stop": true, "reason": "It loses money"});
         shop.call("POST", "/v1/holds", &stop);
         assert_eq!(shop.get("/v1/attention")["items"], json!([]));

@@ -3,7 +3,7 @@
 use super::agent::start;
 use super::browser::Browser;
 use super::steering::sign_in;
-use crate::harness::until;
+use crate::harness::{Client, Gateway, Home, until};
 use serde_json::json;
 
 const PLAYBOOK: &str = r#"
@@ -78,20 +78,21 @@ fn a_call_reason_is_set_up_with_choices_and_its_event_is_seen() {
     browser.see("Published");
 
     browser.open("/console/offers/id/stay/edit");
-    let choices =
-        browser.run("['family', 'replaces'].map(name => document.querySelector(`[name=${name}]`).tagName)");
-    assert_eq!(choices, json!(["SELECT", "SELECT"]));
+    assert_eq!(browser.run("return document.querySelector('[name=replaces]').tagName"), "SELECT");
+    let families =
+        browser.run("return [...document.querySelector('[name=family]').list.options].map(it => it.value)");
+    assert!(families.as_array().unwrap().contains(&json!("data-plan")), "{families}");
 
     sign_in(&browser, &client, "agent", "/console/customers?id=s-1005");
     browser.press("Wants to cancel");
-    browser.see("I can offer you “Loyalty discount”");
+    browser.see("Best offer Loyalty discount");
     assert!(client.get("/v1/events/last?type=notice").ok()["at"].is_string());
 
     sign_in(&browser, &client, "admin", "/console/customers/S-1005?reason=cancel&whole=1");
     browser.see("Ahead because");
     client.decide("S-1005", &json!({"channel": "app"})).ok();
     let text = browser.download("Download data");
-    assert!(text.contains("offer: Day pass") && text.contains(" UTC\n"), "{text}");
+    assert!(text.contains("title: Day pass") && text.contains(" UTC\n"), "{text}");
     assert!(
         ["propensity", "decision id", "Internal state"].iter().all(|word| !text.contains(word)),
         "{text}"
@@ -124,6 +125,16 @@ fn a_large_upload_a_wizard_and_a_partners_second_offer_say_what_is_true() {
     browser.see("Stopped in every channel");
     assert!(!browser.text().contains("by anybody"));
 
+    browser.open("/console/campaigns/new");
+    browser.fill("Name", "Spring");
+    browser.press("Next");
+    browser.choose("Offer", "Day pass");
+    browser.choose("Channel", "SMS");
+    for _ in 0..3 {
+        browser.press("Next");
+    }
+    browser.see("paused under Operations");
+
     let token = client.json("POST", "/v1/access/tokens", &json!({"name": "b", "role": "partner:beans"})).ok();
     browser.open("/console/sign-in");
     browser.fill("Token", token["token"].as_str().unwrap());
@@ -139,4 +150,32 @@ fn a_large_upload_a_wizard_and_a_partners_second_offer_say_what_is_true() {
     until("both proposals wait", || {
         (client.get("/v1/proposals/beans/offers").ok()["offers"].as_array()?.len() == 2).then_some(())
     });
+}
+
+#[test]
+fn operations_calls_no_gateway_healthy_that_was_down_before_a_restart() {
+    let mut gateway = Gateway::new();
+    let home = Home::new();
+    let dir = home.path().join("own-playbook");
+    std::fs::create_dir(&dir).unwrap();
+    std::fs::write(dir.join("all.yaml"), PLAYBOOK.replace("GATEWAY", &gateway.url(""))).unwrap();
+    let home = home.with_playbook(dir);
+    let page = |client: &Client, path: &str| String::from_utf8(client.get(path).body).unwrap();
+
+    gateway.stop();
+    let node = home.start();
+    (0..40).for_each(|number| node.client().grant(&format!("c{number}")));
+    node.client()
+        .json("POST", "/v1/campaigns", &json!({"run": "a", "channel": "sms", "offers": ["pass"]}))
+        .ok();
+    until("messages wait for the gateway, and not for their expiry", || {
+        page(node.client(), "/console/operations/messages")
+            .contains("As soon as the gateway takes it")
+            .then_some(())
+    });
+    node.terminate();
+
+    let node = home.start();
+    let operations = page(node.client(), "/console/operations");
+    assert!(!operations.contains("gateways are healthy"), "{operations}");
 }

@@ -67,16 +67,29 @@ fn a_corrected_setup_reads_the_next_files_and_their_refunds() {
         recount(false, 3)
     ));
     browser.check_page("week-two-result");
+    browser.see("Results by day");
+    let month_ago = now().plus_ms(-29 * DAY_MS).to_jiff().strftime("%-d %b").to_string();
+    let charts =
+        browser.run("return [...document.querySelectorAll('.halves svg')].map(it => it.textContent).join()");
+    assert!(charts != "" && !charts.to_string().contains(&month_ago), "only the campaign's days: {charts}");
 
-    upload(&browser, home.path(), "Attributes", "Kunde;Mobile;Kontakt\nK-2;+491705510002;lieber nicht\n");
+    let has_age = || client.view("K-2")["tags"].to_string().contains("alter");
+    assert!(has_age());
+    upload(
+        &browser,
+        home.path(),
+        "Attributes",
+        "Kunde;Mobile;Kontakt;Alter\nK-2;+491705510002;lieber nicht;\n",
+    );
     browser.see("1 withdrawn");
+    assert!(!has_age(), "its cell was emptied");
 }
 
 fn set_up(browser: &Browser, dir: &Path) {
-    let (mut customers, mut orders) = ("Kunde;Mobile;Kontakt\n".to_owned(), ORDERS_HEADER.to_owned());
+    let (mut customers, mut orders) = ("Kunde;Mobile;Kontakt;Alter\n".to_owned(), ORDERS_HEADER.to_owned());
     for n in 0..CUSTOMERS {
-        writeln!(customers, "K-{n};+4917055{};{}", 10_000 + n, if n == 1 { "lieber nicht" } else { "gern" })
-            .unwrap();
+        let choice = if n == 1 { "lieber nicht" } else { "gern" };
+        writeln!(customers, "K-{n};+4917055{};{choice};{}", 10_000 + n, 20 + n % 40).unwrap();
         writeln!(orders, "K-{n};cable;2025-03-14;1;2,50;{}", if n % 9 == 0 { "weg" } else { "da" }).unwrap();
     }
 

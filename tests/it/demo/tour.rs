@@ -14,14 +14,25 @@ pub fn check_tour(demo: &Demo, expected: &[&str]) -> Vec<String> {
 
     for link in links {
         let title = between(link, ">", "</a>");
-        let page = page(demo, link.split('"').next().unwrap());
+        let path = link.split('"').next().unwrap();
+        let page = page(demo, path);
         assert!(page.contains(&format!("Tour, {} of ", titles.len() + 1)), "{title}: {page}");
         check_subject(demo, title, &page);
+        if title == "The KPI switch" {
+            check_form_keeps_the_tour(demo, path);
+        }
         titles.push(title.to_owned());
     }
 
     assert!(expected.iter().all(|stop| titles.iter().any(|title| title.contains(stop))), "{titles:?}");
     titles
+}
+
+fn check_form_keeps_the_tour(demo: &Demo, link: &str) {
+    let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
+    let sent = demo.client.send("POST", link.split('?').next().unwrap(), &headers, b"form=f");
+    let result = demo.client.send("GET", sent.header("location"), &headers, b"");
+    assert!(String::from_utf8_lossy(&result.body).contains("Next stop"), "{}", sent.header("location"));
 }
 
 fn check_subject(demo: &Demo, title: &str, page: &str) {

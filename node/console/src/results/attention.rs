@@ -2,7 +2,7 @@
 
 use super::why::Comparison;
 use crate::api_client::ApiError;
-use crate::formatting::{capitalize, format_count};
+use crate::formatting::{capitalize, format_count, id_label};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::offer_path;
@@ -62,7 +62,7 @@ pub(crate) async fn offer_notices(context: &PageContext, offer: &str) -> Html {
     html! {
         @for item in items.filter(|item| item.reason == WORSE && item.named_offer().is_some_and(|id| **id == *offer)) {
             (ui::notice(Tone::Warn, html! {
-                (capitalize(&item.subject())) ": " (item.problem(format_count)) ". "
+                (subject(item)) ": " (item.problem(format_count)) ". "
                 a href=(super::report_path(&item.kind, &item.id)) { "See the report" }
             }))
         }
@@ -136,8 +136,19 @@ fn action(context: &PageContext, item: &AttentionItem) -> Html {
     }
 }
 
-fn subject_cell(context: &PageContext, item: &AttentionItem) -> Cell {
+/// Names a campaign or a journey as its page does.
+fn subject(item: &AttentionItem) -> String {
     let subject = capitalize(&item.subject());
+    match &*item.kind {
+        "campaign" | "journey" => {
+            subject.replacen(&format!(" {}", item.id), &format!(" “{}”", id_label(&item.id)), 1)
+        }
+        _ => subject,
+    }
+}
+
+fn subject_cell(context: &PageContext, item: &AttentionItem) -> Cell {
+    let subject = subject(item);
     match &*item.kind {
         "campaign" => Cell::link(subject, crate::campaigns::path(&item.id)),
         "offer" if item.loss.is_some() || item.fall.is_some() => {

@@ -75,12 +75,13 @@ async fn section_for(context: &PageContext, kind: &str, id: &str, period: &Perio
     let first_incomplete = first_incomplete_day(context, totals);
     let awaits_sales =
         first_incomplete < context.formatter.now().date().to_string() && first_incomplete <= days.to;
+    let has_dashes = previous.iter().any(|kpis| metrics.iter().any(|(_, count)| count(&kpis.total) > 0));
     let body = html! {
         @if let Some(compared) = &compared { (compared.sentence()) }
         @if awaits_sales { p { "Sales from " (format_day(&first_incomplete, "%-d %b")) " on are usually still to arrive, so those days are not compared." } }
         div.halves { @for metric in &metrics { div { (chart(*metric, &days, previous.as_ref())) } } }
         p.quiet.small {
-            "The dashes are the days of the previous period."
+            @if has_dashes { "The dashes are the days of the previous period." }
             @if !days.unknown_days.is_empty() { " Grey days had too many offers to keep this one's counts." }
         }
         @if !days.changes.is_empty() {
