@@ -15,7 +15,7 @@
 #http: 127.0.0.1:8080
 
 # The authentication mode. `auto`: a token is required, except from local programs when `http` listens
-# only on loopback; a store that predates authentication stays open until `rapport access close`.
+# only on loopback. Beyond loopback, a store that predates tokens needs one of the other modes.
 # `tokens`: always required. `open`: disabled, for nodes behind an authenticating proxy. Default auto.
 #access: auto
 
@@ -262,7 +262,7 @@
 
 # Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
 # events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
-# time. Default 0: 512 for each of `thread_count`, and at least 4096, for the calls that wait during a failover.
+# time. Default 0: 2048 for each of `thread_count`, from 4096 to 65536, for the calls that wait during a failover.
 #in_flight_max: 0
 
 # Maximum customer timers fired per second, such as journey steps and message retries. Default 0: 1000 for each of
@@ -319,12 +319,6 @@
 
 # How long the audit log (`rapport audit`) is kept, in days, 1 to 7300. Default 730 (two years).
 #audit_days: 730
-
-# Up to this size of the embedded store's file, in bytes, the node rewrites it within an hour after
-# customers were erased, so that not even unused space holds anything of them; other writes wait
-# meanwhile, about a second for 150 MB. Above it an operator compacts the stopped node's store. Default
-# 268435456 (256 MiB); 0 never does.
-#rewrite_bytes_max: 268435456
 
 # Days after which an open erasure request is reported as overdue. Default 28, which is within the GDPR's one month.
 #erasure_due_days: 28

@@ -6,7 +6,7 @@
 //! Reading order: start and stop (here), the initial playbook (`first_playbook`), cluster `membership`, and a node on a [`background`]
 //! thread.
 
-mod authentication;
+pub mod authentication;
 mod first_playbook;
 mod health;
 mod membership;

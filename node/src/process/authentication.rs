@@ -18,7 +18,10 @@ const CHOOSE_ACCESS: &str = "this store has served requests without tokens, and 
     admin token if there is none. Behind a proxy that authenticates callers, set `access: open`";
 
 /// Refuses to guess between serving strangers and locking out clients. Call it before the store is changed, so that 0.7 can still serve.
-pub(super) async fn check_store(
+///
+/// # Errors
+/// [`NodeError::Options`] with what to do, or the store failed.
+pub async fn check_store(
     options: &NodeOptions,
     address: SocketAddr,
     store: &dyn Store,

@@ -196,6 +196,20 @@ fn nobody_enters_an_archived_journey_and_those_in_it_stay() {
 }
 
 #[test]
+fn a_publisher_tests_no_new_host_and_the_review_names_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
+    let (_, publisher) = token(&client, &json!({"name": "pub", "role": "publisher"}));
+    let webhook = json!({"kind": "webhook", "url": "http://127.0.0.1:9/push"});
+    let edits = setting(&client, "channels/channels", "push", webhook)["edits"].take();
+    let post = |path: &str, body: Json| call_with_token(&client, &publisher, "POST", path, &body);
+
+    assert_eq!(code(&post("/v1/channel-tests", json!({"channel": "push", "edits": edits}))), "forbidden");
+    let review = post("/v1/playbooks/edits/check", json!({"edits": edits})).json().to_string();
+    assert!(review.contains("new_destination") && review.contains("127.0.0.1:9"), "{review}");
+}
+
+#[test]
 fn testing_an_unpublished_channel_needs_the_right_to_publish_and_an_allowed_host() {
     let [allowed, other] = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [here, there] = [&allowed, &other].map(|listener| listener.local_addr().unwrap().to_string());

@@ -4,8 +4,8 @@ use crate::PLAYBOOK;
 use crate::access::{call_with_token, code};
 use crate::client::{RawClient, Reply};
 use crate::fixture::{self, Setup};
-use node::harness::{start_node, test_options};
-use node::{AccessMode, Environment, NodeOptions};
+use node::process::authentication::check_store;
+use node::{AccessMode, NodeOptions};
 use node_runtime::store::ACCESS_KEY;
 use serde_json::{Value as Json, json};
 use storage::StoreError;
@@ -77,20 +77,25 @@ fn a_store_that_has_lost_its_tokens_is_not_served_beyond_loopback_until_an_optio
     let Setup { cluster, site, .. } = fixture::start(3);
     cluster.stop().unwrap();
     let store = site.shared_store();
+    // Tests listen on loopback alone, so the other address is only named.
+    let check = async |access, address: &str| {
+        let options = NodeOptions { access, ..NodeOptions::default() };
+        check_store(&options, address.parse().unwrap(), &*store).await.map_err(|error| error.to_string())
+    };
+
     actix_web::rt::System::new().block_on(async {
+        assert_eq!(check(AccessMode::Auto, "192.0.2.1:8080").await, Ok(()));
         let record = store.value(ACCESS_KEY).await.unwrap().unwrap();
         assert!(store.compare_and_delete(ACCESS_KEY, &record).await.unwrap());
-    });
 
-    let options =
-        NodeOptions { data_dir: site.dir.path().join("alone"), http: "0.0.0.0:0".into(), ..test_options() };
-    assert_eq!(options.access, AccessMode::Auto);
-    let environment = Environment { store: Some(store), ..Environment::system() };
-    let refusal = start_node(options, environment).err().expect("a refusal").to_string();
-    assert!(
-        ["under 0.7", "access: tokens", "access: open"].iter().all(|words| refusal.contains(words)),
-        "{refusal}"
-    );
+        let refusal = check(NodeOptions::default().access, "192.0.2.1:8080").await.unwrap_err();
+        let advice = ["under 0.7", "access: tokens", "access: open"];
+        assert!(advice.iter().all(|words| refusal.contains(words)), "{refusal}");
+        assert_eq!(check(AccessMode::Auto, "127.0.0.1:8080").await, Ok(()));
+        for access in [AccessMode::Tokens, AccessMode::Open] {
+            assert_eq!(check(access, "192.0.2.1:8080").await, Ok(()));
+        }
+    });
 }
 
 #[test]

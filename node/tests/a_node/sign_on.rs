@@ -307,16 +307,19 @@ fn an_import_ends_only_if_the_provider_withdraws_the_key_of_its_token() {
     for is_withdrawn in [false, true] {
         let setup = Visitor::start(Shape::Entra, |_, _| {});
         let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["admin"]}));
-        let line = |id: &str| format!("{}\n", crate::event(id, id, 1.0));
+        assert_eq!(setup.call(&token).status, 200);
+
+        let chunk = |id: &str| {
+            let line = format!("{}\n", crate::event(id, id, 1.0));
+            format!("{:x}\r\n{line}\r\n", line.len())
+        };
         let mut import = TcpStream::connect(setup.nodes.client().0).unwrap();
         import.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
         let head = format!(
             "POST /v1/events HTTP/1.1\r\nhost: x\r\nconnection: close\r\nauthorization: Bearer {token}\r\n\
-             content-type: application/x-ndjson\r\ncontent-length: {}\r\n\r\n",
-            2 * line("a").len()
+             content-type: application/x-ndjson\r\ntransfer-encoding: chunked\r\n\r\n"
         );
-        import.write_all((head + &line("a")).as_bytes()).unwrap();
-        assert_eq!(setup.call(&token).status, 200);
+        import.write_all((head + &chunk("a")).as_bytes()).unwrap();
 
         // Only a fetch of the keys makes a token of the added one valid.
         let mut keys = vec![public_key("added", &setup.provider.added_key)];
@@ -327,7 +330,7 @@ fn an_import_ends_only_if_the_provider_withdraws_the_key_of_its_token() {
         wait_until("the node has the added key", || setup.call(&later).status == 200);
 
         // The node may have closed the connection.
-        let _ = import.write_all(line("b").as_bytes());
+        let _ = import.write_all((chunk("b") + "0\r\n\r\n").as_bytes());
         let mut response = String::new();
         let _ = import.read_to_string(&mut response);
         assert_eq!(response.contains(r#""accepted":2"#), !is_withdrawn, "{response}");

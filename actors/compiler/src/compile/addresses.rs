@@ -13,7 +13,8 @@ use playbook::{LawfulBasisKind, Playbook, TagKind};
 /// Limited because each lookup reads the entries of all blocklists.
 const BLOCKLISTS_MAX: usize = 32;
 
-/// Refuses a channel that sends to the address of an SMS or e-mail channel, although that one's opt-outs do not cover it.
+/// Refuses a gateway that sends to the address of an SMS or e-mail channel, although that one's opt-outs do not cover it. A file, which is
+/// usually a list for another medium, gets a warning.
 pub fn check_shared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: &mut DiagnosticSink) {
     let is_mail = |name: &str| name.to_ascii_lowercase().contains("mail");
     // A call list has the number too, but is plainly another medium.
@@ -44,7 +45,11 @@ pub fn check_shared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: 
         let message = format!(
             "channel {name} sends to the address of {other}, but opt-outs from {other} do not cover it"
         );
-        diagnostics.error_with("unshared_opt_outs", raw.kind.at, message, fix);
+        if raw.kind.value == "file" {
+            diagnostics.warning("unshared_opt_outs", raw.kind.at, message, fix);
+        } else {
+            diagnostics.error_with("unshared_opt_outs", raw.kind.at, message, fix);
+        }
     }
 }
 

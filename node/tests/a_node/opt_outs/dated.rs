@@ -201,7 +201,7 @@ fn a_playbook_is_checked_for_ways_around_opt_outs() {
     };
     let is_refused = |first: &str, keys: &str| {
         let channels = format!(
-            "channels: {{{first}: {{kind: file, path: a, to: t.phone}}, text: {{kind: file, path: b, to: t.phone, {keys}}}}}"
+            "channels: {{{first}: {{kind: file, path: a, to: t.phone}}, text: {{kind: webhook, url: 'http://127.0.0.1:9/', to: t.phone, {keys}}}}}"
         );
         publish(&channels).json()["mistakes"].to_string().contains("channel text sends to the address of")
     };

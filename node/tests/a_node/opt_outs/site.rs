@@ -43,11 +43,12 @@ journeys:
       - {id: sell, offer: sale, send: sms, on_accept: end, on_reject: end, on_ignore: {after: 1h, then: end}}
 channels:
   sms: {kind: webhook, url: "GATEWAY", to: t.msisdn, retry_first: 30m, retry_most: 30m}
-  shortcode: {kind: http, url: "GATEWAY", to: t.msisdn, replies: {address: from, text: content, id: id, response: ACK/Jasmin}}
+  shortcode: {kind: http, url: "GATEWAY", to: t.msisdn, sms: false, replies: {address: from, text: content, id: id, response: ACK/Jasmin}}
   bulk:
     kind: http
     url: "GATEWAY"
     to: t.msisdn
+    sms: false
     replies: {each: results, address: from, text: text}
     receipts: {each: batches.reports, customer: customer, contact_id: id, status: status, statuses: {OK: delivered}}
   indexed: {kind: http, url: "GATEWAY", replies: {address: results.0.from, text: results.0.text}}

@@ -111,7 +111,7 @@ impl SignOn {
         let mut verified = LoadedToken::new(stored, None).ok_or(TokenError::Unknown)?;
         verified.unused_roles = unused_roles;
         verified.record_use(now);
-        Ok(self.insert_cached(verified, key, now))
+        Ok(self.insert_cached(verified, &hash, key, now))
     }
 
     /// Whether the provider issued this token and it has expired.
@@ -254,11 +254,17 @@ impl SignOn {
     fn insert_cached(
         &self,
         verified: LoadedToken,
+        hash: &SecretHash,
         key: AlgorithmParameters,
         now: Timestamp,
     ) -> Arc<LoadedToken> {
         let verified = Arc::new(verified);
         let mut cache = self.cache.lock();
+        // Another request may have verified it meanwhile, and an eviction must reach both.
+        if let Some(cached) = cache.get(&verified.key()).filter(|cached| cached.token.has_hash(hash)) {
+            return Arc::clone(&cached.token);
+        }
+
         if cache.len() >= CACHE_CAPACITY {
             cache.retain(|_, verified| verified.token.stored.is_valid(now));
         }

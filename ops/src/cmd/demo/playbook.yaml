@@ -18,7 +18,7 @@ channels:
   sms: {kind: file, path: "sent-sms.ndjson", to: t.phone, cost: 0.04, footer: "Reply STOP to opt out."}
   email: {kind: file, path: "sent-email.ndjson", to: {alias: email}, cost: 0.002}
   push: {kind: file, path: "sent-push.ndjson"}
-  calls: {kind: file, path: "sent-calls.ndjson", to: t.phone, cost: 2.5}
+  calls: {kind: file, path: "sent-calls.ndjson", to: t.phone, sms: false, cost: 2.5}
   crm: {kind: file, path: "sent-crm.ndjson"}
   charging: {kind: file, path: "sent-charging.ndjson"}
   shop: {kind: file, path: "sent-shop.ndjson"}

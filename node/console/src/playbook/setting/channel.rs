@@ -88,6 +88,10 @@ pub(super) fn apply_traffic(
     if view["to"].is_null() || is_outdated {
         view["to"] = address(playbook, traffic).into();
     }
+    // Its address may be that of an SMS channel, whose opt-outs it is not meant to share.
+    if traffic == Traffic::Other && view["to"] != CUSTOMER_ID {
+        view["sms"] = false.into();
+    }
 }
 
 /// The attribute of the General page, else the one with the usual id, else the customer's alias.

@@ -6,7 +6,7 @@ use playbook::Dictionary;
 /// Every kind of address. Each contains `real`.
 const PLAYBOOK: &str = r#"
 tenant: {links_url: "https://real.example/"}
-tags: [{id: to, type: string}]
+tags: [{id: to, type: string}, {id: mail, type: string}]
 events: [{type: recharge}]
 offers: [{id: a}]
 channels:
@@ -14,11 +14,12 @@ channels:
   api:
     kind: http
     to: t.to
+    sms: true
     url: "https://ann:real@real.example/send?to={{ to }}"
     headers: {host: real.example}
     auth: {kind: oauth2, token_url: "https://real.example/token", client_id: a}
   sms: {kind: smpp, to: t.to, host: real.example, failover_host: real2.example, system_id: a, sender: Telco}
-  mail: {kind: smtp, to: t.to, host: real.example, from: a@b.example}
+  mail: {kind: smtp, to: t.mail, host: real.example, from: a@b.example}
   spool: {kind: file, path: real.ndjson}
   queue: {kind: kafka, brokers: "real.example:9092", topic: a}
 billing: {kind: webhook, url: "http://real.example/plans"}
