@@ -166,6 +166,20 @@ fn traces(dir: &Path, erased: &[u64]) -> Vec<u64> {
     found
 }
 
+/// SQLite leaves a stale copy too rarely for a test. This puts one where it would, just before the cells of every page that has room.
+fn plant_stale_copies(file: &Path, id: &[u8]) {
+    let mut bytes = std::fs::read(file).unwrap();
+    let number = |bytes: &[u8], at: usize| usize::from(u16::from_be_bytes([bytes[at], bytes[at + 1]]));
+    let page_bytes = number(&bytes, 16);
+    for page in bytes.chunks_mut(page_bytes).filter(|page| [2, 5, 10, 13].contains(&page[0])) {
+        let (pointers_end, cells_at) = (12 + 2 * number(page, 3), number(page, 5));
+        if pointers_end + id.len() <= cells_at {
+            page[cells_at - id.len()..cells_at].copy_from_slice(id);
+        }
+    }
+    std::fs::write(file, bytes).unwrap();
+}
+
 #[tokio::test]
 async fn an_erased_id_is_in_no_file_after_a_wipe() {
     const CUSTOMERS: std::ops::Range<u64> = 100_000..101_000;
@@ -192,9 +206,10 @@ async fn an_erased_id_is_in_no_file_after_a_wipe() {
     assert!(erasures.join_all().await.iter().all(Result::is_ok));
     assert!(store.may_contain_erased_data(), "noted");
     drop(store);
+    plant_stale_copies(&dir.path().join("store.db"), customer(erased[0]).id.as_bytes());
     let store = Arc::new(Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap());
     assert!(store.may_contain_erased_data(), "noted over a restart");
-    assert!(!traces(dir.path(), &erased).is_empty(), "SQLite leaves stale copies");
+    assert!(traces(dir.path(), &erased).contains(&erased[0]));
     // Wipe during concurrent reads and writes.
     let other = customer(100_001);
     let (written, saved, read) =

@@ -52,7 +52,7 @@ fn an_edited_mapping_changes_the_playbook() {
         &[
             (r#""Price": {field: "price"}"#, "Price: skip"),
             (r#""Abo": skip"#, "Abo: {field: price}"),
-            (r#"{tag: "allow_sms"}"#, "{tag: sms_ok, as: text}"),
+            (r#"{empty: "unset", tag: "allow_sms"}"#, "{tag: sms_ok, as: text}"),
         ],
     );
     let files = String::from_iter(setup.unwrap().files.into_iter().map(|(_, text)| text));
