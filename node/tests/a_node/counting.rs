@@ -152,8 +152,13 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
     );
     cluster.stop().unwrap();
     let (cluster, clients) = start_nodes(&site, 1);
+    cluster.catch_up().unwrap();
+    assert_eq!(model(&clients[0])["learned_from"], shown.len(), "a start alone trains nothing");
+
+    let later = (40..50).filter(|number| visit(&clients[0], *number)["items"][0].is_object()).count();
+    site.clock.advance(Duration::from_secs(3_601));
     wait_until("the next learner publishes, without the erased customer", || {
-        model(&clients[0])["learned_from"] == shown.len() - 1
+        cluster.catch_up().is_ok() && model(&clients[0])["learned_from"] == shown.len() - 1 + later
     });
 
     (0..3).for_each(|_| cluster.catch_up().unwrap());

@@ -13,7 +13,7 @@ fn recipe(team: &Team, name: &str) -> Page {
     team.open("ann", &format!("/console/journeys/new/{name}"))
 }
 
-/// Nothing is sent through it.
+/// Nothing is sent through it. Its host is new, so it takes an admin.
 fn add_webhook(team: &Team, name: &str, carries: &str) -> Page {
     let fields = [
         ("do", "publish"),
@@ -22,7 +22,7 @@ fn add_webhook(team: &Team, name: &str, carries: &str) -> Page {
         ("name", name),
         ("carries", carries),
     ];
-    team.press("ann", &team.open("ann", NEW_CHANNEL), &fields)
+    team.press("admin", &team.open("admin", NEW_CHANNEL), &fields)
 }
 
 fn publish(team: &Team, summary: &str, section: &str, id: &str, item: &Json) -> String {
@@ -143,8 +143,8 @@ fn a_webhook_for_sms_gets_the_phone_number() {
         team.press("ann", &team.open("ann", "/console/settings/edit/channels/gateway"), fields);
         item(&team, "channels/channels")["gateway"]["to"].take()
     };
-    assert_eq!(edit(&[("do", "publish"), ("to", "t.name")]), "t.name");
-    assert_eq!(edit(&[("do", "publish"), ("rate", "5")]), "t.name");
+    assert_eq!(edit(&[("do", "publish"), ("to", "t.language")]), "t.language");
+    assert_eq!(edit(&[("do", "publish"), ("rate", "5")]), "t.language");
     assert_eq!(edit(&[("do", "publish"), ("carries", "other")]), Json::Null);
     team.stop();
 }

@@ -507,8 +507,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "replayJournal",
             "POST",
             "/v1/journal/replay".into(),
-            json!({"lines": ["{}"], "since": "2026-01-01T00:00:00Z"}),
-            &["since"],
+            json!({"lines": ["{}"], "since": "2026-01-01T00:00:00Z", "is_last": false}),
+            &["since", "is_last"],
         ),
         object(
             "liftSuppressions",

@@ -90,7 +90,7 @@ fn a_request_resolves_an_alias_only_for_roles_that_see_customers() {
             .json()
         };
         assert_eq!(call("POST")["requests"][0]["customer"], expected);
-        assert_eq!(call("DELETE"), json!({"requests": []}));
+        assert_eq!(call("DELETE"), json!({"requests": [], "omitted": 0}));
     }
     node.stop().unwrap();
 }
