@@ -407,7 +407,8 @@ fn sum(by_reason: &Json) -> u64 {
 
 /// No cell of this table contains a comma.
 fn csv_cell(csv: &str, run: &str, column: &str) -> Option<f64> {
-    let index =
-        csv.lines().next()?.split(',').position(|title| title.trim_matches('"').starts_with(column))?;
-    csv.lines().find(|line| line.contains(run))?.split(',').nth(index).map(number)
+    let mut reader = csv::Reader::from_reader(csv.as_bytes());
+    let index = reader.headers().ok()?.iter().position(|title| title.starts_with(column))?;
+    let row = reader.records().flatten().find(|row| row.as_slice().contains(run))?;
+    row.get(index).map(number)
 }

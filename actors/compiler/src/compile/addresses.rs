@@ -48,7 +48,7 @@ pub fn check_shared_opt_outs(source: &Source, playbook: &Playbook, diagnostics: 
         if raw.kind.value == "file" {
             diagnostics.warning("unshared_opt_outs", raw.kind.at, message, fix);
         } else {
-            diagnostics.error_with("unshared_opt_outs", raw.kind.at, message, fix);
+            diagnostics.error_unless_stored("unshared_opt_outs", raw.kind.at, message, fix.to_owned());
         }
     }
 }
