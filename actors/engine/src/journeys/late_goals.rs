@@ -23,13 +23,13 @@ impl JourneysMut<'_> {
         effects: &mut Effects,
     ) {
         let Some(contact) = self.contacts.get(contact_id) else { return };
-        let Some(Origin::Journey { journey, step, entered_by }) = contact.origin.clone() else { return };
+        let Some(Origin::Journey { journey, step, .. }) = contact.origin.clone() else { return };
         let Some(journey) = turn.active.playbook.journeys.get(&journey) else { return };
         let Some(Action::Offer(offer_step)) = journey.step(&step).map(|step| &step.action) else { return };
         let has_presented = |past: &PastJourney| past.entered_at <= contact.reserved_at;
         let Some(ix) = self.find_ended_since(journey, at, &has_presented, turn) else { return };
 
-        let mut instance = JourneyInstance { entered_by, ..self.past_instance(ix, journey) };
+        let mut instance = self.past_instance(ix, journey);
         let mut next = offer_step.accept;
         for _ in &journey.steps {
             let Some(step) = next.map(|ix| &journey.steps[ix]) else { break };
@@ -113,6 +113,7 @@ impl Customer {
         let past = &self.journeys.past[ix];
         JourneyInstance {
             goals: past.goals.clone(),
+            entered_by: past.entered_by.clone(),
             ..JourneyInstance::new(journey, past.key.clone(), past.entered_at)
         }
     }

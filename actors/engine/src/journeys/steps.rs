@@ -19,6 +19,7 @@ use crate::state::{Customer, JourneyInstance, OpenResponseWindow, TagWrite};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 use playbook::journeys::{Action, MessageStep, NoResponseTransition, OfferStep, StepTarget};
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, TagNumber, TagValue, Value};
@@ -280,12 +281,13 @@ impl JourneysMut<'_> {
 
     pub(super) fn end_journey(
         &mut self,
-        instance: JourneyInstance,
+        mut instance: JourneyInstance,
         reason: Name,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         effects.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        instance.entered_by.take_if(|_| turn.version < ClusterVersion::V7);
         self.journeys_mut().end(instance, reason, turn.now);
     }
 

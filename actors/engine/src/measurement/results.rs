@@ -433,16 +433,18 @@ impl MeasurementMut<'_> {
             return Vec::new();
         }
         let metric = format!("goal:{goal}").into();
-        let credit = |membership: &mut ReportMembership| membership.credit(ReportOutcome::new(&metric));
+        let mut counts = Vec::new();
+        let mut credit =
+            |membership: &mut ReportMembership| counts.push(membership.credit(ReportOutcome::new(&metric)));
         let results = &mut self.experiments_mut().results;
 
-        let of_run = instance
-            .entered_by
-            .as_ref()
-            .and_then(|run_round| results.run_membership_mut(run_round))
-            .map(credit);
-        let of_journey = results.membership_mut(ReportKind::Journey, &instance.journey);
-        of_journey.map(credit).into_iter().chain(of_run).collect()
+        if let Some(membership) = results.membership_mut(ReportKind::Journey, &instance.journey) {
+            credit(membership);
+        }
+        if let Some(run_round) = &instance.entered_by {
+            results.credit_round(run_round, &mut credit);
+        }
+        counts
     }
 }
 

@@ -213,6 +213,9 @@ pub struct PastJourney {
     pub reason: Name,
     /// Goals reached.
     pub goals: Vec<Name>,
+    /// The campaign run that entered the customer. Since `ClusterVersion::V7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entered_by: Option<RunRound>,
 }
 
 impl PastJourney {
@@ -421,8 +424,8 @@ impl Journeys {
     }
 
     pub(crate) fn end(&mut self, instance: JourneyInstance, reason: Name, now: Timestamp) {
-        let JourneyInstance { journey, key, entered_at, goals, .. } = instance;
-        self.record_past(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
+        let JourneyInstance { journey, key, entered_at, goals, entered_by, .. } = instance;
+        self.record_past(PastJourney { journey, key, entered_at, ended_at: now, reason, goals, entered_by });
     }
 
     /// Keeps only the latest entry per journey and key. The end of an instance that has finished is preferred to that by a merge.

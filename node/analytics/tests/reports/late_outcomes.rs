@@ -2,10 +2,12 @@
 
 use crate::known_answers::PLAYBOOK;
 use crate::tenant::{Tenant, day, group};
+use engine::journeys::entry::RunEntry;
 use engine::state::measurement::results::ReportKind::{Campaign, Journey};
 use engine::turn::Command;
 use node_api::report::{OutcomeAnswer, ResultsQuery};
 use playbook::Value;
+use playbook::base::origin::RunRound;
 
 const ROUNDS: u32 = 42;
 
@@ -100,4 +102,24 @@ async fn a_goal_counts_once_if_its_event_happened_before_the_journey_ended() {
             assert_eq!(events, expected, "{kind} of day {happened} on day {arrived}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_late_goal_counts_in_the_round_that_entered_the_customer() {
+    let mut tenant = Tenant::new(JOURNEYS);
+    let mut person = tenant.person("ann", 30);
+    // The journey has one entry for each customer, so the later rounds only count them.
+    for round in 1..=9 {
+        tenant.now = day(round.into());
+        let run = Some(RunRound { run: "weekly".into(), round });
+        let entry = RunEntry { journey: "win-back".into(), since: tenant.now, run, control_buckets: 0 };
+        tenant.apply(&mut person, &Command::EnterJourney(Box::new(entry)));
+        tenant.apply(&mut person, &Command::Timer(tenant.now));
+    }
+    tenant.event_at(&mut person, "paid", Value::Number(5.0), day(2.5));
+
+    let first_day =
+        ResultsQuery { to: Some(day(1.0).to_string()[..10].to_owned()), ..ResultsQuery::default() };
+    let report = tenant.report_for(Campaign, "weekly", &first_day).await;
+    assert_eq!(report.groups[0].goals.get("paid").map(|goal| goal.events), Some(1));
 }

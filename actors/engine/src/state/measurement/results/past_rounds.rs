@@ -5,6 +5,7 @@
 use super::rounds::RoundTotals;
 use super::{ReportKind, ReportMembership, ReportMemberships};
 use crate::state::encoding::records::{Keyed, record};
+use playbook::base::origin::RunRound;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +59,9 @@ impl PastRounds {
         ix as u32
     }
 
-    /// The round that was current at this time, and its index.
-    fn round_at(&self, at: Timestamp) -> Option<(usize, ReportMembership)> {
-        let ix = self.rounds.iter().position(|round| (round.since..round.until).contains(&at))?;
+    /// The first matching round, and its index.
+    fn find(&self, predicate: impl Fn(&PastRound) -> bool) -> Option<(usize, ReportMembership)> {
+        let ix = self.rounds.iter().position(predicate)?;
         let PastRound { pattern, round, day, since, until } = self.rounds[ix];
         let mut membership = self.patterns.get(pattern as usize)?.clone();
         (membership.round, membership.day, membership.since, membership.until) =
@@ -126,21 +127,36 @@ impl ReportMemberships {
     ) {
         self.credit_each(None, is_credited, credit);
         for run_ix in 0..self.past_rounds.len() {
-            let round =
-                self.past_rounds[run_ix].round_at(at).filter(|(_, membership)| is_credited(membership));
-            let Some((ix, mut membership)) = round else { continue };
-            self.credit_past_round(&mut membership, credit);
+            let round = self.past_rounds[run_ix].find(|round| (round.since..round.until).contains(&at));
+            if let Some(round) = round.filter(|(_, membership)| is_credited(membership)) {
+                self.credit_past_round(run_ix, round, credit);
+            }
+        }
+    }
 
-            let past = &mut self.past_rounds[run_ix];
-            past.rounds[ix].pattern = past.pattern_of(&membership);
-            past.drop_unused_patterns();
+    /// Credits this round, or the nearest one if it is no longer kept.
+    pub(crate) fn credit_round(
+        &mut self,
+        run_round: &RunRound,
+        credit: &mut dyn FnMut(&mut ReportMembership),
+    ) {
+        let past = self.past_rounds.with_id(&run_round.run).next();
+        let past = past.and_then(|(ix, past)| {
+            Some((ix, past.find(|past| past.round.max(1) == run_round.round.max(1))?))
+        });
+
+        if let Some((run_ix, round)) = past {
+            self.credit_past_round(run_ix, round, credit);
+        } else if let Some(membership) = self.run_membership_mut(run_round) {
+            credit(membership);
         }
     }
 
     /// Pairs the result with all other rounds of the run, and adds it to the totals that the latest ones have of the earlier.
     fn credit_past_round(
         &mut self,
-        past: &mut ReportMembership,
+        run_ix: usize,
+        (round_ix, mut past): (usize, ReportMembership),
         credit: &mut dyn FnMut(&mut ReportMembership),
     ) {
         let of_run = self
@@ -160,7 +176,7 @@ impl ReportMemberships {
             others.add(change.clone());
         }
         past.earlier_totals = others;
-        credit(past);
+        credit(&mut past);
 
         change.extend(past.series_values());
         for ix in latest {
@@ -170,5 +186,9 @@ impl ReportMemberships {
                 membership.dropped_totals.add(change.clone());
             }
         }
+
+        let run = &mut self.past_rounds[run_ix];
+        run.rounds[round_ix].pattern = run.pattern_of(&past);
+        run.drop_unused_patterns();
     }
 }
