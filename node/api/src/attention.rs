@@ -44,7 +44,7 @@ pub struct AttentionAnswer {
     pub dismissed: Vec<AttentionItem>,
 }
 
-/// Takes an item off the list for four weeks, or until it is twice as large.
+/// Takes an item off the list for four weeks, or until it is twice as large. Lost messages and orders in doubt return with the next one.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DismissalBody {

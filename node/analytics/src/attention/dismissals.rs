@@ -1,6 +1,10 @@
 //! Items that somebody has taken off the list. They return after four weeks, or once they are twice as large.
+//!
+//! Lost messages and orders in doubt are listed from the first one, so a further one brings their item back.
 
 use super::actions::describe;
+use super::failures;
+use engine::state::sending::not_sent_code::NotSentCode;
 use node_api::attention::{AttentionAnswer, AttentionItem, DismissalBody};
 use node_api::limits::check_name;
 use node_runtime::store::kv::Document;
@@ -80,10 +84,42 @@ pub(super) async fn set_aside(core: &Core, answer: &mut AttentionAnswer) -> Resu
 
 impl Dismissal {
     fn covers(&self, item: &AttentionItem, now: Timestamp) -> bool {
-        now.since_ms(self.at) < LASTS_MS && size(item) < 2 * self.size.max(1)
+        let age_ms = now.since_ms(self.at);
+        if NotSentCode::LOSSES.iter().any(|code| code.as_str() == item.reason) {
+            // After these days, all that are listed are new.
+            return age_ms < i64::from(failures::DAYS - 1) * DAY_MS && item.failed <= self.size;
+        }
+        age_ms < LASTS_MS && size(item) < 2 * self.size.max(1)
     }
 }
 
 fn size(item: &AttentionItem) -> u64 {
     item.loss.as_ref().map_or(item.failed, |loss| loss.amount)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use playbook::statistics::shares::Share;
+
+    #[test]
+    fn a_dismissal_hides_no_further_lost_message() {
+        let at = Timestamp::from_ms(0);
+        let dismissal = Dismissal { by: String::new(), at, reason: String::new(), size: 100 };
+        let check = |reason: &str, count: u64, days: i64, is_hidden: bool| {
+            let item = AttentionItem::new("campaign", "spring", reason, Share { count, total: 1_000 });
+            assert_eq!(
+                dismissal.covers(&item, at.plus_ms(days * DAY_MS)),
+                is_hidden,
+                "{reason} {count} {days}"
+            );
+        };
+
+        check("doubtful", 100, 1, true);
+        check("doubtful", 101, 1, false);
+        check("expired", 3, 8, false);
+        check("cap", 199, 27, true);
+        check("cap", 200, 1, false);
+        check("cap", 100, 28, false);
+    }
 }

@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Including today.
-const DAYS: i32 = 7;
+pub(super) const DAYS: i32 = 7;
 /// With fewer customers, silence may be chance.
 const CUSTOMERS_MIN: u64 = 100;
 const SENT_PERCENT_MIN: u64 = 5;
