@@ -153,6 +153,10 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     assert_eq!((&holds["holds"][0]["hold"], &holds["holds"][0]["by"]), (&json!("all"), &json!("recovery")));
     let early_resume = rapport(&["message", "resume", "all", "--server", node.server()]);
     assert!(early_resume.exit_code == 1 && early_resume.stderr.contains("store replay"), "{early_resume:?}");
+    let empty = home.path().join("empty.ndjson");
+    fs::write(&empty, "").unwrap();
+    assert_eq!(replay(&node, KEY, &[text(&empty)]).exit_code, 1);
+    assert_eq!(rapport(&["message", "resume", "all", "--server", node.server()]).exit_code, 1);
     accept(client, returned);
     let is_keyspace = !home.path().join("data/store.db").exists();
     let since = if is_keyspace { vec!["--since", &backup_began] } else { Vec::new() };

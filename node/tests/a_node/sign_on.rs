@@ -1,6 +1,7 @@
 //! Signing in to the console at a provider that issues tokens in the shapes of Keycloak and of Microsoft Entra ID.
 
-use crate::client::Reply;
+use crate::access::call_with_token;
+use crate::client::{RawClient, Reply};
 use crate::fixture::Setup;
 use actors::serving::options::Clock;
 use aws_lc_rs::rand::SystemRandom;
@@ -184,6 +185,10 @@ struct Visitor {
 
 impl Visitor {
     fn start(shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Visitor {
+        Visitor::with_nodes(1, shape, change)
+    }
+
+    fn with_nodes(count: usize, shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Visitor {
         let mut site = Site::new((Environment::system().clock)(), test_options());
         let provider = Provider::start(shape, site.clock.clock());
         site.options = NodeOptions {
@@ -195,7 +200,15 @@ impl Visitor {
         };
         change(&mut site.options, &provider);
 
-        let nodes = Setup::start(site.with_playbook(crate::PLAYBOOK), 1);
+        // Without a token, `Setup::start` can't read the cluster's status.
+        let site = site.with_playbook(crate::PLAYBOOK);
+        let cluster = site.start(count);
+        let clients = Vec::from_iter(cluster.nodes.iter().map(|node| RawClient(node.address())));
+        wait_until("all nodes are ready", || {
+            clients.iter().all(|client| client.get("/readyz").status == 200)
+        });
+
+        let nodes = Setup { cluster, clients, site };
         Visitor { provider, cookies: HashMap::new(), nodes }
     }
 
@@ -305,9 +318,13 @@ fn a_session_does_not_depend_on_the_size_of_its_token() {
 #[test]
 fn an_import_ends_only_if_the_provider_withdraws_the_key_of_its_token() {
     for is_withdrawn in [false, true] {
-        let setup = Visitor::start(Shape::Entra, |_, _| {});
+        let setup = Visitor::with_nodes(3, Shape::Entra, |_, _| {});
+        let statuses = |token: &str| {
+            let call = |client| call_with_token(client, token, "GET", "/v1/playbooks", &Json::Null).status;
+            Vec::from_iter(setup.nodes.clients.iter().map(call))
+        };
         let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["admin"]}));
-        assert_eq!(setup.call(&token).status, 200);
+        assert_eq!(statuses(&token), [200; 3]);
 
         let chunk = |id: &str| {
             let line = format!("{}\n", crate::event(id, id, 1.0));
@@ -327,14 +344,14 @@ fn an_import_ends_only_if_the_provider_withdraws_the_key_of_its_token() {
         *setup.provider.keys.lock().unwrap() = Some(keys.into());
         let claims = json!({"aud": CLIENT, "roles": ["admin"]});
         let later = setup.provider.sign_with("added", &setup.provider.added_key, claims);
-        wait_until("the node has the added key", || setup.call(&later).status == 200);
+        wait_until("all nodes have the added key", || statuses(&later) == [200; 3]);
 
         // The node may have closed the connection.
         let _ = import.write_all((chunk("b") + "0\r\n\r\n").as_bytes());
         let mut response = String::new();
         let _ = import.read_to_string(&mut response);
         assert_eq!(response.contains(r#""accepted":2"#), !is_withdrawn, "{response}");
-        assert_eq!(setup.call(&token).status, if is_withdrawn { 401 } else { 200 });
+        assert_eq!(statuses(&token), [if is_withdrawn { 401 } else { 200 }; 3]);
     }
 }
 

@@ -86,7 +86,9 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let mut replay = Replay { client: client.clone(), since, lines, locations, totals, rejected: 0 };
     // Consents of customers who registered again under an erased id.
     let mut after_erasure = Vec::new();
+    let mut ends_at = None;
     for_each_line(args, since, &mut |line| {
+        ends_at = ends_at.max(line.as_ref().ok().map(|line| line.recorded_at));
         match line {
             Ok(line) if !FORWARDED_TYPES.contains(&&*line.fact.kind) => {}
             Ok(line) => match line.fact.subject.as_deref().and_then(erasure_of) {
@@ -120,13 +122,23 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. } =
         replay.totals;
     let rejected = replay.rejected;
-    if rejected == 0 {
+    // An empty file, or one that ends before the backup, proves nothing about the time since.
+    let is_complete = rejected == 0 && ends_at.is_some();
+    if is_complete {
         client.post::<JournalAnswer>(
             "/v1/journal/replay",
             &JournalLines { is_last: true, ..JournalLines::default() },
         )?;
     }
-    let force = if rejected == 0 { "" } else { " --force" };
+    let force = if is_complete { "" } else { " --force" };
+    match ends_at {
+        Some(at) => {
+            print_status(&format_args!("the journal ends at {at}; what happened later is not restored"))
+        }
+        None => {
+            print_status(&"these files have no fact to replay; check that they are the journal, and --since")
+        }
+    }
     match format {
         OutputFormat::Json => print_json(&json!({
             "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
@@ -139,7 +151,7 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
              `rapport message resume all{force}` resumes sending"
         )),
     }
-    if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
+    if is_complete { Ok(()) } else { Err(Failure::AlreadyPrinted) }
 }
 
 /// The latest erasure of each hash. Fails if one of them can't be matched.
