@@ -5,7 +5,7 @@
 use crate::decision::reasons::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, decide};
-use crate::effects::{Basis, Decision};
+use crate::effects::{Basis, Decision, Item};
 use crate::forecast::offer_screen::{Cause, OfferScreen, cause, simulated_env};
 use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
@@ -114,6 +114,11 @@ enum GroupKey {
     Unknown,
 }
 
+/// The first item with the highest priority. Exploration may have put another before it.
+pub(super) fn best_item(decision: &Decision) -> Option<&Item> {
+    decision.items.iter().rev().max_by(|a, b| a.priority.total_cmp(&b.priority))
+}
+
 impl Coverage {
     /// Compares the groups of this tag alone. Call it before adding customers.
     pub(super) fn compare_by(&mut self, tag: TagNumber) {
@@ -167,8 +172,7 @@ impl Coverage {
         let playbook = &*std::sync::Arc::clone(&self.active.playbook);
         let mut received: BTreeMap<&Name, [u64; 2]> = BTreeMap::new();
         for decision in decisions {
-            // Exploration may put another offer first, so pick the best by priority.
-            let best = decision.items.iter().rev().max_by(|a, b| a.priority.total_cmp(&b.priority));
+            let best = best_item(decision);
             for item in &decision.items {
                 let counts = received.entry(&item.offer).or_insert([1, 0]);
                 counts[1] |= u64::from(best.is_some_and(|best| best.offer == item.offer));

@@ -11,7 +11,7 @@ use crate::decision::stages::{extras, relations};
 use crate::decision::{DecisionEnv, decide};
 use crate::effects::{Basis, Decision};
 use crate::forecast::calendar::{CalendarOverlap, CalendarOverlaps};
-use crate::forecast::coverage::{Coverage, CoverageReport};
+use crate::forecast::coverage::{Coverage, CoverageReport, best_item};
 use crate::forecast::offer_screen::{OfferScreen, simulated_env};
 use crate::forecast::reach::outbound_request;
 use crate::profile::context::DecisionInputs;
@@ -304,9 +304,7 @@ impl Preflight {
                     self.counts[ix].shown += 1;
                 }
             }
-            // Exploration may put another offer first, so pick the best by priority.
-            let best = decision.items.iter().max_by(|a, b| a.priority.total_cmp(&b.priority));
-            if let Some(ix) = best.and_then(|best| index_of(&best.offer)) {
+            if let Some(ix) = best_item(&decision).and_then(|best| index_of(&best.offer)) {
                 self.counts[ix].first += 1;
             }
             decisions.push(decision);

@@ -46,14 +46,14 @@ pub(super) fn requested_offers<'a>(
     request: &'a DecisionRequest,
     playbook: &'a Playbook,
 ) -> impl Iterator<Item = &'a Offer> {
-    let filter = request.offer_filter.as_ref();
-    let names_offers = matches!(filter, Some(OfferFilter::Offers(_)));
+    playbook.offers.iter().filter(move |offer| is_requested(offer, request, playbook))
+}
 
-    playbook.offers.iter().filter(move |offer| {
-        filter.is_none_or(|filter| filter.includes(&offer.id, || playbook.use_case_of(offer)))
-            && request.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
-            && (names_offers || !offer.is_campaign_only())
-    })
+pub(super) fn is_requested(offer: &Offer, request: &DecisionRequest, playbook: &Playbook) -> bool {
+    let filter = request.offer_filter.as_ref();
+    filter.is_none_or(|filter| filter.includes(&offer.id, || playbook.use_case_of(offer)))
+        && request.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
+        && (matches!(filter, Some(OfferFilter::Offers(_))) || !offer.is_campaign_only())
 }
 
 /// A request to send the best offer by a channel.

@@ -6,7 +6,7 @@
 use crate::decision::reasons::main_reason::{PROFILING, deferral_reason, main_reason};
 use crate::effects::LoggedDecision;
 use crate::forecast::preflight::passes_offer_rules;
-use crate::forecast::reach::requested_offers;
+use crate::forecast::reach::{is_requested, requested_offers};
 use crate::inputs::Turn;
 use crate::journeys::entry::{ENTRY_CONDITION, RunEntry};
 use crate::policy::blocklists::BLOCKLIST_UNAVAILABLE;
@@ -184,7 +184,10 @@ fn is_own(request: &DecisionRequest) -> bool {
 fn is_reached_at_full_rollout(customer: &Customer, request: &DecisionRequest, turn: Turn<'_>) -> bool {
     let awaits_rollout =
         |offer: &Offer| offer.use_case().is_some_and(|use_case| !use_case.is_rolled_out_to(customer.id()));
-    if !requested_offers(request, &turn.active.playbook).any(awaits_rollout) {
+    let playbook = &*turn.active.playbook;
+    // The index leaves out every offer with a use case.
+    let mut offers = playbook.index.rules.unindexed.iter().map(|ix| &playbook.offers[ix as usize]);
+    if !offers.any(|offer| awaits_rollout(offer) && is_requested(offer, request, playbook)) {
         return false;
     }
 

@@ -222,6 +222,17 @@ impl OfferSet {
         }
     }
 
+    /// The first member that is also in `set` and matches.
+    pub fn find_in(&self, set: &Bits, predicate: impl FnMut(&u32) -> bool) -> Option<u32> {
+        match self {
+            OfferSet::All => set.iter().find(predicate),
+            OfferSet::Dense(members) => members.iter_common(set).find(predicate),
+            OfferSet::Sparse(members) => {
+                members.iter().copied().filter(|ix| set.contains(*ix)).find(predicate)
+            }
+        }
+    }
+
     pub fn for_each(&self, offer_count: usize, visit: impl FnMut(u32)) {
         match self {
             OfferSet::All => (0..offer_count as u32).for_each(visit),

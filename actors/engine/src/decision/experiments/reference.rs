@@ -10,6 +10,7 @@ use crate::state::Customer;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
+use playbook::index::bits::OfferSet;
 use playbook::offer::{Offer, OfferKind};
 
 /// The part of the customer's history to use.
@@ -60,7 +61,7 @@ pub(crate) fn best_priority(
 }
 
 /// The requested offers for which the customer is eligible by criteria that no treatment changes: the channel, the rollout, the `eligible`
-/// rule unless it reads products or responses, and consent, even if since withdrawn.
+/// rule unless it reads products or responses, and consent, even if since withdrawn. Of offers that holdouts treat alike, it may return only one.
 pub(crate) fn eligible_offers<'p>(
     customer: &Customer,
     playbook: &'p Playbook,
@@ -80,13 +81,21 @@ pub(crate) fn eligible_offers<'p>(
             && rule.is_none_or(|rule| rule.holds(&cx.inputs.with_offer(offer)) == Some(true))
     };
 
-    let mut requested: Vec<usize> = match &request.offer_filter {
-        Some(OfferFilter::Offers(ids)) => ids.iter().filter_map(|id| playbook.offer_ix(id)).collect(),
-        _ => (0..playbook.offers.len()).collect(),
-    };
-    requested.sort_unstable();
-    requested.dedup();
-    requested.into_iter().filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()
+    if let Some(OfferFilter::Offers(ids)) = &request.offer_filter {
+        let requested = ids.iter().filter_map(|id| playbook.offer_ix(id));
+        return requested.filter(is_eligible).map(|ix| &playbook.offers[ix]).collect();
+    }
+
+    let index = &playbook.index;
+    let mut valid = index.rules.unindexed.clone();
+    for class in index.validity_classes.iter() {
+        if cx.passes_request_and_dates(&playbook.offers[class.representative as usize]).is_ok() {
+            class.members.add_to(&mut valid, index.offer_count);
+        }
+    }
+    let first_eligible = |members: &OfferSet| members.find_in(&valid, |ix| is_eligible(&(*ix as usize)));
+    let eligible = index.contact_classes.iter().filter_map(|class| first_eligible(&class.members));
+    eligible.map(|ix| &playbook.offers[ix as usize]).collect()
 }
 
 /// Purposes whose consent was withdrawn, perhaps because of a message.
