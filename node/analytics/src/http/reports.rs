@@ -206,7 +206,7 @@ pub async fn kpis(
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
     let (total, mut items) = compute_kpis(&days, by, playbook);
-    let activity = kpis::total_of(&days);
+    let activity = days.total;
     if by == KpisBy::Origin {
         items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }

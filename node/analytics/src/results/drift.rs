@@ -4,25 +4,18 @@
 
 use crate::results::counts::{Activity, ActivityCounts};
 use node_api::report::DriftAnswer;
-use playbook::base::day::Day;
 use playbook::statistics::sequence::{effective_sample_size, half_width};
 use playbook::statistics::shares::Share;
 
 /// The length of the recent window.
-pub const RECENT_DAYS: usize = 7;
+pub const RECENT_DAYS: i32 = 7;
 /// The length of the baseline window, which precedes the recent one.
-pub const BASELINE_DAYS: usize = 28;
+pub const BASELINE_DAYS: i32 = 28;
 /// The share of unchanged offers and channels that may ever be reported as drifting.
 const ALPHA: f64 = 0.001;
 
-/// Returns the rates that have drifted since a day.
-pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> {
-    let since = since.to_string();
-    let mut old = Activity::default();
-    let mut new = Activity::default();
-    for (day, activity) in days {
-        if *day < since { old.merge(activity) } else { new.merge(activity) }
-    }
+/// The rates that differ between the sums of the two windows.
+pub fn find_drifts(old: &Activity, new: &Activity) -> Vec<DriftAnswer> {
     let mut drifts = Vec::new();
     for (key, now) in &new.breakdown {
         // A campaign's responses trail its messages, so its weekly rates always move.
@@ -78,17 +71,12 @@ mod tests {
 
     #[test]
     fn a_halved_rate_is_drift_and_noise_is_not() {
-        let since = Day::parse("2026-02-01").expect("a day");
-        let weeks = |last: u64| -> Vec<(String, Activity)> {
-            let old = (0..BASELINE_DAYS).map(|n| (since.plus(n as i32 - 28), day(500, 45 + n as u64 % 10)));
-            let new = (0..RECENT_DAYS).map(|n| (since.plus(n as i32), day(500, last)));
-            old.chain(new).map(|(day, activity)| (day.to_string(), activity)).collect()
-        };
-        assert!(find_drifts(&weeks(55), since).is_empty());
-        let drifts = find_drifts(&weeks(25), since);
+        let baseline = day(14_000, 1_378);
+        assert!(find_drifts(&baseline, &day(3_500, 385)).is_empty());
+        let drifts = find_drifts(&baseline, &day(3_500, 175));
         let [drift] = &drifts[..] else { panic!("{drifts:?}") };
         assert_eq!((&*drift.by, &*drift.id, &*drift.rate), ("offer", "xl", "acceptance_rate"));
         assert!((drift.now.rate - 0.05).abs() < 1e-9 && drift.before.low > 0.09);
-        assert!(find_drifts(&weeks(25)[..30], since.plus(9)).is_empty(), "the recent window is empty");
+        assert!(find_drifts(&baseline, &Activity::default()).is_empty(), "the recent window is empty");
     }
 }

@@ -1,7 +1,8 @@
 //! The daily figures of one offer, journey or campaign run.
 
 use crate::results::counts::{Activity, ActivityCounts};
-use crate::results::offer_day::{OfferDay, Source, read_day, sum};
+use crate::results::kpis::PeriodActivity;
+use crate::results::offer_day::{OfferDay, Source, read_day, read_day_of_offer, sum};
 use node_web::error::Problem;
 use playbook::base::day::Day;
 use playbook::base::origin::Programme;
@@ -19,7 +20,7 @@ pub enum Item<'a> {
 /// The days on which an item had activity, and those on which that is unknown.
 #[derive(Default)]
 pub struct ItemDays {
-    pub days: Vec<(String, Activity)>,
+    pub days: PeriodActivity,
     pub unknown: Vec<String>,
 }
 
@@ -39,10 +40,14 @@ impl<'a> Item<'a> {
     pub async fn read_days(self, store: &dyn Store, from: Day, to: Day) -> Result<ItemDays, StoreError> {
         let mut result = ItemDays::default();
         for day in (0..=to.since(from)).map(|offset| from.plus(offset)) {
-            let Some((activity, offers)) = read_day(store, day).await? else { continue };
+            let rows = match self {
+                Item::Offer(id) => read_day_of_offer(store, day, id).await?,
+                Item::Journey(_) | Item::Campaign(_) => read_day(store, day).await?,
+            };
+            let Some((activity, offers)) = rows else { continue };
             match self.select(&activity, offers.as_ref()) {
                 Some(own) if own == Activity::default() => {}
-                Some(own) => result.days.push((day.to_string(), own)),
+                Some(own) => result.days.add(day.to_string(), own),
                 None => result.unknown.push(day.to_string()),
             }
         }

@@ -27,29 +27,52 @@ playbook::string_enum! {
     }
 }
 
-/// Sums the activity of all days.
-pub fn total_of(days: &[(String, Activity)]) -> Activity {
-    let mut total = Activity::default();
-    days.iter().for_each(|(_, activity)| total.merge(activity));
-    total
+/// The activity of a period. Each day is reduced as it is added, since it may have thousands of offers.
+#[derive(Default)]
+pub struct PeriodActivity {
+    pub total: Activity,
+    /// Only the overall counts, outcomes and leads of each day.
+    days: Vec<(String, Activity)>,
+    /// The days from which small offers were dropped, and on how many of them each key of the breakdown was kept.
+    cut_day_count: u32,
+    kept_day_counts: BTreeMap<String, u32>,
+}
+
+impl PeriodActivity {
+    pub fn add(&mut self, day: String, activity: Activity) {
+        self.total.merge(&activity);
+        if activity.is_cut() {
+            self.cut_day_count += 1;
+            activity
+                .breakdown
+                .keys()
+                .for_each(|key| *self.kept_day_counts.entry(key.clone()).or_default() += 1);
+        }
+
+        let Activity { all, outcomes, leads, .. } = activity;
+        self.days.push((day, Activity { all, outcomes, leads, ..Activity::default() }));
+    }
+
+    fn lacks_days_of(&self, key: &str) -> bool {
+        self.kept_day_counts.get(key).copied().unwrap_or(0) < self.cut_day_count
+    }
 }
 
 /// The KPIs in total, and for each day, offer, channel, segment or arm. The playbook supplies the units.
 pub fn compute_kpis(
-    days: &[(String, Activity)],
+    period: &PeriodActivity,
     by: KpisBy,
     playbook: Option<&Playbook>,
 ) -> (KpiAnswer, Vec<KpiAnswer>) {
-    let total = total_of(days);
+    let PeriodActivity { total, days, .. } = period;
     let overall_row =
         |id: &str, activity: &Activity| kpi_row(id, &activity.all, &activity.outcomes, playbook);
     if by == KpisBy::Day {
         return (
-            overall_row("total", &total),
+            overall_row("total", total),
             days.iter().map(|(day, activity)| overall_row(day, activity)).collect(),
         );
     }
-    let cut_days = Vec::from_iter(days.iter().filter(|(_, day)| day.is_cut()));
     let mut items = Vec::new();
     let mut rest_outcomes = total.outcomes.clone();
     let mut attributed = ActivityCounts::default();
@@ -59,7 +82,7 @@ pub fn compute_kpis(
         };
         let counts = total.breakdown.get(name).copied().unwrap_or_default();
         let outcomes = total.outcome_breakdown.get(name).cloned().unwrap_or_default();
-        let is_partial = by == KpisBy::Offer && cut_days.iter().any(|(_, day)| day.offer(id).is_none());
+        let is_partial = by == KpisBy::Offer && period.lacks_days_of(name);
         items.push(KpiAnswer { is_partial, ..kpi_row(id, &counts, &outcomes, playbook) });
         attributed.merge(&counts);
         for (id, count) in &outcomes {
@@ -79,7 +102,7 @@ pub fn compute_kpis(
         let id = if items.iter().any(|item| item.id == NONE) { "(none)" } else { NONE };
         items.push(kpi_row(id, &rest, &rest_outcomes, playbook));
     }
-    (overall_row("total", &total), items)
+    (overall_row("total", total), items)
 }
 
 /// Agent feedback on recommendations, by offer.
@@ -94,9 +117,9 @@ pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
 }
 
 /// Billable leads, by day, partner and offer.
-pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAnswer> {
+pub fn leads(period: &PeriodActivity, partner: Option<&str>) -> Vec<LeadsAnswer> {
     let mut rows = Vec::new();
-    for (day, activity) in days {
+    for (day, activity) in &period.days {
         let selected =
             activity.leads.iter().filter(|(name, _)| partner.is_none_or(|partner| **name == *partner));
         for (partner, offers) in selected {
@@ -178,7 +201,9 @@ mod tests {
         let lead = LeadCount { leads: 2, amount: 3.0 };
         let leads = [("beans".to_owned(), [("coffee".to_owned(), lead)].into())].into();
         let day = Activity { all: counts(10, 8, 2, 4.0), breakdown, leads, ..Activity::default() };
-        let days = [("2026-01-01".to_owned(), day.clone()), ("2026-01-02".to_owned(), day)];
+        let mut days = PeriodActivity::default();
+        days.add("2026-01-01".to_owned(), day.clone());
+        days.add("2026-01-02".to_owned(), day);
         let (total, items) = compute_kpis(&days, KpisBy::Day, None);
         assert_eq!((total.offered, total.accepted, items.len()), (20, 4, 2));
         assert_eq!((total.cost, total.cost_per_acceptance, items[0].cost), (Some(8.0), Some(2.0), Some(4.0)));
@@ -189,5 +214,16 @@ mod tests {
         let lead_rows = super::leads(&days, Some("beans"));
         assert_eq!((lead_rows.len(), lead_rows[1].day.as_str(), lead_rows[1].leads), (2, "2026-01-02", 2));
         assert!(super::leads(&days, Some("others")).is_empty());
+
+        let breakdown = [("offer:xs".to_owned(), counts(1, 1, 0, 0.0))].into();
+        days.add(
+            "2026-01-03".to_owned(),
+            Activity { breakdown, has_dropped_offers: true, ..Activity::default() },
+        );
+        let (_, offers) = compute_kpis(&days, KpisBy::Offer, None);
+        assert_eq!(
+            [0, 1].map(|ix| (offers[ix].id.as_str(), offers[ix].is_partial)),
+            [("xl", true), ("xs", false)]
+        );
     }
 }

@@ -2,15 +2,17 @@
 //!
 //! They have their own row beside the day's [`Activity`], so that pages about all customers do not read them.
 
-use crate::counting::progress::{IGNORE_EXPIRY, decode};
+use crate::counting::progress::{IGNORE_EXPIRY, corrupt_row, decode};
 use crate::results::counts::{Activity, ActivityCounts, BREAKDOWN_KEYS_MAX, CountedBody};
 use crate::results::rows::{Additive, activity_partition, read_activity};
 use playbook::base::day::Day;
+use playbook::base::msgpack::{Reader, Token};
 use playbook::base::origin::Programme;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use storage::{RowRange, Store, StoreError};
+use storage::{Row, RowRange, Store, StoreError};
 
 /// Since `ClusterVersion::V6`.
 pub(crate) const OFFERS_KEY: &str = "offers";
@@ -109,6 +111,29 @@ impl OfferDay {
         })
     }
 
+    /// Skips the counts of all other offers.
+    fn decode_offer(bytes: &[u8], wanted: &str) -> Option<OfferDay> {
+        let mut reader = Reader::new(bytes);
+        let (Ok(Token::Map(2)), Ok("offers"), Ok(Token::Map(count))) =
+            (reader.token(), reader.read(), reader.token())
+        else {
+            return None;
+        };
+
+        let mut offers = BTreeMap::new();
+        for _ in 0..count {
+            if reader.read::<&str>().ok()? == wanted {
+                offers.insert(wanted.to_owned(), reader.read().ok()?);
+            } else {
+                reader.read::<IgnoredAny>().ok()?;
+            }
+        }
+        let (Ok("has_dropped_offers"), Ok(has_dropped_offers)) = (reader.read(), reader.read()) else {
+            return None;
+        };
+        Some(OfferDay { offers, has_dropped_offers })
+    }
+
     pub fn entry_count(&self) -> usize {
         self.offers.values().map(BTreeMap::len).sum()
     }
@@ -176,6 +201,27 @@ pub async fn read_day(
     Ok(Some((activity, is_whole.then_some(offers))))
 }
 
+/// Like [`read_day`], but the offers may be only this one.
+pub async fn read_day_of_offer(
+    store: &dyn Store,
+    day: Day,
+    offer: &str,
+) -> Result<Option<(Activity, Option<OfferDay>)>, StoreError> {
+    let Some(mut activity) = read_activity(store, &day.to_string()).await? else { return Ok(None) };
+    if activity.has_offers() {
+        // An earlier release began this day, so only the sum of all offers tells whether their row covers it.
+        return read_day(store, day).await;
+    }
+
+    let row = read_offers_row(store, &day.to_string()).await?;
+    let decode = |row: &Row| {
+        OfferDay::decode_offer(&row.value, offer).ok_or_else(|| corrupt_row(row, &"it is no day of offers"))
+    };
+    let offers = row.as_ref().map(decode).transpose()?.unwrap_or_default();
+    activity.has_dropped_offers |= !offers.is_whole();
+    Ok(Some((activity, Some(offers))))
+}
+
 /// A day's activity, with its breakdown by offer.
 pub async fn read_with_offers(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
     let Some(mut activity) = read_activity(store, day).await? else { return Ok(None) };
@@ -186,8 +232,11 @@ pub async fn read_with_offers(store: &dyn Store, day: &str) -> Result<Option<Act
 }
 
 async fn read_offers(store: &dyn Store, day: &str) -> Result<OfferDay, StoreError> {
-    let rows = store.rows(RowRange::single(&activity_partition(day), OFFERS_KEY), IGNORE_EXPIRY).await?;
-    Ok(rows.first().map(decode).transpose()?.unwrap_or_default())
+    Ok(read_offers_row(store, day).await?.as_ref().map(decode).transpose()?.unwrap_or_default())
+}
+
+async fn read_offers_row(store: &dyn Store, day: &str) -> Result<Option<Row>, StoreError> {
+    Ok(store.rows(RowRange::single(&activity_partition(day), OFFERS_KEY), IGNORE_EXPIRY).await?.pop())
 }
 
 #[cfg(test)]
@@ -219,6 +268,11 @@ mod tests {
         assert_eq!(Vec::from_iter(offers.of_offer("o19999")), [(APP, &impressions(50))]);
         assert_eq!(sum(offers.all().map(|(.., counts)| counts)), impressions(20_049));
         assert!(!offers.knows("o15999"));
+        let one = OfferDay::decode_offer(&playbook::base::msgpack::to_vec_named(&offers), "o19999").unwrap();
+        assert_eq!(
+            (Vec::from_iter(one.all()), one.is_whole()),
+            (vec![("o19999", APP, &impressions(50))], false)
+        );
         assert_eq!(["o19999", "o15999"].map(|id| activity.offer(id)), [Some(impressions(50)), None]);
         assert_eq!(Activity::default().offer("o15999"), Some(impressions(0)));
     }

@@ -7,7 +7,7 @@ use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, wait_for_change};
 use crate::metrics;
 use crate::results::counts::Activity;
 use crate::results::drift::{BASELINE_DAYS, RECENT_DAYS, find_drifts};
-use crate::results::kpis::KpisBy;
+use crate::results::kpis::{KpisBy, PeriodActivity};
 use crate::results::offer_day::read_with_offers;
 use crate::results::report::{Filter, ReportSubject, Span, sum_groups};
 use crate::results::rows::{read_activity, read_groups};
@@ -100,9 +100,10 @@ impl Drop for DriftWatch {
 
 /// The rates that deviate from their baseline in the week ending on `today`.
 pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnswer>, StoreError> {
-    let count = (RECENT_DAYS + BASELINE_DAYS) as i32;
-    let days = read_days(store, today.plus(1 - count), count, KpisBy::Offer).await?;
-    Ok(find_drifts(&days, today.plus(1 - RECENT_DAYS as i32)))
+    let recent_from = today.plus(1 - RECENT_DAYS);
+    let before = read_days(store, recent_from.plus(-BASELINE_DAYS), BASELINE_DAYS, KpisBy::Offer).await?;
+    let recent = read_days(store, recent_from, RECENT_DAYS, KpisBy::Offer).await?;
+    Ok(find_drifts(&before.total, &recent.total))
 }
 
 /// Reads the activity of `count` days, skipping days without any. Its offers are read only for a split `by` them.
@@ -111,8 +112,8 @@ pub async fn read_days(
     from: Day,
     count: i32,
     by: KpisBy,
-) -> Result<Vec<(String, Activity)>, StoreError> {
-    let mut days = Vec::new();
+) -> Result<PeriodActivity, StoreError> {
+    let mut days = PeriodActivity::default();
     for day in (0..count).map(|offset| from.plus(offset).to_string()) {
         let activity = match by {
             KpisBy::Offer => read_with_offers(store, &day).await?,
@@ -123,7 +124,7 @@ pub async fn read_days(
         let entries = std::mem::take(&mut activity.entries);
         let moves = std::mem::take(&mut activity.stage_moves);
         if entries.is_empty() && moves.is_empty() || activity != Activity::default() {
-            days.push((day, activity));
+            days.add(day, activity);
         }
     }
     Ok(days)

@@ -7,7 +7,7 @@ use engine::inputs::response::{Presentation, Response};
 use engine::state::fact::{Fact, FactFields, FactKind, encode};
 use engine::state::measurement::results::ReportKind::{Campaign, Experiment, Journey, Offer};
 use engine::turn::Command;
-use node_analytics::results::kpis::{KpisBy, feedback, total_of};
+use node_analytics::results::kpis::{KpisBy, feedback};
 use node_api::report::{ResultWord, ResultsAnswer, ResultsQuery};
 use playbook::Value;
 use playbook::arms::is_in_holdout;
@@ -178,7 +178,7 @@ async fn net_value_is_gains_minus_churn_minus_costs() {
     }
     let (total, _) = tenant.kpis(KpisBy::Channel).await;
     assert_eq!((total.sent, total.delivered, total.opened, total.cost), (40, 30, 20, Some(60.0)));
-    assert!(!total_of(&tenant.days().await).withheld.contains_key("silence"), "they were sent");
+    assert!(!tenant.days().await.total.withheld.contains_key("silence"), "they were sent");
 }
 
 #[tokio::test]
@@ -436,7 +436,7 @@ async fn agents_feedback_is_reported_by_offer_and_reason() {
         let logged = tenant.visit(&mut person, "desk");
         tenant.respond(&mut person, &logged, kind, reason);
     }
-    let alpha = &feedback(&total_of(&tenant.days().await))["alpha"];
+    let alpha = &feedback(&tenant.days().await.total)["alpha"];
     assert_eq!((alpha.followed, alpha.dismissed, alpha.follow_rate.rate), (2, 3, 0.4));
     assert_eq!(alpha.reasons, [("not_relevant".to_owned(), 2), ("other".to_owned(), 1)].into());
 }

@@ -14,10 +14,10 @@ use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};
-use node_analytics::results::kpis::{KpisBy, compute_kpis};
+use node_analytics::results::kpis::{KpisBy, PeriodActivity, compute_kpis};
 use node_analytics::results::overview::build_overview;
 use node_analytics::results::query::build_report;
-use node_analytics::results::{counts::Activity, watch};
+use node_analytics::results::watch;
 use node_api::report::{GroupAnswer, KpiAnswer, OverviewAnswer, ResultsAnswer, ResultsQuery};
 use node_runtime::consumer::Consumer;
 use node_web::masks::counts::Rounding;
@@ -278,7 +278,7 @@ impl Tenant {
         overview.map_err(|problem| problem.to_string())
     }
 
-    pub async fn days(&mut self) -> Vec<(String, Activity)> {
+    pub async fn days(&mut self) -> PeriodActivity {
         self.count().await;
         watch::read_days(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100, KpisBy::Offer)
             .await
