@@ -11,6 +11,7 @@ use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
 use learning::{OfferModel, TrainingExample};
 use playbook::base::customer_id::CustomerId;
+use playbook::base::msgpack;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -49,9 +50,27 @@ pub struct Example {
 pub struct Examples {
     sampled: HashMap<Pointer, Option<(Arc<str>, SampledDecision)>>,
     /// By decision id.
-    training_examples: HashMap<String, Option<TrainingExample>>,
+    training_examples: HashMap<String, Option<PackedExample>>,
     /// The sampling weights of the training examples that were loaded last, and of the accepted ones.
     pub weighted_counts: [f64; 2],
+}
+
+/// A training example between two trainings. Its tags take 32 bytes each as values, and about a third of that encoded.
+struct PackedExample {
+    without_tags: TrainingExample,
+    tags: Box<[u8]>,
+}
+
+impl PackedExample {
+    fn new(example: &TrainingExample) -> Self {
+        let tags = msgpack::to_vec(&example.tags).into();
+        PackedExample { without_tags: TrainingExample { tags: Vec::new(), ..example.clone() }, tags }
+    }
+
+    fn unpack(&self) -> TrainingExample {
+        let tags = msgpack::from_slice(&self.tags).expect("`new` encoded them");
+        TrainingExample { tags, ..self.without_tags.clone() }
+    }
 }
 
 impl Examples {
@@ -140,7 +159,7 @@ impl Examples {
             for (example, scored) in missing.into_iter().zip(loaded) {
                 cached.insert(
                     example.decision_id.clone(),
-                    scored.as_ref().map(|scored| scored.example.clone()),
+                    scored.as_ref().map(|scored| PackedExample::new(&scored.example)),
                 );
                 if let Some(mut scored) = scored
                     && champion(example).is_some()
@@ -150,15 +169,16 @@ impl Examples {
                 }
             }
             for example in chunk {
-                let row = cached.remove(&example.decision_id).flatten();
+                let packed = cached.remove(&example.decision_id).flatten();
+                let row = packed.as_ref().map(PackedExample::unpack);
                 tag_count += row.as_ref().map_or(0, |row| row.tags.len());
-                training_examples.extend(row.clone().map(|row| TrainingExample {
+                training_examples.extend(row.map(|row| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
                     oversampling: example.oversampling,
                     ..row
                 }));
-                self.training_examples.insert(example.decision_id.clone(), row);
+                self.training_examples.insert(example.decision_id.clone(), packed);
             }
             if tag_count > TAGS_MAX {
                 break;
