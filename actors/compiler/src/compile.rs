@@ -228,6 +228,15 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
 /// # Errors
 /// The bytes are not a valid playbook, or its tags do not fit in the dictionary.
 pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook, Vec<Diagnostic>> {
+    from_canonical_with(bytes, dictionary, &|_| true)
+}
+
+/// Like [`from_canonical`], with only those rows of its tables whose ids are wanted. Fails if the rest of the playbook needs another.
+pub fn from_canonical_with(
+    bytes: &[u8],
+    dictionary: &Dictionary,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Playbook, Vec<Diagnostic>> {
     let mut diagnostics = DiagnosticSink::lenient();
     diagnostics.add_file("canonical form");
     let at = FilePosition::START;
@@ -246,9 +255,13 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
             None
         }
     };
-    let lowered = source.and_then(|mut source| lower(&mut source, dictionary, &mut diagnostics));
+    let lowered = source.and_then(|mut source| {
+        source.offers.retain(|offer| !offer.is_table_row() || is_wanted(&offer.id.value));
+        let dictionary = prepare(&mut source, dictionary, &mut diagnostics)?;
+        Some(compile_sections(&source, dictionary, &mut diagnostics))
+    });
     match lowered {
-        Some((playbook, _)) if !diagnostics.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
+        Some(playbook) if !diagnostics.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
         _ => Err(diagnostics.reported),
     }
 }
@@ -283,14 +296,7 @@ fn lower(
     dictionary: &Dictionary,
     diagnostics: &mut DiagnosticSink,
 ) -> Option<(Playbook, Arc<[u8]>)> {
-    source.sort();
-    if source.tags.is_empty() {
-        diagnostics.error(FilePosition::START, "the playbook declares no tags", "add a section `tags:`");
-    }
-    if source.offers.is_empty() && source.catalogues.is_empty() {
-        diagnostics.error(FilePosition::START, "the playbook has no offers", "add a section `offers:`");
-    }
-    let dictionary = tags::dictionary(source, dictionary, diagnostics)?;
+    let dictionary = prepare(source, dictionary, diagnostics)?;
     // Serialising and hashing a large catalogue is slow, so it runs in parallel with compilation.
     let source = &*source;
     std::thread::scope(|scope| {
@@ -310,6 +316,22 @@ fn lower(
         }
         Some((Playbook { id, ..playbook }, canonical))
     })
+}
+
+/// Sorts the source, and extends the dictionary by its tags.
+fn prepare(
+    source: &mut Source,
+    dictionary: &Dictionary,
+    diagnostics: &mut DiagnosticSink,
+) -> Option<Arc<Dictionary>> {
+    source.sort();
+    if source.tags.is_empty() {
+        diagnostics.error(FilePosition::START, "the playbook declares no tags", "add a section `tags:`");
+    }
+    if source.offers.is_empty() && source.catalogues.is_empty() {
+        diagnostics.error(FilePosition::START, "the playbook has no offers", "add a section `offers:`");
+    }
+    tags::dictionary(source, dictionary, diagnostics)
 }
 
 /// Compiles all sections into a playbook that has no id yet.

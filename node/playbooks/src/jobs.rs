@@ -54,6 +54,7 @@ pub(crate) fn start(core: &Arc<Core>) {
         loop {
             let started = Instant::now();
             core.state::<Playbooks>().editing.evict_idle();
+            core.state::<Playbooks>().cache.evict_idle();
             let active = active_id();
             let is_repriced = core
                 .node

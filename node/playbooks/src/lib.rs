@@ -29,10 +29,10 @@ pub use crate::review::preflight::as_if_active;
 use crate::versions::archive::Archive;
 use crate::versions::candidates::EditingCache;
 use crate::versions::catalogue_versions::{authored_id, parse_catalogue_version};
+use crate::versions::compiled::CompiledPlaybooks;
 use crate::versions::destinations::DestinationPolicy;
 use crate::versions::endpoints::Overrides;
 pub use crate::versions::lineage::draft_hidden_tag_usage;
-use crate::versions::recent::Recent;
 use crate::versions::uploaded_files::UploadedFiles;
 use crate::versions::{build_features, endpoints, learning_windows, reconcile, stored, uploaded_files};
 use actors::serving::options::Clock;
@@ -42,15 +42,18 @@ use compiler::compile::from_canonical;
 use compiler::source::Source;
 use futures_util::future::BoxFuture;
 use learning::active::PlaybookState;
+use node_api::preflight::PreflightAnswer;
 use node_outbound::kafka;
 use node_runtime::blocking::spawn_blocking;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_web::feature::Feature;
+use parking_lot::Mutex;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
+use tokio::time::Instant;
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
 pub const FEATURE: Feature = Feature {
@@ -207,8 +210,9 @@ pub struct Playbooks {
     change_lock: tokio::sync::Mutex<()>,
     /// The rollbacks of a standalone node.
     own_rollback_count: AtomicU64,
-    /// Stored playbooks, for explaining decisions.
-    cache: Recent<Arc<Playbook>>,
+    cache: CompiledPlaybooks,
+    /// The last preflight that this node ran on request and that passed, with when it ended.
+    passed_preflight: Mutex<Option<(Instant, PreflightAnswer)>>,
     editing: EditingCache,
     archive: Arc<Archive>,
 }
@@ -226,7 +230,8 @@ impl Playbooks {
             upload_lock: tokio::sync::Mutex::default(),
             change_lock: tokio::sync::Mutex::default(),
             own_rollback_count: AtomicU64::new(0),
-            cache: Recent::default(),
+            cache: CompiledPlaybooks::default(),
+            passed_preflight: Mutex::default(),
             editing: EditingCache::default(),
         }
     }
@@ -317,7 +322,7 @@ impl Playbooks {
         let _guard = self.upload_lock.lock().await;
         let accepted = self.compile_with_tag_numbers(uploaded.files.clone()).await?;
         self.store_uploaded_files(&accepted, uploaded).await?;
-        self.insert_cached(&accepted.playbook);
+        self.cache.insert(&accepted.playbook);
         self.remember_source(&accepted.playbook.id, &accepted.source);
         Ok(accepted)
     }
@@ -325,7 +330,7 @@ impl Playbooks {
     /// Compiles a stored playbook, with the catalogue version in its id, if any.
     pub fn by_id<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Arc<Playbook>, PlaybookError>> {
         Box::pin(async move {
-            if let Some(cached) = self.get_cached(id) {
+            if let Some(cached) = self.cache.get(id) {
                 return Ok(cached);
             }
             if let Some(number) = parse_catalogue_version(id) {
@@ -343,7 +348,7 @@ impl Playbooks {
             let playbook =
                 playbook.map_err(|diagnostics| PlaybookError::Unreadable(list_diagnostics(&diagnostics)))?;
             let playbook = self.overrides.apply(playbook);
-            self.insert_cached(&playbook);
+            self.cache.insert(&playbook);
             Ok(playbook)
         })
     }
@@ -399,14 +404,6 @@ impl Playbooks {
 
     async fn dictionary(&self) -> Result<(u64, Dictionary), PlaybookError> {
         read_dictionary(&*self.store).await
-    }
-
-    fn get_cached(&self, id: &str) -> Option<Arc<Playbook>> {
-        self.cache.find(|playbook| *playbook.id == *id)
-    }
-
-    fn insert_cached(&self, playbook: &Arc<Playbook>) {
-        self.cache.insert(Arc::clone(playbook), |other| other.id == playbook.id);
     }
 }
 

@@ -11,6 +11,7 @@ pub mod uploaded_files;
 pub(crate) mod chunks;
 pub(crate) mod stored;
 pub(crate) mod recent;
+pub(crate) mod compiled;
 pub mod catalogue_versions;
 pub(crate) mod lineage;
 pub(crate) mod offer_terms;

@@ -277,13 +277,12 @@ fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
         print_status(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
         Failure::AlreadyPrinted
     })?;
-    let local = diff::source_document(&compiled.canonical)?;
-    let active = match client.get::<PlaybookSummary<Value>>("/v1/playbooks/active") {
+    let active = match client.get::<PlaybookSummary>("/v1/playbooks/active") {
         Ok(active) => Some(active),
         Err(CallError::Refused(problem)) if problem.status == 404 => None,
         Err(error) => return Err(error.into()),
     };
-    Ok(diff::changes_from_active(active.as_deref(), &compiled.playbook.id, &local))
+    Ok(diff::changes_from_active(active.as_deref(), &compiled.playbook.id, &compiled.source))
 }
 
 /// Compiles like the node: files of an already stored playbook are accepted under the rules for stored playbooks.
@@ -313,7 +312,7 @@ fn apply(
     let files = files::read(dir)?;
     let changes = changes_at_node(&files, &client)?;
     print_status(&changes);
-    if let Some(preflight_args) = preflight_args {
+    if let Some(preflight_args) = preflight_args.filter(|_| !changes.are_only_titles()) {
         // The findings go to stderr, because stdout is reserved for the outcome of the activation.
         let finished = preflight::run_at_node(&client, &files, preflight_args)?;
         preflight::print_findings(&finished);

@@ -97,7 +97,9 @@ impl Message<'_> {
     async fn load(&self, decision: Option<&PlaybookUse>) -> Result<Vec<Text>, ApiError> {
         let own = self.preview(decision, None).await?;
         let playbook = match decision {
-            Some(decision) => self.context.core.state::<Playbooks>().by_id(&decision.playbook).await.ok(),
+            Some(decision) => {
+                self.context.core.state::<Playbooks>().with_offer(&decision.playbook, self.offer).await.ok()
+            }
             None => self.context.core.node.playbook().map(|active| active.playbook),
         };
 

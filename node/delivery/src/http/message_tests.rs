@@ -79,7 +79,12 @@ pub async fn preview(
     let blank_customer = CustomerId::new(BLANK_CUSTOMER).expect("a valid id");
     let mut renderer = MessageRenderer::new(&request, &core, &params.edits, &blank_customer).await?;
     if let Some(id) = params.playbook.as_deref().filter(|id| **id != *renderer.active.playbook.id) {
-        let playbook = core.state::<Playbooks>().by_id(id).await?;
+        let playbooks = core.state::<Playbooks>();
+        // A customer's texts may depend on the other products that they own.
+        let playbook = match customer {
+            Some(_) => playbooks.by_id(id).await?,
+            None => playbooks.with_offer(id, &params.offer).await?,
+        };
         renderer.active = PlaybookState::new(playbook, renderer.active.learning_since);
     }
     if let Some(customer) = &customer {

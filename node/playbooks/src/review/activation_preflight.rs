@@ -1,7 +1,7 @@
 //! The background preflight that follows every activation. It only reports, and never delays or blocks the activation.
 //!
 //! The activation stores a record in the state `walking`. One node scans a sample of the customers and completes the record, which
-//! all nodes show. A later activation replaces it.
+//! all nodes show. A later activation replaces it. A preflight that has just passed, as that of `playbook apply`, is not repeated.
 
 use crate::Playbooks;
 use crate::review::preflight::{
@@ -24,6 +24,7 @@ const KEY: &str = "activation preflight";
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Enough to find a rule that matches nobody. It follows every publication, so it is smaller than that of `playbook apply`.
 const SAMPLE_CUSTOMERS: u64 = 1_000;
+const REUSE_AGE_MAX: Duration = Duration::from_secs(300);
 
 pub(crate) fn job() -> Job {
     Job::periodic("activation_preflight", POLL_INTERVAL).watching(KEY)
@@ -43,6 +44,10 @@ pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
         report: None,
         ended_at: None,
     };
+    let requested = match just_passed(core, playbook) {
+        Some(passed) => PreflightAnswer { preflight: id.clone(), playbook: playbook.into(), ..passed },
+        None => requested,
+    };
     let write = document(core).update_option(|record| {
         *record = Some(requested.clone());
         Ok::<_, StoreError>(())
@@ -52,6 +57,14 @@ pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
         .inspect_err(|error| warn!(playbook, %error, "could not request the preflight"))
         .ok()
         .map(|()| id)
+}
+
+/// A preflight of this playbook on at least as many customers as the one after its activation would have.
+fn just_passed(core: &Core, playbook: &str) -> Option<PreflightAnswer> {
+    let (ended_at, passed) = core.state::<Playbooks>().passed_preflight.lock().take()?;
+    let is_enough = passed.customers >= SAMPLE_CUSTOMERS;
+    (is_enough && authored_id(&passed.playbook) == playbook && ended_at.elapsed() < REUSE_AGE_MAX)
+        .then_some(passed)
 }
 
 /// The preflight of the last activation.

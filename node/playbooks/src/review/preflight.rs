@@ -2,6 +2,7 @@
 //!
 //! Only one runs at a time, to bound the load. For the checks, see [`engine::forecast::preflight`].
 
+use crate::Playbooks;
 use crate::review::comparison;
 use crate::versions::active_files::active_id;
 use engine::decision::Revision;
@@ -149,6 +150,9 @@ pub async fn start(
         if settings.0.compared_tag.is_some() {
             let output = output.lock().clone();
             comparison::keep(core, output).await?;
+        } else if output.lock().report.as_ref().is_some_and(|report| report.passed) {
+            let task = Task { id: String::new(), state: TaskState::Done, output: output.lock().clone() };
+            *core.state::<Playbooks>().passed_preflight.lock() = Some((Instant::now(), to_response(&task)));
         }
         Ok(())
     };

@@ -1,16 +1,12 @@
 //! Compiles each candidate once, valid or not. A review, its impact, its launch check and its publication share the result.
 
-use crate::versions::recent::Recent;
+use crate::versions::recent::{Recent, files_bytes, playbook_bytes, source_bytes};
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, run_blocking};
 use compiler::compile::{CompiledPlaybook, InvalidPlaybook, Previous, compile_after, compile_stored};
 use compiler::source::Source;
 use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Name, Playbook};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// A node on which nobody edits for this long frees what editing needs.
-const IDLE_MAX: Duration = Duration::from_secs(3_600);
 
 /// What the requests of an editor would otherwise compute again.
 #[derive(Default)]
@@ -35,11 +31,11 @@ struct Compilation {
 
 impl EditingCache {
     pub fn evict_idle(&self) {
-        self.compilations.evict_unused_for(IDLE_MAX);
-        self.sources.evict_unused_for(IDLE_MAX);
-        self.files.evict_unused_for(IDLE_MAX);
-        self.conversions.evict_unused_for(IDLE_MAX);
-        self.combinations.evict_unused_for(IDLE_MAX);
+        self.compilations.evict_idle();
+        self.sources.evict_idle();
+        self.files.evict_idle();
+        self.conversions.evict_idle();
+        self.combinations.evict_idle();
     }
 }
 
@@ -78,7 +74,9 @@ impl Playbooks {
 
     /// `id` is that of a stored playbook.
     pub(crate) fn remember_source(&self, id: &str, source: &Arc<Source>) {
-        self.editing.sources.insert((id.into(), Arc::clone(source)), |(other, _)| **other == *id);
+        self.editing
+            .sources
+            .insert((id.into(), Arc::clone(source)), source_bytes(source), |(other, _)| **other == *id);
     }
 
     async fn compile_once(
@@ -104,8 +102,11 @@ impl Playbooks {
         });
 
         let result = compiled.await?.map(|compiled| self.adopt(compiled, Arc::clone(&files)));
+        let compiled_bytes =
+            |accepted: &AcceptedPlaybook| playbook_bytes(&accepted.playbook) + source_bytes(&accepted.source);
+        let size_bytes = files_bytes(&files) + result.as_ref().map_or(0, compiled_bytes);
         let compilation = Arc::new(Compilation { files, environment, result });
-        compilations.insert(Arc::clone(&compilation), |other| other.files == compilation.files);
+        compilations.insert(Arc::clone(&compilation), size_bytes, |other| other.files == compilation.files);
         Ok(compilation)
     }
 

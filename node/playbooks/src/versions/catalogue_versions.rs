@@ -8,6 +8,7 @@
 use crate::catalogue::Catalogue;
 use crate::catalogue::offer::{add_offerings, price_changes};
 use crate::catalogue::version::CatalogueVersion;
+use crate::versions::recent::playbook_bytes;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_diagnostics, run_blocking};
 use compiler::source::Source;
 use futures_util::future::BoxFuture;
@@ -74,10 +75,11 @@ impl Playbooks {
 
         let combined =
             self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version, now).await?;
-        combinations
-            .insert((Arc::clone(&accepted.playbook), sale_number, Arc::clone(&combined)), |(other, ..)| {
-                other.id == combined.id
-            });
+        combinations.insert(
+            (Arc::clone(&accepted.playbook), sale_number, Arc::clone(&combined)),
+            2 * playbook_bytes(&combined),
+            |(other, ..)| other.id == combined.id,
+        );
         Ok(combined)
     }
 
@@ -109,7 +111,7 @@ impl Playbooks {
         Box::pin(async move {
             let version = self.catalogue.latest().await?;
             let id = self.combined_id(authored_id(id), &version).await?;
-            if parse_catalogue_version(&id).is_none() || self.get_cached(&id).is_some() {
+            if parse_catalogue_version(&id).is_none() || self.cache.get(&id).is_some() {
                 return self.by_id(&id).await;
             }
             let playbook = self.with_catalogue_version(&id, version).await?;
@@ -128,7 +130,7 @@ impl Playbooks {
         version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let playbook = self.combine(id, self.load_row(id).await?.body, version, parse_price_time(id)).await?;
-        self.insert_cached(&playbook);
+        self.cache.insert(&playbook);
         Ok(playbook)
     }
 

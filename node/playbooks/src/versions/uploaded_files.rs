@@ -6,6 +6,7 @@
 use crate::files::edition;
 use crate::versions::catalogue_versions::authored_id;
 use crate::versions::chunks;
+use crate::versions::recent::files_bytes;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, run_blocking};
 use bytes::Bytes;
 use compiler::edition::Edition;
@@ -97,7 +98,7 @@ impl Playbooks {
 
         let original = files.clone();
         let converted = run_blocking(move || edition::convert(files, edition)).await??;
-        conversions.insert(Arc::new([original, converted.clone()]), |_| false);
+        conversions.insert(Arc::new([original, converted.clone()]), 2 * files_bytes(&converted), |_| false);
         Ok(converted)
     }
 
@@ -137,7 +138,11 @@ impl Playbooks {
 
         let json = chunks::read(&*self.store, &hashes).await?;
         let files: PlaybookFiles = decode(id, move || Ok(json)).await?;
-        self.editing.files.insert((hashes.clone(), files.clone().into()), |(other, _)| *other == hashes);
+        self.editing.files.insert(
+            (hashes.clone(), files.clone().into()),
+            files_bytes(&files),
+            |(other, _)| *other == hashes,
+        );
         Ok(files)
     }
 

@@ -2,7 +2,6 @@
 //!
 //! Compares the canonical form of the sources, so comments and file order are ignored.
 
-use crate::error::Failure;
 use compiler::source::Source;
 use node_api::playbook::PlaybookSummary;
 use node_playbooks::files::edits::TRAINED_MODELS;
@@ -28,24 +27,18 @@ struct Section {
     added: Vec<String>,
     removed: Vec<String>,
     changed: Vec<String>,
-}
-
-/// The canonical form as a document whose sections are maps by id.
-pub fn source_document(canonical: &[u8]) -> Result<Value, Failure> {
-    let source = Source::from_canonical(canonical).map_err(|error| Failure::Failed(error.to_string()))?;
-    serde_json::to_value(source).map_err(|error| Failure::Failed(error.to_string()))
+    /// Those of `changed` that differ in more than their title.
+    rewritten: Vec<String>,
 }
 
 /// The changes from the active playbook (`GET /v1/playbooks/active`) to the local one.
-pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, local: &Value) -> Changes {
-    match active {
-        Some(active) => {
-            let mut changes = changes_between(Some(&active.id), &active.document, to, local);
-            changes.omit_kept_trees(&active.document, local);
-            changes
-        }
-        None => changes_between(None, &Value::Null, to, local),
-    }
+pub fn changes_from_active(active: Option<&PlaybookSummary>, to: &str, local: &Source) -> Changes {
+    let Some(active) = active else { return changes_between(None, &Value::Null, to, &json!(local)) };
+    let [old, new] = Source::without_common_offers([&active.document, local]).map(|source| json!(source));
+
+    let mut changes = changes_between(Some(&active.id), &old, to, &new);
+    changes.omit_kept_trees(&old, &new);
+    changes
 }
 
 impl Changes {
@@ -62,12 +55,13 @@ impl Changes {
         };
         trees.removed.retain(is_replaced);
         trees.changed.retain(is_replaced);
+        trees.rewritten.retain(is_replaced);
         self.sections.retain(|_, section| !section.is_empty());
     }
 }
 
-/// The changes from `old` to `new`, documents as made by [`source_document`].
-pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -> Changes {
+/// The changes from `old` to `new`, which are sources as JSON.
+fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -> Changes {
     let old = by_id(old);
     let new = by_id(new);
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
@@ -82,6 +76,9 @@ pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -
             added: ids(new, &|id| !old.contains_key(id)),
             removed: ids(old, &|id| !new.contains_key(id)),
             changed: ids(new, &|id| old.get(id).is_some_and(|previous| *previous != new[id])),
+            rewritten: ids(new, &|id| {
+                old.get(id).is_some_and(|previous| !differs_in_title_at_most(previous, new[id]))
+            }),
         };
         (name.clone(), section)
     });
@@ -106,6 +103,11 @@ fn by_id(document: &Value) -> BTreeMap<String, BTreeMap<String, &Value>> {
         .collect()
 }
 
+fn differs_in_title_at_most(old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else { return old == new };
+    old.keys().chain(new.keys()).all(|key| key == "title" || old.get(key) == new.get(key))
+}
+
 fn entry_id(entry: &Value, ix: usize) -> String {
     entry["id"].as_str().map_or_else(|| format!("#{}", ix + 1), str::to_owned)
 }
@@ -117,6 +119,14 @@ impl Section {
 }
 
 impl Changes {
+    /// Whether there are changes, and none can alter who gets what.
+    pub fn are_only_titles(&self) -> bool {
+        let has_only_titles = |section: &Section| {
+            section.added.is_empty() && section.removed.is_empty() && section.rewritten.is_empty()
+        };
+        !self.sections.is_empty() && self.sections.values().all(has_only_titles)
+    }
+
     pub fn to_json(&self) -> Value {
         let sections: Map<String, Value> = self
             .sections
@@ -174,6 +184,8 @@ impl fmt::Display for Changes {
 mod tests {
     use super::*;
     use crate::fixture::fixture;
+    use compiler::compile::compile;
+    use playbook::Dictionary;
 
     #[test]
     fn entries_are_compared_by_their_ids() {
@@ -200,13 +212,20 @@ mod tests {
 
     #[test]
     fn compares_the_active_playbook_with_the_local_one() {
-        let active = json!({"id": "aaa", "document": {"offers": [{"id": "x"}, {"id": "y", "price": 1}]}});
-        let local = json!({"offers": [{"id": "y", "price": 2}, {"id": "z"}]});
+        let source = |offers: &str| {
+            let text =
+                format!("tags: [{{id: age, type: int}}]\noffers: [{{id: w, value: {{clv: 1}}}}, {offers}]");
+            compile(&[("all.yaml".to_owned(), text)], &Dictionary::default()).unwrap().source
+        };
+        let active = fixture(json!({"id": "aaa", "document": source("{id: x}, {id: y, price: 1}")}));
+        let changes = |offers| changes_from_active(Some(&active), "bbb", &source(offers));
+
         let expected = "from playbook aaa to bbb\noffers: 1 added, 1 removed, 1 changed\n  + z\n  - x\n  ~ y";
-        assert_eq!(changes_from_active(Some(&fixture(active)), "bbb", &local).to_string(), expected);
-        assert_eq!(
-            changes_from_active(None, "bbb", &local).to_string(),
-            "the first playbook: bbb\noffers: 2 added"
-        );
+        assert_eq!(changes("{id: y, price: 2}, {id: z}").to_string(), expected);
+        assert!(changes_from_active(None, "bbb", &source("{id: z}")).to_string().contains("offers: 2 added"));
+
+        assert!(changes("{id: x, title: X}, {id: y, price: 1}").are_only_titles());
+        assert!(!changes("{id: x, title: X}, {id: y, price: 2}").are_only_titles());
+        assert!(!changes("{id: x, title: X}").are_only_titles());
     }
 }
