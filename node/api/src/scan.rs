@@ -29,6 +29,8 @@ pub struct SegmentQuery {
     pub segment: Option<String>,
     /// The channel: tags are not read for customers without consent to profiling on it.
     pub channel: Option<String>,
+    /// Also count the members of each audience among the scanned customers.
+    pub audiences: Option<bool>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
     #[serde(default, deserialize_with = "strict::integer_in_query")]
@@ -146,6 +148,9 @@ pub struct SegmentPage {
     /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rounded: bool,
+    /// With `audiences`: the members of each audience that has a rule, unless that reads a tag that the caller may not see.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub audiences: BTreeMap<String, u64>,
     /// Cursor of the next page; null: this was the last.
     pub next_cursor: Option<String>,
 }

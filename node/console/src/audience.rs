@@ -35,6 +35,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/new", web::post().to(editor::save))
         .route("/audiences/count", web::get().to(exact::show))
         .route("/audiences/reach", web::get().to(reach::fragment))
+        .route("/audiences/sizes", web::get().to(reach::sizes))
         .route("/audiences/discover", web::get().to(discovery::show))
         .route("/audiences/discover/summary", web::get().to(discovery::summary))
         .route("/audiences/lookalikes", web::get().to(lookalikes::show))
@@ -119,7 +120,11 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     // Sizes are sampled after the page has loaded, so the CSV export omits them.
     if !context.query().has("csv") {
         table = table.column("Size", |audience| {
-            Cell::markup("", html! { span.number data-load={ (path(&audience.id)) "/size" } { "–" } })
+            let own_source = audience.rule.is_none().then(|| format!("{}/size", path(&audience.id)));
+            Cell::markup(
+                "",
+                html! { span.number id=(reach::size_id(&audience.id)) data-load=[own_source] { "–" } },
+            )
         });
     }
     let table = table
@@ -138,8 +143,11 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
             "",
         ));
     let description = "Named groups of customers, for offers, campaigns and reports.";
-    let body =
-        html! { (Header::new("Audiences").description(description).actions(new)) (table.render(&context)) };
+    let body = html! {
+        (Header::new("Audiences").description(description).actions(new))
+        (table.render(&context))
+        @if audiences.iter().any(|audience| audience.rule.is_some()) { div hidden data-load={ (CONSOLE_PREFIX) "/audiences/sizes" } {} }
+    };
     Ok(context.page("Audiences", MenuItem::Audiences, &body))
 }
 

@@ -1,7 +1,7 @@
 //! Exact counts of a segment, as partitioned scans.
 
 use actix_web::{HttpRequest, web};
-use engine::profile::segment::CampaignSegment;
+use engine::profile::segment::{CampaignSegment, is_member};
 use engine::state::Customer;
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
@@ -119,5 +119,14 @@ impl Segment {
         customer.refresh_tags(playbook, *now);
         let segment = CampaignSegment { rule: Some(rule), channel, is_notice: false };
         segment.contains(customer, playbook, *now).map_or(Some(false), |is_member| is_member.then_some(true))
+    }
+
+    /// The indexes of those of some other rules that hold for the customer.
+    pub fn matching_rules(&self, rules: &[Rule], customer: &mut Customer) -> Vec<usize> {
+        let Segment { playbook, channel, now, .. } = self;
+        if !rules.is_empty() {
+            customer.refresh_tags(playbook, *now);
+        }
+        (0..rules.len()).filter(|ix| is_member(&rules[*ix], customer, playbook, channel, *now)).collect()
     }
 }

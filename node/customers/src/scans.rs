@@ -12,6 +12,8 @@ use engine::policy::holds::holds_for_customer;
 use engine::sending::waiting::PendingDispatch;
 use engine::state::Customer;
 use engine::state::sending::wait::WaitReason;
+use learning::active::PlaybookState;
+use node_api::campaign::audience_rule;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::outbound::UnsentAnswer;
 use node_api::scan::{
@@ -29,8 +31,8 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::scan::{compile_active_segment, scan_page};
-use playbook::Name;
 use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Rule};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -60,11 +62,21 @@ pub async fn segment(
         Some(channel) => active.playbook.vocabulary.normalize_channel(&channel.into())?,
         None => "".into(),
     };
+    let audiences =
+        if query.audiences == Some(true) { countable_audiences(&active, &mask) } else { Vec::new() };
+    let (audience_ids, audience_rules): (Vec<String>, Vec<Rule>) = audiences.into_iter().unzip();
+
     let segment = Segment { rule, playbook: active.playbook, channel, now: (core.clock)() };
     let scan = scan_page(&core, rounding.page(query.page()?), move |mut customer: Customer| {
-        segment.evaluate(&mut customer).map(|is_member| is_member.then(|| customer.id().to_owned()))
+        let is_member = segment.evaluate(&mut customer);
+        let audiences = segment.matching_rules(&audience_rules, &mut customer);
+        Some((is_member.map(|is_member| is_member.then(|| customer.id().to_owned())), audiences))
     });
-    let (matches, scanned, next_cursor) = scan.await?;
+    let (evaluated, scanned, next_cursor) = scan.await?;
+
+    let mut member_counts = vec![0; audience_ids.len()];
+    evaluated.iter().flat_map(|(_, audiences)| audiences).for_each(|ix| member_counts[*ix] += 1);
+    let matches = Vec::from_iter(evaluated.into_iter().filter_map(|(customer, _)| customer));
     let without_consent_count = matches.iter().filter(|customer| customer.is_none()).count();
     let mut customers: Vec<String> = matches.into_iter().flatten().collect();
     let count = rounding.apply(customers.len() as u64) as usize;
@@ -78,8 +90,24 @@ pub async fn segment(
         walked: scanned,
         not_looked_at: without_consent_count,
         rounded,
+        audiences: audience_ids.into_iter().zip(member_counts).collect(),
         next_cursor,
     }))
+}
+
+/// The audiences with a rule whose counts need no rounding.
+fn countable_audiences(active: &PlaybookState, mask: &TagMask) -> Vec<(String, Rule)> {
+    let playbook = &active.playbook;
+    let scope = playbook.scope();
+    let is_hidden = |number| playbook.tags.get(&number).is_none_or(|tag| mask.hides(tag));
+
+    let mut audiences = Vec::new();
+    for (id, _) in playbook.audiences.iter().filter(|(_, audience)| audience.list_tag().is_none()) {
+        let rule = audience_rule(Some(id), None).and_then(|text| Rule::compile(&text, &scope).ok());
+        audiences
+            .extend(rule.filter(|rule| !rule.reads_tags().any(is_hidden)).map(|rule| (id.to_string(), rule)));
+    }
+    audiences
 }
 
 /// `GET /v1/engaged`: the time until which each customer is engaged by Rapport's own contacts, so that other campaign tools can exclude

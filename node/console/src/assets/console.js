@@ -65,7 +65,7 @@ function replaceContent(old, fresh) {
 
 /**
  * Replaces a part: `data-load` with the fragment at that address, `data-refresh` with the same element of this page.
- * A fragment that contains `data-final` is not loaded again.
+ * A fragment that contains `data-final` is not loaded again. Its elements with `data-fills` fill those with that id.
  * @param {HTMLElement} part
  */
 async function load(part) {
@@ -83,6 +83,9 @@ async function load(part) {
     replaceContent(part, Object.assign(document.createElement("template"), { innerHTML: html }).content);
     part.querySelectorAll("details").forEach((one, at) => { one.open = open[at] ?? one.open; });
     if (part.querySelector("[data-final]")) part.dataset.final = "true";
+    for (const filler of part.querySelectorAll("[data-fills]")) {
+      document.getElementById(filler.getAttribute("data-fills") ?? "")?.replaceChildren(...filler.childNodes);
+    }
   }
   part.classList.toggle("old", html === undefined);
   part.removeAttribute("aria-busy");

@@ -22,9 +22,10 @@ use node_web::sample::{SAMPLE_TIME, Sampler};
 use playbook::channels::PREFERRED;
 use playbook::statistics::shares::Share;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long a size sample may take. Shorter, because the list requests a page of sizes at once.
+/// How long a size sample may take. A list needs less precision than a preview.
 const SIZE_SAMPLE_TIME: Duration = Duration::from_millis(150);
 /// Customers evaluated between two checks of the time.
 const PAGE_SIZE: i64 = 100;
@@ -153,6 +154,37 @@ async fn size_of_list(context: &PageContext, id: &str) -> Result<Option<Audience
         Some(_) => context.api.get(&format!("/v1/audiences/{}/size", encode(id))).await.map(Some),
         None => Ok(None),
     }
+}
+
+/// `GET /console/audiences/sizes`: the sizes of all audiences with a rule, from one sample. Each fills the element of [`size_id`].
+pub(super) async fn sizes(context: PageContext) -> Result<HttpResponse, ApiError> {
+    let mut counts = BTreeMap::<String, u64>::new();
+    let (coverage, _) = scan(SIZE_SAMPLE_TIME, async |cursor| {
+        let query =
+            SegmentQuery { audiences: Some(true), limit: Some(1_000), cursor, ..SegmentQuery::default() };
+        let page: SegmentPage = context.api.query("/v1/customers", &query).await?;
+        page.audiences.into_iter().for_each(|(id, count)| *counts.entry(id).or_default() += count);
+        Ok((page.walked, page.next_cursor))
+    })
+    .await?;
+
+    let mut sizes = Vec::new();
+    for audience in super::load_all(&context).await?.iter().filter(|audience| audience.rule.is_some()) {
+        let size = match counts.get(&*audience.id) {
+            Some(&customers) => {
+                let totals = ReachPage { customers, ..ReachPage::default() };
+                Sample { totals, coverage, ..Sample::default() }.format_audience_size()
+            }
+            // It reads a private attribute, so it has a sample of its own, and may be refused.
+            None => size(&context, &audience.id).await.unwrap_or_else(|_| "–".to_owned()),
+        };
+        sizes.push(html! { span data-fills=(size_id(&audience.id)) { (size) } });
+    }
+    Ok(context.respond(&html! { @for size in sizes { (size) } }))
+}
+
+pub(super) fn size_id(audience: &str) -> String {
+    format!("size-of-{}", encode(audience))
 }
 
 /// The size of an audience, without evaluating offers for its members.
