@@ -15,6 +15,7 @@ mod identities;
 mod erasure;
 mod visibility;
 mod imports;
+mod event_files;
 mod files;
 mod tmf;
 mod bad_input;

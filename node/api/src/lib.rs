@@ -36,6 +36,7 @@ pub mod segment;
 pub mod import;
 pub mod import_checks;
 pub mod import_history;
+pub mod import_parts;
 pub mod import_problems;
 pub mod purchase;
 pub mod external_contact;

@@ -2,7 +2,7 @@
 
 use crate::audiences::{self, sizes};
 use crate::events::{self, recent, sink};
-use crate::imports::http::{self, checks, corrections};
+use crate::imports::http::{self, checks, corrections, parts};
 use crate::imports::record::{history, stopped};
 use crate::segment;
 use node_api::event::CloudEvent;
@@ -81,6 +81,12 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/imports/events/check", "checkEventsImport", Ingest, checks::check_events)
         .summary("Judge a file of events by its totals and a sample, before it is sent in several requests.")
         .errors(&[400, 413, 429, 503]),
+    route!(Post, "/v1/imports/events/groups", "groupEventSubjects", Ingest, parts::groups)
+        .summary("Tell which subjects are one customer, so that an import can regroup its rows. Changes no customer.")
+        .errors(&[400, 413, 429, 503]),
+    route!(Post, "/v1/imports/events/checkpoint", "checkpointEventImport", Ingest, parts::checkpoint)
+        .summary("Read or store how far an import of events has come.")
+        .errors(&[400, 413, 503]),
     route!(Post, "/v1/imports/stopped/{id}/release", "releaseStoppedFile", SeePlaybooks, stopped::release)
         .summary("Apply a folder's file that a guard has stopped. Also needs the right to import such a file.")
         .errors(&[400, 403, 404, 503]),

@@ -32,6 +32,14 @@ pub struct ImportLine {
 }
 
 impl Row {
+    /// For a file whose lines are numbered after those of others.
+    #[must_use]
+    pub fn with_line_offset(mut self, offset: u64) -> Row {
+        let (Row::Ready(ReadyRow { line, .. }) | Row::Rejected(Reject { line, .. })) = &mut self;
+        *line += offset;
+        self
+    }
+
     /// A row whose part another row has is skipped like one that fails `when`.
     pub(crate) fn with_total(self, totals: &LineTotals) -> Row {
         let Row::Ready(row) = self else { return self };

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Each takes an id of its own for every event.
-const FILLED_TAGS_MAX: usize = 16;
+pub(crate) const FILLED_TAGS_MAX: usize = 16;
 
 /// What the caller has asked for; `None` for ordinary events.
 pub(crate) fn requested(

@@ -2,6 +2,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod corrections;
+pub(crate) mod parts;
 
 use super::apply::aliases::ALIAS_LINES;
 use super::apply::consents::ConsentLines;

@@ -1,10 +1,10 @@
 //! Has the node judge a file by its totals and a sample, before any row is sent.
 
-use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs};
 use crate::error::Failure;
 use crate::output::{Show, print_status};
 use node_api::import_checks::{ImportCheckAnswer, ImportSample};
+use std::path::Path;
 
 /// Prints the node's notes. `is_strict` also stops the file for changes that may be real.
 pub fn check(
@@ -31,11 +31,11 @@ pub fn check_with(
     Ok(answer)
 }
 
-pub fn require_pass(answer: &ImportCheckAnswer, file: &OpenedFile) -> Result<(), Failure> {
+pub fn require_pass(answer: &ImportCheckAnswer, file: &Path) -> Result<(), Failure> {
     let Some(stopped) = &answer.stopped else { return Ok(()) };
     Err(Failure::Failed(format!(
         "{}: nothing was written, because {}",
-        file.path().display(),
+        file.display(),
         stopped.refusal().show()
     )))
 }

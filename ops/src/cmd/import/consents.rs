@@ -146,7 +146,7 @@ fn admit(
         content.clone_into(&mut sample.content);
         let answer = check(&sample, ROUTE, &args.transfer, false)?;
 
-        verdict = verdict.and(require_pass(&answer, file));
+        verdict = verdict.and(require_pass(&answer, file.path()));
         hold = hold.or(answer.hold);
         first_imported_at = first_imported_at.or(answer.first_imported_at.map(|Time(at)| at));
     }

@@ -80,10 +80,10 @@ pub fn list(call: &CallArgs) -> Result<(), Failure> {
 }
 
 /// Reports an import before its first row, so that an interrupted one is listed too.
-pub fn report_start(client: &Client, route: ImportRoute, file: &Path) -> ImportSummary {
+pub fn report_start(client: &Client, route: ImportRoute, name: &str) -> ImportSummary {
     let summary = ImportSummary {
         kind: route.path.rsplit('/').next().unwrap_or_default().to_owned(),
-        name: name_of(file),
+        name: import_name(name),
         started_at: Time(clock::now()),
         finished: false,
         counts: ImportCounts::default(),

@@ -16,9 +16,11 @@ use std::path::{Path, PathBuf};
 
 /// Maximum rows printed without a file; more would bury the other output.
 const PRINTED_MAX: u64 = 10;
+/// The lines of each further file are numbered from the next multiple of this.
+const LINES_PER_FILE: u64 = 1 << 40;
 
 /// The format of the original rows.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum RejectsFormat {
     /// Lines of JSON.
     Lines,
@@ -40,6 +42,8 @@ pub struct Rejects {
     format: RejectsFormat,
     path: PathBuf,
     count: u64,
+    /// The names of the imported files, if there are several.
+    files: Vec<String>,
     pub causes: RejectCauses,
 }
 
@@ -57,17 +61,11 @@ impl Rejects {
             format,
             path: PathBuf::new(),
             count: 0,
+            files: Vec::new(),
             causes: RejectCauses::default(),
         };
         let Some(path) = path else { return Ok(rejects) };
-        let is_same =
-            path.canonicalize().is_ok_and(|path| imported.canonicalize().is_ok_and(|other| path == other));
-        if is_same {
-            return Err(Failure::Usage(format!(
-                "--rejects {}: the file that is imported; name another",
-                path.display()
-            )));
-        }
+        check_is_other_file(path, imported)?;
         let file = BufWriter::new(File::create(path).map_err(|error| file_failure("write", path, &error))?);
         let extension = path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
         let is_table = matches!(extension.as_deref(), Some("csv" | "tsv" | "txt"));
@@ -77,10 +75,24 @@ impl Rejects {
         Ok(rejects)
     }
 
+    /// Takes the rows of one of several files. Returns what to add to its line numbers, so that its rows are reported under its name.
+    pub fn add_file(&mut self, path: &Path, format: &RejectsFormat) -> Result<u64, Failure> {
+        if *format != self.format && !matches!(self.sink, Sink::Stderr) {
+            let message = "its columns differ from those of the first file, so --rejects can't hold its rows; import it by itself";
+            return Err(Failure::Usage(format!("{}: {message}", path.display())));
+        }
+        self.files.push(path.display().to_string());
+        Ok((self.files.len() as u64 - 1) * LINES_PER_FILE)
+    }
+
     pub fn record(&mut self, reject: &Reject) -> Result<(), Failure> {
+        let file = self.files.get((reject.line / LINES_PER_FILE) as usize);
+        let reject = &Reject { line: reject.line % LINES_PER_FILE, ..reject.clone() };
         self.count += 1;
         self.causes.add(reject);
+
         let Reject { line, customer, code, detail, raw, .. } = reject;
+        let detail = &file.map_or_else(|| detail.clone(), |file| format!("{file}: {detail}"));
         let result = match &mut self.sink {
             Sink::Stderr => {
                 if self.count <= PRINTED_MAX {
@@ -161,6 +173,15 @@ impl Rejects {
         let written = writeln!(file, "{bom}{}", names.join(&separator.to_string()));
         written.and_then(|()| file.flush()).map_err(|error| file_failure("write", &self.path, &error))
     }
+}
+
+/// Creating the file of rejected rows would empty an imported file of the same name.
+pub fn check_is_other_file(rejects: &Path, imported: &Path) -> Result<(), Failure> {
+    if rejects.canonicalize().is_ok_and(|path| imported.canonicalize().is_ok_and(|other| path == other)) {
+        let message = format!("--rejects {}: the file that is imported; name another", rejects.display());
+        return Err(Failure::Usage(message));
+    }
+    Ok(())
 }
 
 impl RejectsFormat {

@@ -160,8 +160,6 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     args: &TransferArgs,
     watch: impl FnOnce(Rows) -> R,
 ) -> (RowCounts, Result<(), Failure>) {
-    let ImportRoute { path, outcomes } = route;
-    let url = format!("{path}?{query}");
     let header = file.write_by_position().map(|header| header + "\n");
     let opened = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_format());
     let ((rows, bar), mut rejects) = match opened.and_then(|rejects| Ok((file.rows()?, rejects))) {
@@ -169,12 +167,53 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         Err(failure) => return (RowCounts::default(), Err(failure)),
     };
 
+    let source = RowSource { header, ..RowSource::from_file(file) };
+    send_parts(&source, route, query, args, &mut rejects, |send| {
+        let result = send(&mut watch(rows));
+        bar.finish_and_clear();
+        result
+    })
+}
+
+/// Where the rows of one import come from.
+pub struct RowSource {
+    /// For the list of imports.
+    pub name: String,
+    /// The line that precedes the rows of each request.
+    pub header: Option<String>,
+    pub assumes_utc: bool,
+    /// The rows that were rejected before any was sent.
+    pub rejected_count: u64,
+}
+
+impl RowSource {
+    pub fn from_file(file: &OpenedFile) -> RowSource {
+        let name = history::name_of(file.path());
+        RowSource { name, header: None, assumes_utc: file.assumes_utc(), rejected_count: 0 }
+    }
+}
+
+/// Sends some rows, and returns once all have their response.
+pub type SendPart<'a> = dyn FnMut(&mut dyn Iterator<Item = std::io::Result<Row>>) -> Result<(), Failure> + 'a;
+
+/// Like [`send_and_count`], for the rows that `feed` sends, one part after the other.
+pub fn send_parts(
+    source: &RowSource,
+    route: ImportRoute,
+    query: &str,
+    args: &TransferArgs,
+    rejects: &mut Rejects,
+    feed: impl FnOnce(&mut SendPart<'_>) -> Result<(), Failure>,
+) -> (RowCounts, Result<(), Failure>) {
+    let ImportRoute { path, outcomes } = route;
+    let url = format!("{path}?{query}");
+    let header = &source.header;
     let (client, format) = args.call.client_and_format();
     let normalized = Mutex::new(NormalizedValues::default());
     let unmatched = AtomicU64::new(0);
     let waiting = Mutex::new(WaitingReturns::default());
     let totals = Mutex::new(ImportCounts::default());
-    let started = history::report_start(&client, route, file.path());
+    let started = history::report_start(&client, route, &source.name);
 
     let deliver = |rows: &[u8]| {
         let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
@@ -215,8 +254,13 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         })
     };
 
-    let (counts, result) = transfer::run(watch(rows), &deliver, &mut rejects);
-    bar.finish_and_clear();
+    let mut counts =
+        RowCounts { rows: source.rejected_count, rejected: source.rejected_count, ..RowCounts::default() };
+    let result = feed(&mut |rows| {
+        let (part, result) = transfer::run(rows, &deliver, rejects);
+        counts.add(part);
+        result
+    });
     let result = result.and(rejects.finish());
 
     let normalized = normalized.into_inner();
@@ -253,7 +297,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             if waiting.count > 0 {
                 report["waiting_count"] = waiting.count.into();
             }
-            if file.assumes_utc() {
+            if source.assumes_utc {
                 report["assumed_zone"] = "UTC".into();
             }
             print_json(&report);
@@ -267,7 +311,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             format_count(counts.rows),
             format_count(counts.unacknowledged()),
             match path {
-                "/v1/imports/events" => " within 48 hours, with --force if it is refused",
+                "/v1/imports/events" => " within 48 hours",
                 _ => "",
             },
         ))

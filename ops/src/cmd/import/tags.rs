@@ -122,7 +122,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCo
         }
         // A dry run of lines of JSON needs no node.
         Some(sample) if !transfer.dry_run || sample.is_table || args.stop_on_drift => {
-            require_pass(&check(sample, route, transfer, args.stop_on_drift)?, &file)?;
+            require_pass(&check(sample, route, transfer, args.stop_on_drift)?, file.path())?;
         }
         _ => {}
     }

@@ -41,6 +41,13 @@ pub struct RowCounts {
 }
 
 impl RowCounts {
+    pub fn add(&mut self, other: RowCounts) {
+        self.rows += other.rows;
+        self.changed += other.changed;
+        self.unchanged += other.unchanged;
+        self.rejected += other.rejected;
+    }
+
     /// Rows that were sent but got no response.
     pub fn unacknowledged(&self) -> u64 {
         self.rows - self.changed - self.unchanged - self.rejected

@@ -81,14 +81,7 @@ async fn check(
 ) -> ApiResult<ImportCheckAnswer> {
     let mut sample = body.read(core).await?;
     check_size((sample.rows.len() + sample.unreadable.len()).saturating_sub(1))?;
-    if sample.content.len() > CONTENT_DIGITS_MAX
-        || !sample.content.bytes().all(|byte| byte.is_ascii_hexdigit())
-    {
-        return Err(Problem::bad_request(
-            "bad_request",
-            format!("content: send up to {CONTENT_DIGITS_MAX} hexadecimal digits"),
-        ));
-    }
+    check_hash("content", &sample.content)?;
     sample.name = import_name(&sample.name);
 
     let mask = Some(TagMask::from_request(request, core));
@@ -101,6 +94,14 @@ async fn check(
         files::remember(core, &arrival.sample.content, at).await?;
     }
     Ok(reply::json(&answer))
+}
+
+pub(super) fn check_hash(field: &str, hash: &str) -> Result<(), Problem> {
+    if hash.len() > CONTENT_DIGITS_MAX || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        let detail = format!("{field}: send up to {CONTENT_DIGITS_MAX} hexadecimal digits");
+        return Err(Problem::bad_request("bad_request", detail));
+    }
+    Ok(())
 }
 
 fn check_size(row_count: usize) -> Result<(), Problem> {
