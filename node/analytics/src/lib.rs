@@ -30,7 +30,7 @@ use std::sync::Arc;
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
-        setup.states.insert(http::learning::discoveries::DiscoveryPermit::default());
+        setup.states.insert(http::learning::discoveries::Discoveries::default());
         Ok(())
     },
     start_jobs: |core| core.start_busy_jobs("analytics", start_jobs),

@@ -17,6 +17,9 @@ pub struct DiscoveryRequest {
     pub threshold: Option<f64>,
     /// With `underserved`: the channel in which customers are evaluated. Defaults to all.
     pub channel: Option<String>,
+    /// With `offer`: the node may reuse its last sample, if that is at most ten minutes old.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reuse_sample: bool,
 }
 
 impl DiscoveryRequest {

@@ -35,7 +35,7 @@ pub enum AudienceCommand {
 pub fn run(command: AudienceCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
         AudienceCommand::Discover { offer, underserved, threshold, channel } => {
-            discover(&DiscoveryRequest { offer, underserved, threshold, channel }, call)
+            discover(&DiscoveryRequest { offer, underserved, threshold, channel, reuse_sample: false }, call)
         }
         AudienceCommand::Lookalike(args) => lookalike::run(&args, call),
     }

@@ -88,19 +88,27 @@ impl DiscoverySample {
         self.customer_count
     }
 
-    /// `is_target` has one entry for each customer, in the order in which they were added.
-    pub fn discover(&mut self, is_target: &[bool], restatements: Restatements) -> Discovery {
+    /// `is_target` has one entry for each customer, in the order in which they were added. `target` is the product that defines them, if any.
+    pub fn discover(
+        &mut self,
+        is_target: &[bool],
+        target: Option<&Name>,
+        restatements: Restatements,
+    ) -> Discovery {
         assert_eq!(is_target.len(), self.customer_count, "one label for each customer");
         let [finding, holdout] =
             self.halves.get_or_insert_with(|| encode(&std::mem::take(&mut self.profiles)));
         let [finding_targets, holdout_targets]: [CustomerSet; 2] =
             [0, 1].map(|half| is_target.iter().copied().skip(half).step_by(2).collect());
 
-        let left_out = match restatements {
+        let mut left_out = match restatements {
             Restatements::LeaveOut => restating_features(finding, &finding_targets),
             Restatements::Keep => Vec::new(),
         };
-        let candidates = find_candidates(finding, &finding_targets, &left_out);
+        let target = target.cloned().map(Feature::Owns);
+        left_out.retain(|feature| Some(feature) != target.as_ref());
+        let unusable = Vec::from_iter(left_out.iter().cloned().chain(target));
+        let candidates = find_candidates(finding, &finding_targets, &unusable);
         let mut groups = confirm(&candidates, holdout, &holdout_targets);
         groups.sort_unstable_by(|a, b| b.lift.total_cmp(&a.lift));
 

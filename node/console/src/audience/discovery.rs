@@ -11,7 +11,6 @@ use crate::rules;
 use crate::ui::{self, Header};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
 use learning::binary_features::CUSTOMERS_MIN;
 use maud::{Html, html};
 use node_api::audience::AudienceAnswer;
@@ -68,7 +67,7 @@ pub fn offer_card(context: &PageContext, offer: &Offer) -> Html {
 
 /// `GET /console/audiences/discover/summary?offer=ID`: the contents of [`offer_card`].
 pub(super) async fn summary(context: PageContext) -> HttpResponse {
-    let request = to_request(&context.query());
+    let request = DiscoveryRequest { reuse_sample: true, ..to_request(&context.query()) };
     let response = match discover(&context, &request).await {
         Ok(response) => response,
         Err(error) => return context.respond(&error_notice("The groups", &error)),
@@ -78,19 +77,13 @@ pub(super) async fn summary(context: PageContext) -> HttpResponse {
         (rules::sentence(&context, &group.rule), group.lift, times(group.lift))
     };
     let bars = Vec::from_iter(response.groups.iter().take(SUMMARY_GROUPS_MAX).map(bar));
-    let mut fragment = context.respond(&html! {
+    context.respond(&html! {
         @if bars.is_empty() { p.quiet { (why_no_groups(&response)) } } @else {
             p.quiet.small { "These groups buy it more often than the average customer." }
             (ui::bars(&bars))
             a href={ (PATH) "?offer=" (encode(request.offer.as_deref().unwrap_or_default())) } { "View as audiences" }
         }
-    });
-
-    // A base that is too large to read at once changes slowly, and should not be sampled for every view of the page.
-    if response.share.is_none_or(|share| share < 1.0) {
-        fragment.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, max-age=3600"));
-    }
-    fragment
+    })
 }
 
 fn has_buyers(offer: &Offer) -> bool {
@@ -103,7 +96,13 @@ fn to_request(query: &Form) -> DiscoveryRequest {
     let underserved = !query.has("offer");
     let channel = query.optional("channel").filter(|_| underserved);
 
-    DiscoveryRequest { offer: query.optional("offer"), underserved, threshold: None, channel }
+    DiscoveryRequest {
+        offer: query.optional("offer"),
+        underserved,
+        threshold: None,
+        channel,
+        reuse_sample: false,
+    }
 }
 
 async fn discover(context: &PageContext, request: &DiscoveryRequest) -> Result<DiscoveryAnswer, ApiError> {

@@ -613,8 +613,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "discoverAudiences",
             "POST",
             "/v1/audiences/discoveries".into(),
-            json!({"offer": "data-xl"}),
-            &[],
+            json!({"offer": "data-xl", "reuse_sample": true}),
+            &["reuse_sample"],
         ),
         object(
             "discoverAudiences",
@@ -771,6 +771,20 @@ pub fn all(client: &RawClient) -> Vec<Body> {
         import_check("checkTagsImport", "tags"),
         import_check("checkConsentsImport", "consents"),
         import_check("checkEventsImport", "events"),
+        object(
+            "groupEventSubjects",
+            "POST",
+            "/v1/imports/events/groups".into(),
+            json!({"subjects": ["ann"]}),
+            &[],
+        ),
+        object(
+            "checkpointEventImport",
+            "POST",
+            "/v1/imports/events/checkpoint".into(),
+            json!({"import": "0a1b", "position": "0 1", "files": ["2c3d"], "only": "age"}),
+            &["position", "files", "only"],
+        ),
         object("replayFeed", "POST", "/v1/feeds/pilot/replay".into(), json!({"after": position}), &["after"]),
         object(
             "createToken",

@@ -46,7 +46,7 @@ impl World {
         let mut rng = SplitMix64::new(SplitMix64::spread(seed + 2));
         let is_target: Vec<bool> =
             self.profiles.iter().map(|profile| rng.random_bool(rate(profile))).collect();
-        self.sample.discover(&is_target, Restatements::LeaveOut)
+        self.sample.discover(&is_target, None, Restatements::LeaveOut)
     }
 
     /// The number of runs, of 100, that report nothing.
@@ -106,7 +106,7 @@ fn discover_by_position(
     let profile =
         |n: usize| Profile { tags: vec![(TagNumber(0), TagValue::Enum(tag(n / 2)))], products: Vec::new() };
     let is_target: Vec<bool> = (0..2_000_usize).map(|n| is_target(n % 2, n / 2)).collect();
-    World::from_profiles((0..2_000).map(profile).collect()).sample.discover(&is_target, restatements)
+    World::from_profiles((0..2_000).map(profile).collect()).sample.discover(&is_target, None, restatements)
 }
 
 #[test]
