@@ -88,6 +88,9 @@ fn home_flags_a_fall_and_why_names_its_publication() {
     browser.press("Why?");
     browser.see("What moved, and why");
     browser.see("1 Mar to 9 Mar 2031, compared with 1 Feb to 9 Feb 2031");
+    browser.click("#why a");
+    browser.see("Results by day");
+    browser.see("1 Mar to 9 Mar 2031, compared with");
     browser.open("/console/offers/id/pass?from=2030-11-01&to=2031-03-09");
     browser.see("To ask why, choose up to 92 days.");
 

@@ -10,7 +10,11 @@ tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}
 learning: {enabled: false}
-tags: [{id: age, type: int, text: age}, {id: notices, type: int}]
+tags:
+  - {id: age, type: int, text: age}
+  - {id: notices, type: int}
+  - {id: postbox, type: string, learn: false}
+  - {id: nationality, type: string, learn: false}
 events: [{type: notice, updates: [{tag: notices, add: 1}]}]
 call_reasons: [{id: cancel, title: Wants to cancel, event: notice}]
 context_weights: [{when: "has(c.reason)", offer: stay, first: true}]
@@ -36,7 +40,7 @@ pub fn sign_in(browser: &Browser, client: &Client, role: &str, path: &str) {
 
 fn visit(client: &Client, customer: &str, age: u32) -> Json {
     client.grant(customer);
-    client.tag(customer, &json!({"age": age})).ok();
+    client.tag(customer, &json!({"age": age, "postbox": customer, "nationality": format!("n{age}")})).ok();
     client.decide(customer, &json!({"channel": "app"})).ok()
 }
 
@@ -94,6 +98,11 @@ fn a_team_steers_without_an_engineer() {
     browser.see("By Age");
     browser.see("Compared ");
     assert_eq!(browser.value("Compare customers by"), "age");
+    let choices = until("the preflight of the publication has found the groups", || {
+        Some(client.get("/console/reports/fairness").page_text().to_lowercase())
+            .filter(|text| text.contains("nationality"))
+    });
+    assert!(!choices.contains("postbox"), "{choices}");
 
     let stop = json!({"scope": "offer", "id": "pass", "stop": true, "reason": "Checking."});
     client.json("POST", "/v1/holds", &stop).ok();

@@ -49,10 +49,11 @@ pub(super) async fn start(context: PageContext, payload: web::Payload) -> Result
 
 async fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
-    let latest = match context.api.get::<PreflightAnswer>("/v1/playbooks/preflight?comparison=true").await {
-        Err(error) if error.status == 404 => None,
-        answer => Some(answer?),
-    };
+    let mut latest = load(context, "comparison").await?;
+    // Only a comparison that somebody has asked for has a date.
+    for preflight in latest.iter_mut().filter(|preflight| preflight.ended_at.is_none()) {
+        preflight.report.iter_mut().for_each(|report| report.bias.retain(has_groups));
+    }
     let is_running = latest.as_ref().is_some_and(|preflight| preflight.state == "walking");
     let compared =
         latest.iter().flat_map(|preflight| &preflight.report).find_map(|report| report.bias.first());
@@ -62,8 +63,15 @@ async fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, Api
 
     let mask =
         TagMask::new(context.caller.clone(), context.core.node.playbook().map(|active| active.playbook));
+    let checked = load(context, "activation").await?.and_then(|preflight| preflight.report);
+    let grouping =
+        Vec::from_iter(checked.iter().flat_map(|report| &report.bias).filter(|tag| has_groups(tag)));
     let is_comparable = |tag: &&Tag| {
-        let identifies = context.formatter.playbook().is_some_and(|playbook| playbook.identifies(tag));
+        // A text that models may not read is a name or an address, unless many customers share its values.
+        let is_personal =
+            tag.kind == TagKind::Text && !tag.learn && grouping.iter().all(|other| other.tag != tag.id);
+        let identifies =
+            is_personal || context.formatter.playbook().is_some_and(|playbook| playbook.identifies(tag));
         tag.kind != TagKind::Time && tag.purposes().is_empty() && !mask.hides(tag) && !identifies
     };
     let tags = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
@@ -96,6 +104,18 @@ async fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, Api
         }
     };
     Ok(context.form_page("Reports", MenuItem::Reports, &body, &form))
+}
+
+/// The last preflight of this kind, or else the latest.
+async fn load(context: &PageContext, kind: &str) -> Result<Option<PreflightAnswer>, ApiError> {
+    match context.api.get(&format!("/v1/playbooks/preflight?{kind}=true")).await {
+        Err(error) if error.status == 404 => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+fn has_groups(tag: &TagGroupsAnswer) -> bool {
+    tag.groups.iter().any(|group| group.value.as_deref().is_some_and(|value| value != "(other)"))
 }
 
 fn disparities(context: &PageContext, tag: &TagGroupsAnswer) -> Html {

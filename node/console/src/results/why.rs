@@ -15,7 +15,7 @@ use node_api::diagnosis::{
     CauseAnswer, CauseKind, CountEstimate, DiagnosisAnswer, DiagnosisBody, DiagnosisReport,
 };
 use node_api::playbook::ActivationEntry;
-use node_api::url::encode;
+use node_api::url::{encode, with_query};
 use node_web::page_session::CONSOLE_PREFIX;
 
 const PATH: &str = "/console/reports/why";
@@ -66,8 +66,10 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let publications =
         if answer.report.is_some() { publications::history(&context).await } else { Vec::new() };
 
-    let header = Header::new("What moved, and why")
-        .back(&context.formatter.offer(&answer.offer), &offer_path(&answer.offer));
+    let period =
+        answer.report.iter().flat_map(|report| [("from", &*report.after.from), ("to", &*report.after.to)]);
+    let back = with_query(&offer_path(&answer.offer), &Vec::from_iter(period));
+    let header = Header::new("What moved, and why").back(&context.formatter.offer(&answer.offer), &back);
     let body = html! {
         div #why data-refresh=[is_running.then_some(1)] {
             (header.description(days.unwrap_or_default()))
